@@ -77,7 +77,7 @@ def _decide(
     if unpromoted := _unpromoted(found, request):
         return unpromoted
     if state.writer is None and kind is not RunKind.DEPLOY:
-        sentence = f"no member of {found.name} is known to be its writer: see `failover database status {found.name}`"
+        sentence = f"no member of database {found.name} is known to be its writer: see `failover database status {found.name}`"
         asked = (
             kind in AWAY
             and _is_named(found, request)
@@ -121,8 +121,8 @@ def _concerns(found: Situation, request: PlanRequest) -> bool:
 def _stays_for_others(found: Situation) -> Decision:
     names = ", ".join(one.name for one in found.applications)
     sentence = (
-        f"it is served beside the writer of {found.name}, which moves only with all of its applications ({names}), or by "
-        "`failover database switch`"
+        f"the application must be served in the same region as the writer of database {found.name}. The writer moves "
+        f"only with all of its applications ({names}), or with `failover database switch`"
     )
     return replace(stays(found, found.refuse("beside", sentence)), asked=False)
 
@@ -130,8 +130,8 @@ def _stays_for_others(found: Situation) -> Decision:
 def _keeps_running(found: Situation) -> Decision:
     """A switchover stops the old writer, so `--keep-running` makes none. The applications beside the writer stay with it."""
     sentence = (
-        f"it is served only beside the writer of {found.name}, which stays in {found.state.writer}; a drain without "
-        "--keep-running moves both"
+        f"the application must be served in the same region as the writer of database {found.name}, which "
+        f"stays in {found.state.writer}; a drain without --keep-running moves both"
     )
     return replace(
         stays(found, replace(found.refuse(KEEPS_WRITER, sentence), overridable=False)), asked=False
@@ -160,11 +160,14 @@ def _planned(found: Situation, request: PlanRequest, candidates: list[ClusterNam
     assert target is not None
     command = found.switch_command(target)
     if found.manual and target != writer:
-        sentence = f"make {target} the writer of {found.name} with your own tools, then name it: `{command}`"
+        sentence = f"make {target} the writer of {found.name} with your own tools, then record the change with `{command}`"
         refusal = found.refuse("manual", sentence)
         return Decision(situation=found, target=target, refusal=refusal, prepares=True, command=command)
     if loss and is_aurora_in_a_lost_region(found):
-        sentence = f"AWS reserves switchovers for healthy regions, so a person moves {found.name}: see `failover database status {found.name}`"
+        sentence = (
+            "AWS supports switchovers only between healthy regions, so you must move database "
+            f"{found.name} manually: see `failover database status {found.name}`"
+        )
         return Decision(
             situation=found,
             target=target,
@@ -174,8 +177,8 @@ def _planned(found: Situation, request: PlanRequest, candidates: list[ClusterNam
         )
     if request.run_kind is RunKind.DRAIN and (stranded := _stranded(found, request, target)):
         sentence = (
-            f"{stranded} would keep clients beside a copy of {found.name}: drain the whole region, or move the database first "
-            f"by `{command}`"
+            f"cluster {stranded} would keep receiving traffic after the writer of database {found.name} has left its "
+            f"region: drain the whole region, or move the database first with `{command}`"
         )
         return stays(found, found.refuse("beside", sentence), command)
     return replace(decision, command=command)
@@ -204,7 +207,7 @@ def _unpromoted(found: Situation, request: PlanRequest) -> Decision | None:
             Decision(situation=found, target=chosen, way=Way.UNFENCED, command=command), request
         )
     refusal = found.refuse(
-        NO_WRITER, f"the promotion of {found.name} at {chosen} is not complete: `{command}`"
+        NO_WRITER, f"the promotion of {found.name} at {chosen} is not complete: finish it with `{command}`"
     )
     prepares = request.run_kind in AWAY and request.run_kind is not RunKind.DRAIN
     return Decision(
@@ -223,9 +226,9 @@ def _within_mode(decision: Decision, request: PlanRequest) -> Decision:
     command = decision.command or (found.promote_command if lossy else found.switch_command)(decision.target)
     if request.by_person or request.of_drill or found.mode.rank >= Mode.APPROVE.rank:
         return replace(decision, command=command)
-    why = f"one of its applications has the mode {found.mode}"
+    why = f"an application that uses the database has the mode {found.mode}"
     refusal = found.refuse(
-        NO_WRITER if lossy else "mode", f"automation does not move {found.name}: {why}", f"why={why}"
+        NO_WRITER if lossy else "mode", f"automation does not move database {found.name}: {why}", f"why={why}"
     )
     prepares = request.run_kind not in (RunKind.DRAIN, RunKind.FAILBACK)
     target = decision.target if prepares else found.state.writer

@@ -1,6 +1,6 @@
 """Plans the fencing and the rejoin of a deposed writer: an old primary that was replaced without being demoted.
 
-Its fencing is pending ("owed") until it is reachable. It rejoins as a standby database only when a person asks.
+Its fencing is pending until it is reachable. It rejoins as a standby database only when a person asks.
 """
 
 from failover.model.database_steps import DatabaseAction, DatabaseMove, Until
@@ -27,9 +27,10 @@ def is_still_the_writer(found: Situation, cluster: ClusterName) -> bool:
 
 
 def owed_fences(found: Situation) -> list[ClusterName]:
-    """The deposed writers that can be reached now, and that nothing has told to stop.
+    """Return the deposed writers that are reachable now and have not been told to stop.
 
-    One whose fence somebody has lifted is fenced again only once it shows that it is a writer: a person may be cloning it anew.
+    If somebody has lifted a member's fence, it is fenced again only once it reports being a writer, because a person may be
+    re-cloning it.
     """
     return [
         name
@@ -43,7 +44,7 @@ def owed_fences(found: Situation) -> list[ClusterName]:
 def plan_fence(found: Situation, cluster: ClusterName) -> Plan:
     chain = Chain(found.database, fence_part_name(found.database.name))
     chain.fence(cluster)
-    note = f"the old writer at {cluster} answers again, and {found.state.writer} has replaced it"
+    note = f"the old writer at {cluster} is reachable again and must be stopped, because {found.state.writer} has replaced it"
     return _plan(found, RunKind.FENCING, chain.part, chain.steps, note)
 
 
@@ -53,18 +54,23 @@ def plan_rejoin(found: Situation, cluster: ClusterName, *, discards: bool) -> Pl
         found.state.record.deposal(cluster),
     )
     if deposed is None:
-        sentence = f"the member of {found.name} at {cluster} is no old writer, so there is nothing to discard"
+        sentence = (
+            f"the member of database {found.name} at {cluster} is not an old writer that was "
+            "replaced by a promotion, so there is nothing to discard"
+        )
         return _plan(found, RunKind.REJOIN, chain.part, (), "", found.refuse("not-deposed", sentence))
     if refusal := _not_by_us(found, deposed, discards=discards):
         return _plan(found, RunKind.REJOIN, chain.part, (), "", refusal)
     if found.manual:
         chain.wait(
-            Until.FOLLOWS, cluster, f"you say that {cluster} is a copy again: failover cannot see that"
+            Until.FOLLOWS,
+            cluster,
+            f"you confirm that {cluster} is a standby database again: the manual driver cannot verify this",
         )
     else:
-        reason = f"{cluster} becomes a copy of {found.state.writer}, and its own writes are erased"
+        reason = f"{cluster} becomes a standby database of {found.state.writer}, and its unreplicated writes are erased"
         chain.change(DatabaseAction.DISCARD, cluster, reason, other=found.state.writer)
-        chain.wait(Until.FOLLOWS, cluster, f"{cluster} must replay the writer's log")
+        chain.wait(Until.FOLLOWS, cluster, f"the database at {cluster} must replay the writer's log")
     return _plan(found, RunKind.REJOIN, chain.part, chain.steps, beyond_history(found, deposed))
 
 
@@ -78,7 +84,8 @@ def _not_by_us(found: Situation, deposed: Deposed, *, discards: bool) -> Refusal
         return None
     if writer is None or not found.writes(writer):
         return found.refuse(
-            "no-writer", f"{found.name} has no writer that answers, so nothing of {cluster} is discarded"
+            "no-writer",
+            f"database {found.name} has no responding writer, so the data at {cluster} will not be discarded",
         )
     if not (why := why_by_hand(found, cluster)):
         return None
@@ -90,11 +97,13 @@ def beyond_history(found: Situation, deposed: Deposed) -> str:
     """Returns a clause about the old writer's writes that the new writer lacks."""
     written, head = found.member(deposed.cluster).written, f"the old writer at {deposed.cluster}"
     since = (
-        f"after {clock_text(deposed.safe_until, found.now)}" if deposed.safe_until else "of an unknown time"
+        f"after {clock_text(deposed.safe_until, found.now)}"
+        if deposed.safe_until
+        else "from an unknown period"
     )
     if written is not None and deposed.fork is not None and written > deposed.fork:
-        return f"{head} was seen to write {written - deposed.fork:,} bytes of log beyond the new history, with writes {since}"
-    return f"{head} may have writes {since} that the new history lacks"
+        return f"{head} was seen to write {written - deposed.fork:,} bytes of log that the new writer lacks, with writes {since}"
+    return f"{head} may have writes {since} that the new writer lacks"
 
 
 def _plan(
@@ -128,10 +137,13 @@ def way_back(found: Situation, cluster: ClusterName) -> tuple[str, str]:
     """
     member, rejoin = found.member(cluster), found.rejoin_command(cluster)
     if not why_by_hand(found, cluster):
-        return "To make it a copy again:", rejoin
+        return "To make it a standby database again:", rejoin
     if found.database.driver is Driver.AURORA_GLOBAL and member.look.configured is MemberRole.COPY:
-        return "AWS rebuilds it. To wait for that:", found.watch_command(cluster)
-    sentence = "It has to be cloned anew. This prints the commands:"
+        return "AWS rebuilds the old writer. To wait for the rebuild:", found.watch_command(cluster)
+    sentence = "The old writer must be re-cloned. This prints the commands:"
     if member.look.configured is MemberRole.COPY:
-        sentence = "It is set to be a copy, and does not follow yet. If no rewind or clone is under way there, this prints the commands for one:"
+        sentence = (
+            "The old writer is configured as a standby database, but is not replicating yet. If no rewind "
+            "or clone is in progress there, this prints the commands to rebuild it:"
+        )
     return sentence, f"{rejoin} --print-commands"

@@ -29,7 +29,7 @@ DEMOTION_S = 25.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DatabaseFinding:
-    """`member`: "" where it is about the whole database. `pages`: it needs a person now."""
+    """One problem of a database. `member`: "" if the whole database is affected. `pages`: a person is needed now."""
 
     code: str
     member: str = ""
@@ -64,7 +64,7 @@ def findings_of(
 
 
 def _slow_move(found: Situation) -> Iterator[DatabaseFinding]:
-    """A planned move that has left the database without a writer for long. After a loss, the loss itself pages."""
+    """Report a switchover that has left the database without a writer for too long. After a loss, the loss itself pages."""
     silent_s = found.state.silent_s(found.now)
     # The last segment is archived and replayed, and the promotion asks the archive for timelines.
     limit_s = MOVE_S + 3 * ARCHIVING_S * any(one.look.from_archive for one in found.state.seen.members)
@@ -81,10 +81,11 @@ def _hung_demotion(found: Situation) -> Iterator[DatabaseFinding]:
         return
     if (found.now.wall - record.at).total_seconds() >= DEMOTION_S:
         name = record.demoted
-        summary = f"the demotion of {found.name} at {name} has not ended"
+        summary = f"the demotion of database {found.name} at {name} has not finished"
         sentence = (
-            f"{capitalised(summary)} since {clock_text(record.at, found.now)}: {found.member(name).look.unsteady or found.silence(name)}. "
-            "PostgreSQL stops only once its archive and its standbys have all of its log: read the log of its primary."
+            f"{capitalised(summary)} (started at {clock_text(record.at, found.now)}): "
+            f"{found.member(name).look.unsteady or found.silence(name)}. PostgreSQL shuts down only after its "
+            "archive and its standbys have received all WAL: check the server log of the primary."
         )
         yield DatabaseFinding(code="member-not-ready", member=name, summary=summary, sentence=sentence)
 
@@ -95,7 +96,7 @@ def _no_commits(found: Situation) -> Iterator[DatabaseFinding]:
     if writer is None or not found.writes(writer) or (since := found.member(writer).blocked_mono) is None:
         return
     if found.now.mono - since >= PATIENCE_S:
-        summary = f"the writer of {found.name} at {writer} commits nothing"
+        summary = f"the writer of {found.name} at {writer} cannot commit transactions"
         sentence = f"{capitalised(summary)}: {found.member(writer).look.commit_obstacle}."
         yield DatabaseFinding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
@@ -122,9 +123,9 @@ def _stranded_writer(found: Situation) -> Iterator[DatabaseFinding]:
     ):
         summary = f"the writer of {found.name} at {writer} is in a lost region"
         sentence = (
-            f"{capitalised(summary)}, although RDS calls it available. If only your clusters have failed there, "
-            f"`{found.switch_command(copy)}` loses nothing. In an outage of AWS that switchover can hang, and keep a failover out. "
-            f"With a failover, {found.may_be_lost(copy)}:"
+            f"{capitalised(summary)}, although RDS reports it as available. If only your clusters have failed there, "
+            f"`{found.switch_command(copy)}` loses no data. During an AWS outage, that switchover can hang and block "
+            f"a database failover. With a failover, {found.may_be_lost(copy)}:"
         )
         commands = (f"{command_for_writer(found, copy)} --override writer-answers",)
         yield DatabaseFinding(
@@ -142,18 +143,18 @@ def _two_writers(found: Situation, *, fencing: bool) -> Iterator[DatabaseFinding
     commands: tuple[str, ...]
     if not deposed:
         advice, commands = (
-            f"Decide whose writes count. To keep those of {writer}:",
+            f"Decide which writer's data to keep. To keep the data of {writer}:",
             (found.promote_command(writer),),
         )
     elif fencing:
-        advice, commands = f"The old one at {others[0]} is being fenced.", ()
+        advice, commands = f"The old writer at {others[0]} is being fenced.", ()
     elif found.database.can_fence(others[0]):
         advice, commands = (
-            f"The old one at {others[0]} could not be fenced. Stop it by hand, or:",
+            f"The old writer at {others[0]} could not be fenced. Stop it by hand, or run:",
             (found.promote_command(writer),),
         )
     else:
-        advice, commands = f"failover cannot fence the old one at {others[0]}: stop it by hand.", ()
+        advice, commands = f"failover cannot fence the old writer at {others[0]}: stop it by hand.", ()
     yield DatabaseFinding(
         code="two-writers",
         summary=summary,
@@ -168,15 +169,13 @@ def _deposed(found: Situation, *, moving: bool) -> Iterator[DatabaseFinding]:
     for one in found.state.record.deposed:
         name = one.cluster
         if name in unfenced:
-            then = "See to it that it stays stopped"
+            then = "Make sure that it stays stopped"
             if found.database.can_fence(name) and name not in owed_fences(found) and found.writes(name):
-                then = "Its settings should stop its writes, and do not: delete its pods"
+                then = "It still accepts writes although its settings should prevent that: delete its pods"
             elif found.database.can_fence(name):
-                then = "It is fenced as soon as it answers"
+                then = "It will be fenced as soon as it is reachable"
             summary = f"the old writer of {found.name} at {name} is not fenced"
-            sentence = (
-                f"{summary}. {then}; until then its region gets no clients of this database's applications."
-            )
+            sentence = f"{summary}. {then}; until then its region receives no traffic for this database's applications."
             commands = (found.rejoin_command(name),) if found.manual else ()
             if (
                 found.writes(name)
@@ -189,9 +188,9 @@ def _deposed(found: Situation, *, moving: bool) -> Iterator[DatabaseFinding]:
                 code="unfenced", member=name, summary=summary, sentence=sentence, commands=commands
             )
         else:
-            summary = f"the old writer of {found.name} at {name} is no copy yet"
+            summary = f"the old writer of {found.name} at {name} is not a standby database yet"
             then, command = way_back(found, name)
-            sentence = f"{found.name}: {beyond_history(found, one)}. It takes no writes."
+            sentence = f"{found.name}: {beyond_history(found, one)}. The old writer no longer accepts writes."
             if found.member(name).error and found.member(name).was_fenced:
                 sentence += f" It does not answer now: {found.silence(name)}."
             waits = moving or not (found.manual or found.writes(found.state.writer))
@@ -211,15 +210,15 @@ def _no_writer(found: Situation, why: str) -> Iterator[DatabaseFinding]:
     if not (lost or stopped) and (found.manual or state.silent_s(now) < FRESH_S):
         return
     early = state.may_be_electing(now) or (not (lost or stopped) and state.silent_s(now) < PATIENCE_S)
-    cause = "no member answers as one" if writer is None else f"its writer at {writer} "
+    cause = "no database member answers as the writer" if writer is None else f"the writer at {writer} "
     if writer is not None:
         cause += (
             "is in a cluster that is lost"
             if found.manual
-            else f"does not answer as one ({found.silence(writer)})"
+            else f"does not answer as a writer ({found.silence(writer)})"
         )
     if early or not (lost or stopped or is_seen_without_writer(found)):
-        summary = f"the writer of {found.name} cannot be seen"
+        summary = f"the state of the writer of {found.name} is unknown"
         yield DatabaseFinding(
             code="database-unseen",
             summary=summary,
@@ -230,15 +229,18 @@ def _no_writer(found: Situation, why: str) -> Iterator[DatabaseFinding]:
     summary, copy = f"database {found.name} has no writer", stopped or found.best_copy()
     forked = next(iter(_forked_copies(found)), None) if copy is None else None
     if forked is not None:
-        advice = f"Only {forked} answers, and it has another history: it lacks all that was written since the two parted."
+        advice = (
+            f"Only the standby database at {forked} answers, and its history has diverged from "
+            "the writer's: it lacks all writes made since they diverged."
+        )
     elif copy is None:
-        advice = "No copy answers that could take over."
+        advice = "No responding standby database can take over."
     elif stopped:
-        advice = f"If {stopped} is made the writer, nothing more is lost."
+        advice = f"If {stopped} is made the writer, no further writes are lost."
     else:
         advice = f"If {copy} is promoted, {found.may_be_lost(copy)}."
     if copy is not None and (obstacle := found.member(copy).look.commit_obstacle):
-        advice += f" No commit will return there yet: {obstacle}."
+        advice += f" Commits would currently hang there: {obstacle}."
     waits = f" Automation waits: {why}." if why else ""
     commands = (command_for_writer(found, copy),) if copy is not None else ()
     if forked is not None:
@@ -278,17 +280,18 @@ def _is_astray(found: Situation, name: ClusterName) -> bool:
 
 def _why_diverged(found: Situation, name: ClusterName) -> str:
     beyond = _is_astray(found, name) and found.state.is_beyond_fork(name, found.now)
-    old = "it may have writes of the old writer that this one lacks"
+    old = "it may have writes from the old writer that the current writer lacks"
     return found.member(name).diverged or (old if beyond and found.writes(found.state.writer) else "")
 
 
 def _diverged(found: Situation) -> Iterator[DatabaseFinding]:
     for name in (one for one in _others(found) if _why_diverged(found, one)):
-        summary = f"the member of {found.name} at {name} is no copy of its writer"
+        summary = f"the member of database {found.name} at {name} is not a valid standby of the writer"
         advice = (
-            "It may be the only one with writes that the writer has lost: save its data, then clone it anew from the writer"
+            "This member may be the only one with writes that the writer has lost: "
+            "save its data, then re-clone it from the writer"
             if found.member(name).look.system in ("", found.state.seen.system)
-            else "Correct the policy, or clone it anew from the writer"
+            else "Correct the policy, or re-clone this member from the writer"
         )
         sentence = f"{summary}: {_why_diverged(found, name)}. {advice}."
         yield DatabaseFinding(code="copy-diverged", member=name, summary=summary, sentence=sentence)
@@ -299,10 +302,10 @@ def _copies(found: Situation) -> Iterator[DatabaseFinding]:
     for name in (one for one in _others(found) if not _why_diverged(found, one)):
         source, commands = found.member(name).look.source, tuple[str, ...]()
         if behind := _behind(found, name):
-            summary = f"the copy of {found.name} at {name} is behind"
+            summary = f"the standby database of {found.name} at {name} is behind"
             if _is_astray(found, name) and state.writer is not None:
                 behind, commands = (
-                    f"{behind}: it is set to follow {source}",
+                    f"{behind}: it is configured to replicate from {source}, which is not the writer",
                     (found.switch_command(state.writer),),
                 )
             yield DatabaseFinding(
@@ -321,7 +324,7 @@ def _obstacles(found: Situation) -> Iterator[DatabaseFinding]:
             and member.look.obstacle
             and not found.state.record.deposal(member.cluster)
         ):
-            summary = f"the member of {found.name} at {member.cluster} cannot change its role"
+            summary = f"the member of database {found.name} at {member.cluster} cannot change its role"
             sentence = f"{summary}: {member.look.obstacle}."
             yield DatabaseFinding(
                 code="member-not-ready", member=member.cluster, summary=summary, sentence=sentence
@@ -336,13 +339,16 @@ def _behind(found: Situation, name: ClusterName) -> str:
     if is_early or (lag_s is not None and lag_s <= found.usual_lag_s(name)):
         return ""
     has = (
-        f"it has the writes until {clock_text(safe, now)}, and {found.lag_rule(name)}"
+        f"it has replicated the writes up to {clock_text(safe, now)}, and {found.lag_rule(name)}"
         if safe
-        else "it was not seen to follow the writer"
+        else "it has not been seen replicating from the writer"
     )
     if not found.answers_as(name, MemberRole.COPY):
-        return f"{has}. It does not answer as a copy: {found.silence(name)}"
-    return f"{has}. See to {'the archive that feeds it' if found.member(name).look.from_archive else 'its replication'}"
+        return f"{has}. It does not answer as a standby database: {found.silence(name)}"
+    return (
+        f"{has}. Check "
+        f"{'the WAL archive that it replays from' if found.member(name).look.from_archive else 'its replication'}"
+    )
 
 
 def _name(found: Situation, snapshot: Snapshot) -> Iterator[DatabaseFinding]:
@@ -355,11 +361,15 @@ def _name(found: Situation, snapshot: Snapshot) -> Iterator[DatabaseFinding]:
         or (isinstance(change, Refusal) and change.code == "zone-unreadable")
     ):
         return
-    summary = f"{dns.name} does not lead to the writer of {found.name}"
+    summary = f"{dns.name} does not point to the writer of {found.name}"
     if isinstance(change, Refusal):
         yield DatabaseFinding(code="writer-name", summary=summary, sentence=f"{change.sentence}.")
     else:
-        now = f"it leads to {change.before.values[0]}" if change.before else "it does not exist"
+        now = (
+            f"the DNS record points to {change.before.values[0]}"
+            if change.before
+            else "the DNS record does not exist"
+        )
         sentence = f"{summary} at {writer}: {now}."
         yield DatabaseFinding(
             code="writer-name",

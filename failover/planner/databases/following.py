@@ -51,7 +51,7 @@ def following_steps(
                         cluster=cluster,
                         restarted=tuple(one.workload for one in restarts),
                         needs=(*needs, *grown, *ids(restarts)),
-                        reason=f"{application.name} must work with the new writer in {cluster}",
+                        reason=f"{application.name} in {cluster} must work with the new database writer",
                     )
                 )
     return steps
@@ -110,5 +110,5 @@ def _restarts(
                 workload=ref,
                 mark=mark,
                 needs=needs,
-                reason=f"replaces the pods of {ref} in {cluster}, so that they connect anew",
+                reason=f"replaces the pods of {ref} in {cluster}, so that they reconnect to the database",
             )

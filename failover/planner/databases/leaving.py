@@ -17,7 +17,7 @@ PlanSome = Callable[[FleetView, tuple[Application, ...]], list[ApplicationSteps]
 def plan_with_followers(
     fleet: FleetView, concerned: tuple[Application, ...], plan_some: PlanSome
 ) -> list[ApplicationSteps]:
-    """The applications beside a lost writer are placed on their own, as if the rest of its region were lost too."""
+    """Plan the `beside` applications of a lost writer separately, as if the rest of the writer's region were lost too."""
     parts: dict[ApplicationName, ApplicationSteps] = {}
     for decision in fleet.decisions.values() if fleet.unplanned else ():
         if also := _left_behind(decision, fleet.sources):

@@ -68,8 +68,8 @@ def _kept_from_unfenced(fleet: FleetView, decision: Decision, parts: Parts) -> P
     if deposed is None:
         return {}
     sentence = (
-        f"the old writer of {found.name} at {deposed} may still take writes, so its region gets no clients: "
-        f"see `failover database status {found.name}`"
+        f"the old writer of {found.name} at {deposed} may still accept writes, so traffic cannot "
+        f"return to its region: see `failover database status {found.name}`"
     )
     refusal = found.refuse("unfenced", sentence)
     return {one.name: _left_out(parts[one.name], refusal) for one in found.applications if one.name in parts}
@@ -164,10 +164,15 @@ def _moved(fleet: FleetView, decision: Decision, parts: Parts) -> Parts:
     if isinstance(name, RecordChange) and found.database.dns is not None:
         build, zone = Builder(application=own.application), found.database.dns.zone
         records = build.change_records_in_parts(
-            fleet, zone, (name,), needs=steady, reason="the name follows the writer", adopt=True
+            fleet,
+            zone,
+            (name,),
+            needs=steady,
+            reason="points the database's DNS name at the writer",
+            adopt=True,
         )
         expired = build.wait_for_old_ttl(
-            records, then_shrinks=False, reason="resolvers may still give the old writer"
+            records, then_shrinks=False, reason="DNS resolvers may still return the old writer's address"
         )
         own, reached = replace(own, records=(name,), record_zones=(zone,)), (expired.id,)
         steps += [*records, expired]
@@ -195,9 +200,15 @@ def _stays_behind(fleet: FleetView, decision: Decision, part: ApplicationSteps) 
     )
     if not left and not part.plan.held_back:
         return None
-    sentence = f"its clients would stay at {', '.join(left)}, because no cluster beside {decision.target} can take them"
+    sentence = (
+        f"the application's traffic would stay at {', '.join(left)}, because no "
+        f"cluster in the region of {decision.target} can take it"
+    )
     if (decision.target, application.name) in fleet.snapshot.away and decision.target is not None:
-        sentence += f": it was moved away from there, and `failover failback region/{fleet.policy.fleet.region_of[decision.target]}` brings it back with the writer"
+        sentence += (
+            ": the application was moved away from that region, and `failover failback "
+            f"region/{fleet.policy.fleet.region_of[decision.target]}` brings it back with the writer"
+        )
     return next(iter(part.plan.held_back), None) or decision.situation.refuse("beside", sentence)
 
 
@@ -232,9 +243,12 @@ def _cautions(decision: Decision) -> Iterator[str]:
     found, target = decision.situation, decision.target
     assert target is not None
     if obstacle := found.member(target).look.commit_obstacle:
-        yield f"no commit will return at {target}, so the run ends partial: {obstacle}"
+        yield f"database commits will hang at {target}, so the run will end as `partial`: {obstacle}"
     if decision.way is Way.PLANNED and (wait_s := found.state.archive_wait_s(target)):
-        yield f"an archive feeds {target}: the run first waits up to {wait_s:g} s for a segment, while writes go on"
+        yield (
+            f"{target} replicates from a WAL archive: the run first waits up to "
+            f"{wait_s:g} s for a segment, while writes continue"
+        )
 
 
 def _notes(decision: Decision) -> tuple[str, ...]:
@@ -242,30 +256,37 @@ def _notes(decision: Decision) -> tuple[str, ...]:
     writer = found.state.writer
     assert target is not None
     if way is Way.PLANNED and found.manual:
-        return (f"you say that {target} is the writer now, and {writer} is not: failover cannot see that",)
+        return (
+            f"you confirm that {target} is the writer now, and {writer} is not: the manual driver cannot verify this",
+        )
     if way is Way.PLANNED:
         return (f"the writer moves to {target}: writes pause meanwhile, and none is lost",)
     if way is Way.RESTORED and found.writes(target) and decision.pins and (homes := found.state.record.homes):
-        return (f"{target} stays the writer: after this switch, no failback brings it back to {homes[0]}",)
+        return (
+            f"{target} stays the writer: after this command, a failback will no longer move the writer back to {homes[0]}",
+        )
     if way is Way.RESTORED:
         return (
             f"{target} is the writer"
             if found.writes(target)
-            else f"{target} writes again, and nothing is lost",
+            else f"{target} accepts writes again, and nothing is lost",
         )
     notes = [
         f"{target} becomes the writer: {found.may_be_lost(target)}"
         if not found.writes(target)
-        else f"only the writes of {target} count"
+        else f"only the writes at {target} are kept"
     ]
     notes += [f"the writer at {name} is stopped first" for name in decision.fences]
     for name in (one for one in decision.deposes if one not in decision.fences):
         then = (
-            "it is fenced as soon as it answers"
+            "it will be fenced as soon as it is reachable"
             if found.database.can_fence(name)
             else "failover cannot stop it"
         )
-        notes.append(f"the writer at {name} may still take writes, which are lost too; {then}")
+        notes.append(f"the writer at {name} may still accept writes, which will be lost too; {then}")
     if way is Way.UNFENCED and found.member(target).look.streaming:
-        notes.append(f"{target} says that it is still connected to its source: see first whether that runs")
+        notes.append(
+            f"the standby database at {target} reports that it is still connected to its "
+            "replication source: first check whether that source is still running"
+        )
     return tuple(notes)

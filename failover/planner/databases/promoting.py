@@ -21,7 +21,9 @@ def after_loss(found: Situation, sources: Collection[ClusterName]) -> Decision:
     writer, target = found.state.writer, found.best_copy(sources)
     assert writer is not None
     if target is None:
-        sentence = f"{found.name} has lost its writer at {writer}, and no copy answers that could take over"
+        sentence = (
+            f"{found.name} has lost its writer at {writer}, and no responding standby database can take over"
+        )
         return stays(found, found.refuse(NO_WRITER, sentence))
     fences = found.database.can_fence(writer) and found.member(writer).answers(found.now)
     fences = fences and writer not in found.assumed_down
@@ -49,28 +51,30 @@ def command_for_writer(found: Situation, copy: ClusterName) -> str:
 def _why_not(found: Situation, writer: ClusterName, target: ClusterName) -> str:
     state, now = found.state, found.now
     if found.database.promote is Promote.PERSON:
-        return "only a person promotes a copy (`promote: person`)"
+        return "the policy requires a person to promote a standby database (`promote: person`)"
     if found.member(writer).our_fault:
-        return f"failover cannot tell whether the writer lives: {found.member(writer).error}"
+        return f"failover cannot tell whether the writer is running: {found.member(writer).error}"
     if not found.assumed_down and (state.silent_s(now) < SILENT_S or state.may_be_electing(now)):
         return f"its writer at {writer} may answer again in a moment"
     if obstacle := found.member(target).look.obstacle:
-        return f"the copy at {target} cannot be promoted: {obstacle}"
+        return f"the standby database at {target} cannot be promoted: {obstacle}"
     if found.assumed_down and state.archive_wait_s(target) > found.database.max_lag_s:
-        return f"an archive feeds the copy at {target}, so it is mostly further behind than maxLag"
+        return f"the standby database at {target} replicates from a WAL archive, so its lag usually exceeds maxLag"
     lag_s = state.lag_s(target, now, since_mono=_failed_mono(found, writer))
     if not found.manual and (lag_s is None or lag_s > found.database.max_lag_s):
-        return f"the copy at {target} was not within maxLag when the failure began"
+        return f"the standby database at {target} was not known to be within maxLag when the failure began"
     for name in found.database.clusters:
         member = found.member(name)
         harmless = member.is_fenced or member.look.configured is MemberRole.COPY
         if name not in (writer, target) and (name in state.unfenced(now) or not harmless):
-            return f"the member at {name} may take writes too"
+            return f"the database member at {name} may also be accepting writes"
     return ""
 
 
 def _failed_mono(found: Situation, writer: ClusterName) -> float | None:
-    """The earliest moment at which the failure can have begun: the writer may have been out of our sight long before."""
+    """Return the earliest time at which the failure can have begun. The controller may have lost contact with the writer long
+    before.
+    """
     timing = found.policy.fleet.timing
     subjects = (
         Subject(cluster=writer, application=one) for one in (None, *(one.name for one in found.applications))
@@ -96,7 +100,7 @@ def _why_not_unfenced(found: Situation, writer: ClusterName, target: ClusterName
         one.since for one in verdicts if one is not None and one.kind is VerdictKind.DOWN and one.confirmed
     ]
     if len(down) < len(verdicts):
-        return f"region {region} shows signs of life, so its writer may still take writes"
+        return f"region {region} is not confirmed to be completely down, so its writer may still take writes"
     wait_s = max(
         database.after_s - (now.wall - max(down)).total_seconds(),
         database.after_s / 2 - found.state.silent_s(now),
@@ -104,7 +108,7 @@ def _why_not_unfenced(found: Situation, writer: ClusterName, target: ClusterName
     if wait_s > 0:
         return f"automation promotes {target} at {clock_text(now.wall_of(now.mono + wait_s), now)} at the earliest"
     if receives(found, target):
-        return f"the copy at {target} is still connected to the writer"
+        return f"the standby database at {target} may still be connected to the writer"
     return ""
 
 
@@ -115,7 +119,7 @@ def receives(found: Situation, cluster: ClusterName) -> bool:
 
 
 def by_person(found: Situation, target: ClusterName, overrides: Collection[str]) -> Decision:
-    """A person accepts the loss. Every other member that may write is fenced where that can be done, and deposed."""
+    """Decide on a manual promotion that accepts data loss. Every other member that may write is deposed, and fenced if possible."""
     state, now = found.state, found.now
     refusals = [
         one
@@ -151,7 +155,7 @@ def by_person(found: Situation, target: ClusterName, overrides: Collection[str])
 
 
 def _unfit(found: Situation, target: ClusterName) -> Refusal | None:
-    member, head = found.member(target), f"the member of {found.name} at {target}"
+    member, head = found.member(target), f"the member of database {found.name} at {target}"
     if found.manual:
         return None
     if not member.answers(found.now) or member.look.role is MemberRole.UNKNOWN:
@@ -161,7 +165,7 @@ def _unfit(found: Situation, target: ClusterName) -> Refusal | None:
     }
     expected = {found.state.seen.system} if found.state.seen.system else systems - {""}
     if member.look.system and expected - {member.look.system}:
-        sentence = f"{head} is another database than the other members: correct the policy, or clone it from the writer"
+        sentence = f"{head} has a different system identifier from the other members: correct the policy, or clone it from the writer"
         return found.refuse("copy-diverged", sentence)
     if member.look.obstacle:
         return found.refuse("member-not-ready", f"{head} cannot be promoted: {member.look.obstacle}")
@@ -173,7 +177,8 @@ def _writer_answers(found: Situation) -> Refusal | None:
     if writer is None or found.state.writing(found.now) != (writer,):
         return None
     sentence = (
-        f"the writer of {found.name} at {writer} answers: `failover database switch` moves it without loss"
+        f"the writer of {found.name} at {writer} is still responding: use "
+        "`failover database switch` to move it without data loss"
     )
     return found.refuse("writer-answers", sentence)
 
@@ -188,7 +193,10 @@ def _may_write(found: Situation, target: ClusterName) -> Refusal | None:
     assert writer is not None
     if found.is_lost(writer) or found.member(writer).is_fenced or is_seen_without_writer(found):
         return None
-    sentence = f"nothing shows that the writer of {found.name} at {writer} has stopped ({found.silence(writer)}): ask the database itself first"
+    sentence = (
+        f"there is no evidence that the writer of {found.name} at {writer} has stopped "
+        f"({found.silence(writer)}): check the database directly first"
+    )
     return found.refuse("writer-answers", sentence)
 
 
@@ -196,7 +204,10 @@ def _behind(found: Situation, target: ClusterName) -> Refusal | None:
     if found.manual or found.writes(target):
         return None
     if found.state.record.deposal(target) is not None or found.member(target).diverged:
-        sentence = f"the member of {found.name} at {target} has another history: it lacks all that the writer has written since"
+        sentence = (
+            f"the member of database {found.name} at {target} has diverged from the "
+            "writer: it lacks all that the writer has written since"
+        )
         return found.refuse("copy-behind", sentence)
     if (
         (best := found.best_copy()) not in (None, target)
@@ -204,7 +215,8 @@ def _behind(found: Situation, target: ClusterName) -> Refusal | None:
         and _is_further(found, best, target)
     ):
         return found.refuse(
-            "copy-behind", f"the copy of {found.name} at {best} has more writes than that at {target}"
+            "copy-behind",
+            f"the standby database of {found.name} at {best} has more writes than the one at {target}",
         )
     if (refusal := too_far_behind(found, target)) is not None:
         return found.refuse(refusal.code, f"{refusal.sentence}: {found.may_be_lost(target)}")

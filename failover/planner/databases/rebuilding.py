@@ -25,19 +25,25 @@ def why_by_hand(found: Situation, cluster: ClusterName) -> str:
     """Return why the driver cannot make this old writer a standby database, without a full stop; "" if it can."""
     driver, writer = found.database.driver, found.state.writer
     if driver is not Driver.PATRONI:
-        return "" if found.manual else f"The driver {driver} cannot discard that"
+        return "" if found.manual else f"The driver {driver} cannot discard those writes"
     member = found.member(cluster)
     if member.look.configured is MemberRole.COPY and member.look.source == writer:
-        return "Patroni is told to follow, and does not. Unless its log shows a rewind or a clone under way, it needs a new clone"
+        return (
+            "Patroni is configured to replicate from the writer, but is not replicating. Unless its log "
+            "shows a rewind or a clone in progress, the old writer needs a new clone"
+        )
     if not any(found.answers_as(cluster, role) for role in (MemberRole.WRITER, MemberRole.COPY)):
         if found.database.can_fence(cluster):
-            return "Patroni rewinds only a member that runs, and this one must not start as a writer"
-        return "Patroni rewinds only a member that runs: start it where no client reaches it"
+            return "Patroni can only rewind a running member, and this member must not start as a writer"
+        return "Patroni can only rewind a running member: start the old writer where no client can reach it"
     timeline = member.look.timeline
     if writer is not None and timeline is not None and timeline == found.member(writer).look.timeline:
-        return f"Both are on timeline {timeline}, so Patroni would rewind nothing"
+        return f"The old and the new writer are both on timeline {timeline}, so Patroni would rewind nothing"
     if not member.look.may_rewind:
-        return "Patroni rewinds nothing until you run `patronictl edit-config -s postgresql.use_pg_rewind=true` there"
+        return (
+            "Patroni will not rewind the old writer until you run `patronictl "
+            "edit-config -s postgresql.use_pg_rewind=true` there"
+        )
     return ""
 
 
@@ -46,7 +52,7 @@ def steps_by_hand(found: Situation, deposed: Deposed, writer: ClusterName) -> li
     steps = {Driver.AURORA_GLOBAL: _of_aurora, Driver.PATRONI: of_patroni}.get(
         found.database.driver, _of_cloudnative_pg
     )
-    last = ("Wait until it follows the writer", found.watch_command(deposed.cluster))
+    last = ("Wait until the rebuilt member replicates from the writer", found.watch_command(deposed.cluster))
     return [
         line
         for number, (sentence, *commands) in enumerate((*steps(found, deposed, writer), last), 1)
@@ -57,7 +63,8 @@ def steps_by_hand(found: Situation, deposed: Deposed, writer: ClusterName) -> li
 def _of_aurora(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
     if found.member(writer).look.detached:
         yield (
-            f"{writer} has left the global cluster, so AWS rebuilds nothing. Take a snapshot of the old writer, and delete it",
+            f"{writer} has left the global cluster, so AWS will not rebuild the old writer. Take "
+            "a snapshot of the old writer, then delete the old writer",
         )
         yield (
             f"Create a global cluster from {found.database.member(writer).name}, add a secondary in the old region, and name both in the policy",
@@ -82,18 +89,19 @@ def _of_machines(found: Situation, deposed: Deposed, writer: ClusterName) -> Ite
         ),
     )
     yield (
-        "On one instance, make it a standby cluster, and pause Patroni. If it archives its log, give it a new folder now",
+        "On one instance, configure the old writer as a standby cluster, and pause Patroni. If "
+        "the cluster archives its WAL, configure a new archive folder now",
         f"{shlex.join(('patronictl', 'edit-config', '--force', *settings))} && patronictl pause --wait",
     )
     clone = shlex.join(("pg_basebackup", f"--host={host}", f"--port={source.port}", "--checkpoint=fast"))
     yield (
-        f"On every instance, clone the writer. The old data stays in PGDATA.{old}, so the disk needs room for both",
+        f"On every instance, clone the writer. The old data stays in PGDATA.{old}, so the disk needs space for both",
         (
             f'{clone} --pgdata="${{PGDATA:?}}.new" && touch "$PGDATA.new/standby.signal" && {{ pg_ctl stop || ! pg_ctl status; }} && '
             f'mv "$PGDATA" "$PGDATA.{old}" && mv "$PGDATA.new" "$PGDATA"'
         ),
     )
-    yield ("On one instance, let Patroni start them", "patronictl resume --wait")
+    yield ("On one instance, resume Patroni so that it starts all instances", "patronictl resume --wait")
 
 
 def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
@@ -107,7 +115,8 @@ def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) ->
     lifted = {"metadata": {"annotations": {"failover/fenced-replicas": None}}, "spec": {"replicas": replicas}}
     yield (TOOLS,)
     yield (
-        "Stop its instances. Snapshot their volumes if you need them. If it archives its log, give it a new folder, and keep the old one",
+        "Stop the old writer's instances. Snapshot their volumes if you need them. If they "
+        "archive WAL, configure a new archive folder, and keep the old one",
         _kubectl(found, cluster, "scale", "statefulset", name, "--replicas=0"),
         _kubectl(
             found,
@@ -122,14 +131,16 @@ def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) ->
     )
     yield (
         (
-            "Write Patroni's state as that of a new standby cluster. If that state is in etcd or Consul, the file stays empty: then set "
-            f"`standby_cluster` by `patronictl edit-config`, delete the keys `initialize` and `leader` and the volume claims, and scale it to {replicas}"
+            "Generate a file with the Patroni state of a new standby cluster. If Patroni keeps its "
+            "state in etcd or Consul, the file stays empty: in that case, set `standby_cluster` with "
+            "`patronictl edit-config`, delete the keys `initialize` and `leader` and the volume "
+            f"claims, and scale the StatefulSet to {replicas}"
         ),
         f"{_kubectl(found, cluster, 'get', 'configmaps,endpoints', '--output=json')} | {jq} {shlex.quote(_standby_filter(source.host.rstrip('.'), source.port))} >{state}",
     )
     claims = '.items[] | select(.metadata.name | sub("-[0-9]+$"; "") | IN($set[0] | .spec.volumeClaimTemplates[].metadata.name + "-" + .metadata.name))'
     yield (
-        "Store that state, delete its volume claims, and only then start it",
+        "Apply that state, delete the old writer's volume claims, and only then start its StatefulSet",
         " && ".join(
             (
                 f"{_kubectl(found, cluster, 'replace', '--filename')} {state}",
@@ -141,9 +152,11 @@ def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) ->
 
 
 def _standby_filter(host: str, port: int) -> str:
-    """For jq. Patroni gives the objects that hold its state the labels by which it finds its pods.
+    """Build a jq filter that turns Patroni's state into that of a new standby cluster. The state objects have the labels of
+    Patroni's pods.
 
-    An empty instance that still holds the key `leader` would write `initialize` again, and then wait for ever.
+    The key `leader` is deleted, because an empty instance that still holds it would write `initialize` again, and then wait
+    forever.
     """
     kept = ".failover_restore_command"
     return " | ".join(
@@ -179,21 +192,25 @@ def _of_cloudnative_pg(found: Situation, deposed: Deposed, writer: ClusterName) 
     yield (TOOLS,)
     if look.from_archive:
         yield (
-            f"Take a base backup of the writer at {writer}, from which the copy will recover",
+            f"Take a base backup of the writer at {writer}, from which the standby database will recover",
             *_backup(found, writer, server),
         )
     yield (
-        f"Write its new manifest, as a copy of {source}. If it has an archive, it gets the new serverName {server}, and the old archive stays",
+        f"Generate a manifest that makes the old writer a standby database of {source}. If it has an "
+        f"archive, it gets the new serverName {server}, and the old archive is kept",
         f"{present} | jq {shlex.quote(_copy_filter(source, server, entry, look.from_archive))} >{new} && test -s {new} && mv {new} {file}",
     )
     yield (
-        "Snapshot its volumes if you need them. If GitOps delivers this Cluster, suspend that, and give Git the new `bootstrap`, `replica` and serverName. Then replace it",
+        "Snapshot the old writer's volumes if you need them. If GitOps delivers this Cluster, suspend the sync, and "
+        "commit the new `bootstrap`, `replica` and serverName to Git. Then replace the Cluster",
         f"test -s {file} && {_kubectl(found, cluster, 'delete', CLUSTERS, name, '--cascade=foreground', '--ignore-not-found')}",
         _kubectl(found, cluster, "create", "--filename") + f" {file}",
     )
     others = [(one, found.database.member(one).name) for one in found.database.clusters if one != cluster]
     yield (
-        "Tell the other members that serverName; repeat a command that meets a conflict. If they stream with certificates that the operator has made for it, copy its new ones to them",
+        "Set the new serverName in the other database members; repeat any command that fails "
+        "with a conflict. If they stream with certificates that the operator generated for the "
+        "replaced Cluster, copy its new certificates to them",
         *(
             f"{_kubectl(found, at, 'get', CLUSTERS, its, '--output=json')} | jq {shlex.quote(entry)} | {_kubectl(found, at, 'replace', '--filename=-')}"
             for at, its in others
@@ -225,7 +242,9 @@ def _backup(found: Situation, writer: ClusterName, name: str) -> tuple[str, str]
 
 
 def _entry_filter(own: str, server: str) -> str:
-    """For jq: the member's entry in `externalClusters` names the new archive, for the built-in barman or for the plugin."""
+    """Build a jq filter that points the member's `externalClusters` entry at the new archive, for the built-in barman or the
+    plugin.
+    """
     archive = f".spec.externalClusters[] | select(.name == {json.dumps(own)}) | (.barmanObjectStore, .plugin.parameters)"
     return f"({archive} | objects | .serverName) = {json.dumps(server)}"
 

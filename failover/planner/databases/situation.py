@@ -17,13 +17,13 @@ from failover.model.time import Now
 from failover.model.verdict import Judgement
 
 NO_WRITER = "no-writer"
-"""The code of each refusal that the condition of the same name tells people about."""
+"""The code of refusals that the `no-writer` condition reports."""
 OVERRIDABLE = ("copy-behind", "writer-answers")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Situation:
-    """`assumed_down`: clusters that a what-if plan takes for lost."""
+    """One database's policy, observed state and cluster health. `assumed_down`: clusters that a what-if plan treats as lost."""
 
     database: Database
     state: DatabaseState
@@ -103,11 +103,11 @@ class Situation:
         )
 
     def lag_rule(self, cluster: ClusterName) -> str:
-        """That limit as a clause, such as "maxLag is 30 s"."""
+        """Describe the lag limit as a clause, such as "maxLag is 30 s"."""
         limit_s, wait_s = self.usual_lag_s(cluster), self.state.archive_wait_s(cluster)
         if not wait_s:
             return f"maxLag is {limit_s:g} s"
-        rule = "maxLag is" if self.database.sets_max_lag else "its limit is"
+        rule = "maxLag is" if self.database.sets_max_lag else "the lag limit is"
         return f"{rule} {limit_s:g} s, with an archive_timeout of {wait_s - ARCHIVING_S:g} s"
 
     def settled_s(self) -> float:
@@ -130,7 +130,10 @@ class Situation:
         if member.answers(self.now) and member.is_fenced:
             return "it is fenced"
         if member.answers(self.now) and member.look.role is not MemberRole.UNKNOWN:
-            return f"it answers as {'a ' * (member.look.role is not MemberRole.STOPPED)}{member.look.role}"
+            return (
+                "it answers as "
+                f"{'a ' * (member.look.role is not MemberRole.STOPPED)}{'standby database' if member.look.role is MemberRole.COPY else member.look.role}"
+            )
         return (
             member.error.removeprefix(f"{cluster}: ")
             or member.look.detail
@@ -162,11 +165,12 @@ class Situation:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Decision:
-    """`target`: the member beside which the plan puts applications. `way`: how it becomes the writer; None if nothing moves.
+    """Whether and how a plan moves a database's writer.
 
-    `refusal`: why the writer stays although it should move. `prepares`: replicas are added at the target all the same.
-    `asked`: the request concerns the database itself, and not only an application beside it. `pins`: a command that names the
-    present writer keeps it there, so that no failback returns it.
+    `target`: the member in whose region the plan puts `beside` applications. `way`: how it becomes the writer; None if nothing
+    moves. `refusal`: why the writer stays although it should move. `prepares`: replicas are still added at the target. `asked`:
+    the request concerns the database itself, not only one of its applications. `pins`: a command that names the current writer
+    keeps it there, so that no failback moves it.
     """
 
     situation: Situation

@@ -38,13 +38,17 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
         automatic = decision.way is Way.UNFENCED and found.mode is Mode.AUTO
         after = f"{found.database.after_s:g} s"
         if found.database.driver is Driver.AURORA_GLOBAL and found.database.after_s < ESTIMATE_AGE_MAX_S:
-            after = f"{found.database.after_s:g} to {ESTIMATE_AGE_MAX_S:g} s, once CloudWatch shows that it receives nothing"
+            after = f"{found.database.after_s:g} to {ESTIMATE_AGE_MAX_S:g} s, once CloudWatch shows that replication has stopped"
         who = f"automation promotes {copy} after {after}" if automatic else f"a person has to promote {copy}"
-        then = f"{who}, and {found.may_be_lost(copy)}" if copy is not None else "no copy could take over"
+        then = (
+            f"{who}, and {found.may_be_lost(copy)}"
+            if copy is not None
+            else "no standby database could take over"
+        )
         if copy is not None and (wait_s := found.state.archive_wait_s(copy)):
-            then += f"; an archive feeds {copy}, so a loss can take the writes of {wait_s:g} s"
+            then += f"; {copy} replicates from a WAL archive, so an outage can lose the last {wait_s:g} s of writes"
         if copy is not None and (obstacle := found.member(copy).look.commit_obstacle):
-            then, automatic = f"{then}; no commit would return there: {obstacle}", False
+            then, automatic = f"{then}; commits would hang there: {obstacle}", False
         yield LostWriter(
             database=found.database.name,
             writer=writer,
