@@ -42,7 +42,7 @@ def _reach(plan: Plan, policy: Policy) -> tuple[str, ...]:
         verb = "are adopted unchanged" if plan.run_kind is RunKind.ADOPTION else "change"
         listed = ", ".join(sorted(names)) or "none"
         return (
-            f"{plan.run_kind} of {plan.domain}: {len(names)} names {verb} ({listed}); no replica moves",
+            f"{plan.run_kind} of {plan.domain}: {len(names)} DNS names {verb} ({listed}); no replica moves",
             *_last_serving(plan, policy),
         )
     sentences = [
@@ -92,7 +92,7 @@ def _deployed(plan: Plan) -> tuple[str, ...]:
 def _removed(plan: Plan) -> tuple[str, ...]:
     """Return sentences that count the objects that are deleted, and those that failover stops managing."""
     steps = [step for step in plan.steps if isinstance(step, ObjectStep)]
-    words = {ObjectAction.DELETE: "deleted", ObjectAction.RELEASE: "let go"}
+    words = {ObjectAction.DELETE: "deleted", ObjectAction.RELEASE: "released from management"}
     found = [
         _counted("object", len(some), word, {step.cluster for step in some})
         for action, word in words.items()
@@ -110,7 +110,7 @@ def _counted(what: str, number: int, done: str, clusters: Collection[ClusterName
 
 
 def _last_serving(plan: Plan, policy: Policy) -> list[str]:
-    """Warns of names that one cluster alone serves afterwards: losing it would be an outage."""
+    """Warn of DNS names that only one cluster serves afterwards, because losing that cluster would be an outage."""
     owner = {
         (record_type, value): cluster
         for (record_type, cluster), values in published_values(policy.fleet.clusters).items()
@@ -134,7 +134,7 @@ def totals(kind: RunKind, parts: Sequence[ApplicationPlan]) -> str:
     acting = [part for part in parts if part.left_out is None]
     lost, replaced = sum(part.lost for part in acting), sum(part.replaced for part in acting)
     records = sum(len(part.records) for part in acting)
-    verbs = {RunKind.FAILBACK: "return", RunKind.REBALANCE: "move", RunKind.PREPARATION: "are prepared"}
+    verbs = {RunKind.FAILBACK: "return", RunKind.REBALANCE: "move", RunKind.PREPARATION: "are pre-scaled"}
     moved = (
         f"{replaced} of {lost} replicas {verbs.get(kind, 'are replaced')}"
         if lost

@@ -111,9 +111,9 @@ class FleetView:
         return verdict is not None and verdict.control.state is SignalState.UP
 
     def serves(self, cluster: ClusterName) -> bool:
-        """Clients are served there: a quorum says so, or the few vantages that can vote all reach it.
+        """Whether the cluster serves clients: a quorum says so, or the few vantages that can vote all reach it.
 
-        A person who overrides `not-healthy` knows better, except where a quorum sees it down.
+        With `--override not-healthy`, a cluster counts as serving unless a quorum sees it down.
         """
         verdict = self.verdicts.get(cluster)
         if verdict is None or cluster in self.request.assume_down:
@@ -266,7 +266,9 @@ class FleetView:
         return (started := self.started_at(application, cluster)) is not None and started > lately
 
     def started_at(self, application: Application, cluster: ClusterName) -> datetime | None:
-        """When a move that has not returned started the application in this cluster, which was empty; None if none did."""
+        """Return when a move that still awaits failback started the application in this previously empty cluster; None if none
+        did.
+        """
         ends = (
             item.finished_at
             for item in self.snapshot.displacements
@@ -454,7 +456,9 @@ def in_window(application: Application, name: str) -> Application:
 def published_values(
     entries: Iterable[ClusterEntry],
 ) -> dict[tuple[RecordType, ClusterName], tuple[str, ...]]:
-    """Values that DNS publishes for each cluster, by record type, in canonical form. A member's value is its cluster's name."""
+    """Return the canonical values that DNS publishes for each cluster, by record type. A routing record's value is its cluster's
+    name.
+    """
     values: dict[tuple[RecordType, ClusterName], tuple[str, ...]] = {}
     for entry in entries:
         hostname = (entry.hostname,) if entry.hostname else ()

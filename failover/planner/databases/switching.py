@@ -13,7 +13,7 @@ from failover.planner.databases.situation import NO_WRITER, Decision, Situation,
 def planned_move(found: Situation, candidates: Sequence[ClusterName], overrides: Collection[str]) -> Decision:
     """Choose the first candidate that can become the writer. If none can, the decision has the first candidate's refusal."""
     if not candidates:
-        sentence = f"{found.name} has no member at a cluster that could take its writer"
+        sentence = f"database {found.name} has no member in an eligible cluster that could become the writer"
         return stays(found, found.refuse("no-copy", sentence))
     decisions = [_to(found, name, overrides) for name in candidates]
     return next((one for one in decisions if one.refusal is None), decisions[0])
@@ -35,7 +35,7 @@ def _to(found: Situation, target: ClusterName, overrides: Collection[str]) -> De
         and not found.member(state.writer).look.commit_obstacle
     ):
         refusal = found.refuse(
-            "member-not-ready", f"no commit of {found.name} would return at {target}: {obstacle}"
+            "member-not-ready", f"commits to database {found.name} would hang at {target}: {obstacle}"
         )
     behind = None if refusal or awaits_first_segment(found, target) else too_far_behind(found, target)
     if refusal := refusal or (None if "copy-behind" in overrides else behind):
@@ -62,8 +62,8 @@ def two_writers(found: Situation) -> Refusal | None:
         return None
     keep = found.state.writer or writing[0]
     sentence = (
-        f"{found.name} has two writers, at {' and '.join(writing)}: decide whose writes count, such as by "
-        f"`{found.promote_command(keep)}`"
+        f"{found.name} has two writers, at {' and '.join(writing)}: decide which writer's data "
+        f"to keep, for example with `{found.promote_command(keep)}`"
     )
     return found.refuse("two-writers", sentence)
 
@@ -71,25 +71,30 @@ def two_writers(found: Situation) -> Refusal | None:
 def _not_ready(found: Situation, cluster: ClusterName) -> Refusal | None:
     look = found.member(cluster).look
     why = look.obstacle or (look.unsteady and f"{look.unsteady}; try again when that is over")
-    sentence = f"the member of {found.name} at {cluster} cannot change its role now: {why}"
+    sentence = f"the member of database {found.name} at {cluster} cannot change its role now: {why}"
     return found.refuse("member-not-ready", sentence) if why else None
 
 
 def _not_following(found: Situation, target: ClusterName) -> Refusal | None:
-    member, head = found.member(target), f"the member of {found.name} at {target}"
+    member, head = found.member(target), f"the member of database {found.name} at {target}"
     if found.state.record.deposal(target) is not None:
-        sentence = f"{head} was the writer, and is no copy yet: `{found.rejoin_command(target)}`"
+        sentence = f"{head} was the writer, and is not a standby database yet: rejoin it with `{found.rejoin_command(target)}`"
         return found.refuse("copy-diverged", sentence)
     if found.manual:
         return None
     if not found.answers_as(target, MemberRole.COPY):
-        return found.refuse("no-copy", f"{head} does not answer as a copy: {found.silence(target)}")
+        return found.refuse(
+            "no-copy", f"{head} does not answer as a standby database: {found.silence(target)}"
+        )
     if member.diverged:
         return found.refuse(
-            "copy-diverged", f"{head} is no copy: {member.diverged}. Save its data, and clone it anew"
+            "copy-diverged",
+            f"{head} is not a valid standby of the writer: {member.diverged}. Save its data, and re-clone it",
         )
     if not member.follows and not awaits_first_segment(found, target):
-        return found.refuse("no-copy", f"{head} was not seen to follow the writer: mend its replication")
+        return found.refuse(
+            "no-copy", f"{head} has not been seen replicating from the writer: fix its replication"
+        )
     return None
 
 
@@ -110,11 +115,11 @@ def too_far_behind(found: Situation, target: ClusterName) -> Refusal | None:
     if found.manual or (lag_s is not None and lag_s <= limit_s):
         return None
     how = (
-        "was never seen to be current"
+        "has never been seen to catch up with the writer"
         if lag_s is None
         else f"is {lag_s:.0f} s behind, and {found.lag_rule(target)}"
     )
-    return found.refuse("copy-behind", f"the copy of {found.name} at {target} {how}")
+    return found.refuse("copy-behind", f"the standby database of {found.name} at {target} {how}")
 
 
 def _without_writer(found: Situation, target: ClusterName) -> Decision:
@@ -123,11 +128,14 @@ def _without_writer(found: Situation, target: ClusterName) -> Decision:
     if way is None:
         writer = found.state.writer
         why = (
-            f"its writer at {writer} does not answer as one: {found.silence(writer)}"
+            f"its writer at {writer} does not answer as a writer: {found.silence(writer)}"
             if writer
-            else "no member writes"
+            else "none of its members is known to be the writer"
         )
-        sentence = f"{found.name} cannot move without loss, because {why}. See `failover database status {found.name}`"
+        sentence = (
+            f"database {found.name} cannot be switched over without risking data loss, "
+            f"because {why}. See `failover database status {found.name}`"
+        )
         return stays(found, found.refuse(NO_WRITER, sentence))
     if obstacle := found.member(target).look.obstacle:
         return stays(found, found.refuse("member-not-ready", f"{found.name} at {target}: {obstacle}"))

@@ -29,7 +29,7 @@ def left_out_together(parts: Sequence[ApplicationPlan]) -> tuple[ApplicationPlan
 
 
 def _because(part: ApplicationPlan, cause: ApplicationPlan, refusal: Refusal) -> Refusal:
-    sentence = f"it moves only together with {cause.application}: {refusal.sentence}"
+    sentence = f"{part.application} moves only together with {cause.application}: {refusal.sentence}"
     return replace(refusal, application=part.application, sentence=sentence)
 
 

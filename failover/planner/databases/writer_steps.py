@@ -32,7 +32,7 @@ DEMOTED_FOLLOWS_S = 120.0
 
 @dataclass(slots=True)
 class Chain:
-    """Steps of which each needs the one before. `needs`: what the next one waits for."""
+    """Builds a sequence of steps, each depending on the previous one. `needs`: the dependencies of the next step."""
 
     database: Database
     part: ApplicationName
@@ -89,7 +89,7 @@ class Chain:
 
     def fence(self, cluster: ClusterName) -> None:
         self.change(DatabaseAction.FENCE, cluster, f"stops the writer at {cluster}")
-        self.wait(Until.STOPPED, cluster, f"no instance at {cluster} may run any more")
+        self.wait(Until.STOPPED, cluster, f"all database instances at {cluster} must have stopped")
 
 
 def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
@@ -112,21 +112,29 @@ def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
             chain.wait(
                 Until.CAUGHT_UP,
                 target,
-                f"the copy at {target} must still follow before writes pause",
+                f"the standby database at {target} must still be replicating before writes are paused",
                 archive_s=archive_s,
             )
         if found.writes(former) or record.handover is None:
             chain.change(
-                DatabaseAction.DEMOTE, former, f"{former} stops writing, and becomes a copy", other=target
+                DatabaseAction.DEMOTE,
+                former,
+                f"{former} stops accepting writes, and becomes a standby database",
+                other=target,
             )
-            chain.wait(Until.DEMOTED, former, f"{former} must tell its last position")
-        chain.wait(Until.LAST_POSITION, target, f"{target} must have every write", archive_s=archive_s)
+            chain.wait(Until.DEMOTED, former, f"the old writer at {former} must report its last WAL position")
+        chain.wait(
+            Until.LAST_POSITION,
+            target,
+            f"the standby database at {target} must have every write",
+            archive_s=archive_s,
+        )
     for name in decision.fences:
         chain.fence(name)
     reason = f"{target} {'stays' if found.writes(target) else 'becomes'} the writer"
     other = None if record.pending and writer == target else former
     chain.change(DatabaseAction.PROMOTE, target, reason, other=other, way=way, deposes=decision.deposes)
-    chain.wait(Until.STEADY, target, f"{target} must answer as a steady writer")
+    chain.wait(Until.STEADY, target, f"the database at {target} must be stable and answer as the writer")
     return chain
 
 
@@ -146,7 +154,12 @@ def follow_steps(decision: Decision, needs: tuple[StepId, ...]) -> list[Step]:
     database, target, steps = decision.situation.database, decision.target, list[Step]()
     for name, _ in _copies_to_redirect(decision):
         chain = Chain(database, part_name(database.name), needs)
-        chain.change(DatabaseAction.FOLLOW, name, f"the copy at {name} follows {target}", other=target)
+        chain.change(
+            DatabaseAction.FOLLOW,
+            name,
+            f"reconfigures the standby database at {name} to replicate from {target}",
+            other=target,
+        )
         steps += chain.steps
     return steps
 
@@ -162,8 +175,8 @@ def follow_notes(decision: Decision) -> Iterator[str]:
         deposed = source in decision.deposes or found.state.record.deposal(source) is not None
         if deposed and source not in decision.fences and not found.member(source).is_fenced:
             yield (
-                f"the copy at {name} will follow {decision.target}: writes that it receives from {source} at the "
-                f"last moment are erased there, and remain only at {source}"
+                f"the copy at {name} (a standby database) will replicate from {decision.target}: writes that it receives "
+                f"from {source} at the last moment are erased there, and remain only at {source}"
             )
 
 
@@ -174,7 +187,7 @@ def new_copy_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step,
     found, former = decision.situation, decision.situation.state.writer
     database, chain = found.database, Chain(found.database, part_name(found.database.name), needs)
     if decision.way is Way.PLANNED and database.driver.demotes_first and former is not None:
-        reason = f"{former} must follow {decision.target} as a copy"
+        reason = f"{former} must replicate from {decision.target} as a standby database"
         chain.wait(
             Until.FOLLOWS,
             former,
@@ -196,7 +209,7 @@ def commit_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step, .
         chain.wait(
             Until.COMMITS,
             target,
-            f"commits must return at {target}",
+            f"database commits must succeed at {target}",
             FORESEEN_S if look.commit_obstacle else None,
         )
     return chain.steps
@@ -213,11 +226,15 @@ def name_change(found: Situation, snapshot: Snapshot, writer: ClusterName) -> Re
     zone = next((one for one in snapshot.zones if one.zone == dns.zone), None)
     if zone is None:
         return found.refuse(
-            "zone-unreadable", f"zone {dns.zone} could not be read, so {dns.name} cannot follow the writer"
+            "zone-unreadable",
+            f"zone {dns.zone} could not be read, so {dns.name} cannot be pointed at the writer",
         )
     held, wanted = zone.find(dns.name, RecordType.CNAME), dns.leading_to(database.member(writer))
     if held is not None and not leads_to_a_member(database, held):
-        sentence = f"{dns.name} leads to {', '.join(held.values)}, which is no member's host: correct the policy, or delete the record"
+        sentence = (
+            f"{dns.name} points to {', '.join(held.values)}, which is not the host of any "
+            "database member: correct the policy, or delete the record"
+        )
         return found.refuse("own-names", sentence)
     return (
         None if held is not None and held.values == wanted.values else RecordChange(before=held, after=wanted)

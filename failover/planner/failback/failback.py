@@ -50,7 +50,7 @@ class Return:
     part: ApplicationSteps
     targets: Targets
     withheld: frozenset[ClusterName]
-    """Returning clusters that a name lists, and that get no clients."""
+    """Returning clusters that the policy lists for a DNS name, but that get no traffic yet."""
 
 
 def plan_failback(
@@ -196,7 +196,7 @@ def _below_floor(fleet: FleetView, application: Application, targets: Targets, r
         if why := _not_carried(fleet, application, target, ramp, serving):
             refusal = Refusal(
                 code="capacity-floor",
-                sentence=f"{some(serving)} stays in the names: without it, {why}",
+                sentence=f"cannot remove {some(serving)} from DNS: after the removal, {why}",
                 application=application.name,
                 overridable=True,
             )
@@ -222,7 +222,10 @@ def _not_carried(
     after = service(now.after(ramp.net), need, target.goal, floor=floor)
     if service(now, need, ready, floor=floor).served - after.served < OVERLOAD_MAX:
         return ""
-    return f"{after.capacity} replicas of {target.ref} would get clients that need {sum(after.needed.values())}; add replicas first"
+    return (
+        f"{after.capacity} replicas of {target.ref} would receive traffic that needs "
+        f"{sum(after.needed.values())} replicas; add replicas first"
+    )
 
 
 def emptied(fleet: FleetView, application: Application, targets: Targets) -> frozenset[ClusterName]:

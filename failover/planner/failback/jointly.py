@@ -1,4 +1,4 @@
-"""Plans the failback or the `sync` of several applications together, so that none blocks capacity ("room") that another needs."""
+"""Plans the failback or the `sync` of several applications together, so that none blocks capacity that another needs."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -52,7 +52,8 @@ def _with_regained(
     refusals = (
         Refusal(
             code="capacity-floor",
-            sentence=f"{name} gets its replicas back last; `failover sync {plan.application}` then sends it clients",
+            sentence=f"{name} gets its replicas back only at the end of this run; run `failover sync "
+            f"{plan.application}` afterwards to send traffic there",
             application=plan.application,
         )
         for name in late
@@ -139,7 +140,8 @@ def _handing_over(
             fits += room.take(cluster, target.workload, state, lacking - fits)
             if fits < lacking:
                 notes.append(
-                    f"{cluster} has room for {fits} of the {lacking} replicas of {target.ref} that {owner.name} gave up"
+                    f"{cluster} has capacity for {fits} of the {lacking} replicas of {target.ref} "
+                    f"that {owner.name} needs to return to its baseline"
                 )
             if fits:
                 target.goal[cluster] += fits
@@ -157,7 +159,9 @@ def _handing_over(
     needs = ids(step for step in part.steps if isinstance(step, ScaleStep) and step.phase is Phase.RELEASE)
     steps = (
         build.regain(
-            row, needs=needs, reason=f"{row.owner} gets back what it gave up for {row.made_room_for}"
+            row,
+            needs=needs,
+            reason=f"scales {row.owner} back up, using the capacity that {row.made_room_for} frees",
         )
         for row in rows
     )

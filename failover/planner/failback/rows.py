@@ -28,9 +28,9 @@ def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
         if cluster in homes_of(fleet) and after:
             reason = f"original cluster: {'already runs' if after == state.wanted else 'back to'} {after}"
         elif after > state.wanted:
-            reason = f"gets {after - state.wanted} that are missing"
+            reason = f"adds missing replicas: {after - state.wanted}"
         elif cluster in changes:
-            what = "cannot start all" if cluster in target.stuck else "substitute"
+            what = "some replicas cannot start" if cluster in target.stuck else "replacement replicas"
             reason = f"{what}: removes {state.wanted - after}, keeps {after}"
         else:
             reason = f"keeps {after}"
@@ -54,23 +54,26 @@ def notes_of(fleet: FleetView, application: Application, target: Target) -> Iter
         if state is None:
             continue
         if cluster in homes_of(fleet) and state.wanted and row.resting:
-            yield f"{cluster} runs {state.wanted} replicas of {ref} again: duplicates until the substitute clusters shrink"
+            yield (
+                f"{cluster} runs {state.wanted} replicas of {ref} again: these are duplicates until "
+                "the replacement replicas in other clusters are removed"
+            )
         if cluster in homes_of(fleet) and not (target.single or state.autoscaler or application.beside):
             yield from _lowered_baseline(fleet, application, target, cluster)
         if lacking := target.no_room.get(cluster):
-            yield f"{cluster} has no room yet for {lacking} of its {goal + lacking} replicas of {ref}"
+            yield f"{cluster} has no free capacity yet for {lacking} of its {goal + lacking} replicas of {ref}"
         if goal > row.resting and row.added > 0 and not target.single:
             if not may_change(fleet, cluster):
                 yield f"{cluster} is unreachable and keeps its {state.wanted} replicas of {ref}"
             elif target.others_away:
                 yield f"{cluster} keeps {goal - row.resting} more replicas of {ref} for another lost cluster"
         if goal and cluster in changes and changes[cluster].added <= 0 and state.autoscaler is not None:
-            yield f"{cluster} shrinks through its autoscaler {state.autoscaler.name}"
+            yield f"{cluster} is scaled down by its autoscaler {state.autoscaler.name}"
     for cluster in runs_elsewhere(fleet, target)[0] if target.single else ():
         if target.replicas.at(cluster).added <= 0:
-            yield f"{cluster} also runs {ref}, though no run started it there; it stops first"
+            yield f"{cluster} also runs {ref}, although failover did not start it there; that instance is stopped first"
         home = writer_homes(fleet, target)[0]
-        yield f"{ref} stops in {cluster} and starts in {home} with the data that lie there: failover copies none"
+        yield f"{ref} stops in {cluster} and starts in {home} with the data that is already there: failover does not copy data"
 
 
 def _lowered_baseline(
@@ -81,10 +84,10 @@ def _lowered_baseline(
     usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(home, 0)
     if max(row.resting, target.goal[home]) >= LEAST_READY * usual:
         return
-    outcome = "its clients may overload it" if target.goal[home] else "it gets no clients"
+    outcome = "traffic may overload that cluster" if target.goal[home] else "that cluster gets no traffic"
     yield (
-        f"warning: the baseline of {target.ref} in {home} was lowered from {usual} to {row.resting} replicas, so {outcome}. "
-        f"If that is not meant, scale it to {usual} there with `kubectl scale`"
+        f"warning: the baseline of {target.ref} in {home} was lowered from {usual} to {row.resting} replicas, so "
+        f"{outcome}. If that is not intended, scale the workload to {usual} there with `kubectl scale`"
     )
 
 
@@ -131,7 +134,7 @@ def missing_workload_refusals(
 
 
 def capacity_of(fleet: FleetView, application: Application, targets: Targets) -> tuple[int, int]:
-    """(demand, capacity after the run), both in replicas of all workloads."""
+    """Return the demand and the capacity after the run, both in replicas summed over all workloads."""
     demand, capacity = 0, 0
     for target in targets.values():
         total = sum(

@@ -59,9 +59,9 @@ def failback_steps(
             build,
             change,
             needs,
-            "its replicas cannot start here, and run elsewhere"
+            "these replicas cannot start in this cluster, and run elsewhere instead"
             if (change.cluster, change.state.ref) in stuck
-            else "no open move needs these replicas",
+            else "these replicas are no longer needed as replacements for another cluster",
         )
     ]
     return (*first, *writing, *rolled_out, *records, *others, *release)
@@ -69,14 +69,14 @@ def failback_steps(
 
 def _additions(fleet: FleetView, target: Target) -> list[Resize]:
     return [
-        Resize.of(change.cluster, change.state, change.after, "restores the intended replicas")
+        Resize.of(change.cluster, change.state, change.after, "restores the desired replica count")
         for change in changes_of(fleet, target)
         if change.added > 0
     ]
 
 
 def _stops(fleet: FleetView, writer: Target) -> list[Resize]:
-    """A single writer stops wherever it runs outside its target."""
+    """Return the scale-downs that stop a single writer wherever it runs outside its target."""
     reason = "a single writer stops before it starts in its original cluster"
     return [
         Resize(
@@ -107,7 +107,7 @@ def _awaited(fleet: FleetView, application: Application, targets: Collection[Tar
 def _wait_for_originals(
     build: Builder, name: str, rows: Iterable[ReadyTarget], needs: tuple[StepId, ...]
 ) -> list[Step]:
-    """Waits until these replicas are ready. No step without any."""
+    """Return a step that waits until these replicas are ready, or no step if there are none."""
     targets = list(rows)
     reason = "clients return once the original clusters are ready"
     return [build.wait_ready(name, targets, needs=needs, reason=reason)] if targets else []

@@ -1,3 +1,3 @@
-"""Computes an application's desired ("intended") state and its drift ("differences"). Plans aim at that state, and `status`
-reports the drift.
+"""Computes an application's desired state (`Intended`) and its drift (`Difference`). Plans aim at that state, and `status` reports
+the drift.
 """
