@@ -243,7 +243,7 @@ def _left_behind(fleet: FleetView, application: Application) -> Iterator[Differe
                 code="left-behind",
                 subject=f"{name}@{cluster}",
                 application=name,
-                sentence=f"{cluster} has left the placement of {name}, and keeps its workloads",
+                sentence=f"{cluster} is no longer in the placement of {name}, but still has its workloads",
                 command=f"failover prune {name} --cluster {cluster}",
             )
     for cluster in sorted({one for one, _ in fleet.snapshot.left_running} & fleet.entries.keys()):
@@ -254,8 +254,8 @@ def _left_behind(fleet: FleetView, application: Application) -> Iterator[Differe
                 code="left-behind",
                 subject=f"{name}@{cluster}",
                 application=name,
-                sentence=f"{cluster} has left the placement of {name}, and still runs {some(refs)}. Once no DNS name "
-                "holds that cluster, remove the workload there with the tool that deploys it",
+                sentence=f"{cluster} is no longer in the placement of {name}, but still runs {some(refs)}. Once no DNS name "
+                "points to that cluster, remove the workload there with the tool that deploys it",
                 command=f"failover explain {name}",
             )
 
@@ -268,11 +268,11 @@ def _of_cron_jobs(fleet: FleetView, application: Application) -> Iterator[Differ
                 one for one in move.leaves if (seen := fleet.inventories[one].cron_job(move.ref)) and seen.due
             ]
             if not move.resumes:
-                how = f"is due in {some((*clusters[:1], *due))}, and so runs more than once"
+                how = f"is enabled in {some((*clusters[:1], *due))}, and so runs more than once"
             elif due:
-                how = f"is due in {some(due)}, and {move.home} serves {application.name}"
+                how = f"is enabled in {some(due)}, but should run in {move.home}, which serves {application.name}"
             else:
-                how = "is due in no cluster that can be asked"
+                how = "is not enabled in any reachable cluster"
             yield Difference(
                 code="cron-job",
                 subject=str(move.ref),
@@ -286,9 +286,9 @@ def _of_event_consumers(fleet: FleetView, application: Application) -> Iterator[
     for move in consumer_moves(fleet, application, empty_part(application)):
         if all(is_known(fleet, application, one) for one in (*move.resumes, *move.pauses)):
             how = (
-                f"is paused in {some(move.resumes)}, where {application.name} serves"
+                f"is paused in {some(move.resumes)}, where {application.name} serves traffic"
                 if move.resumes
-                else f"takes events in {some(move.pauses)}, where {application.name} does not serve"
+                else f"consumes events in {some(move.pauses)}, where {application.name} does not serve traffic"
             )
             yield Difference(
                 code="event-consumer",
@@ -315,10 +315,14 @@ def _of_versions(fleet: FleetView, application: Application) -> Iterator[Differe
 
     if newer := with_newer_version(fleet, application):
         known = all(fleet.snapshot.other_versions[one, name].in_manifests for one in newer)
-        sentence = f"{some(newer)} got a version of {name} after the store's backup, and it stays. " + (
-            "The manifests have that version: deploy them, so that failover records it"
-            if known
-            else "The manifests have another version: push the latest manifests before the next deploy"
+        sentence = (
+            f"a version of {name} was deployed to {some(newer)} after the backup that "
+            "the store was restored from, and is left in place. "
+            + (
+                "The manifests have that version: deploy them, so that failover records it"
+                if known
+                else "The manifests have another version: push the latest manifests before the next deploy"
+            )
         )
         yield difference(
             "newer-version", sentence, f"failover deploy {name}" if known else f"failover diff {name}"
@@ -349,7 +353,7 @@ def _of_versions(fleet: FleetView, application: Application) -> Iterator[Differe
         held = [one for one in plan_renewal(fleet, application, old, ()).refusals if one.code != VERSION]
         sentence = f"{some(old)} {'lacks' if len(old) == 1 else 'lack'} version {release.version} of {name} in {objects}"
         if unknown := next((others[one].unknown for one in old if others[one].unknown), ()):
-            sentence += f"; no cluster has its value of {unknown[0]}, so only a deploy can bring it"
+            sentence += f"; the value of {unknown[0]} for that version is not available in any cluster, so only a deploy can restore it"
             yield difference("old-version", sentence, f"failover deploy {name}")
             return
         yield difference(

@@ -29,7 +29,7 @@ from failover.planner.records.switching import (
 def intended_answers(
     fleet: FleetView, application: Application, name: DNSName, duties: Duties
 ) -> frozenset[str]:
-    """The values that the clients of any name should get."""
+    """Return the values that a DNS name should resolve to, whether it has plain or routing records."""
     held = current_set(fleet, name)
     if held is not None and switches(name, held):
         return frozenset(intended_set(fleet, application, name, held, duties).answered)

@@ -28,7 +28,7 @@ def missing_workloads(fleet: FleetView, application: Application) -> tuple[Workl
 
 
 def _lacks(fleet: FleetView, cluster: ClusterName, ref: WorkloadRef) -> bool:
-    """A lost cluster counts with its last inventory, as it does for its replicas. Any other needs a recent one."""
+    """Whether the cluster is known to lack the workload. A lost cluster's last inventory counts; other clusters need a recent one."""
     state = fleet.read_state(cluster, ref)
     if state is None or state.exists:
         return False

@@ -72,7 +72,7 @@ def of_name(
         yield from (replace(found, command=command) for found in _dead_address(one, current, current))
     elif held is None:
         key = (name.zone, application.name, absolute_name(name.name), name.record_type.value)
-        sentence = f"{name.label} does not exist, and {some(one.clusters(goal))} can serve {application.name}"
+        sentence = f"DNS record {name.label} does not exist, although {some(one.clusters(goal))} can serve {application.name}"
         if goal:
             yield one.difference("name-deleted" if key in fleet.snapshot.owned else "name-missing", sentence)
     elif is_ours(fleet, application.name, name) or one.clusters(current):  # else it is not ours to replace
@@ -89,7 +89,10 @@ def _of_values(
     if moving:  # the run may have switched them on itself, unless the zone's memory shows otherwise
         on = [found.value for found in held.resting if found.overwritten and found.value in on]
     if on:
-        sentence = f"somebody has switched {some(one.clusters(on))} on again in {what}; it was moved away from, and no failback has returned it"
+        sentence = (
+            f"somebody has re-enabled {some(one.clusters(on))} in DNS record {what}; traffic "
+            "was moved away from there, and has not been failed back"
+        )
         yield one.difference("member-on", sentence, f"failover dns repair {name.zone}")
     dead = list(_dead_address(one, current, goal))
     yield from dead
@@ -97,18 +100,23 @@ def _of_values(
     leaving = (value for value in current - goal if value not in on and not held.is_standby(value))
     if departed := [c for c in one.clusters(leaving) if c not in failing and should_leave(name, duties, c)]:
         yield one.difference(
-            "name-holds", f"{what} holds {some(departed)}, which the policy does not list for it"
+            "name-holds",
+            f"DNS record {what} points to {some(departed)}, which the policy does not list for it",
         )
     light = [c for c in one.clusters(light_values(fleet, name, held)) if duties.get(c) is Duty.SERVES]
     if lacking := [c for c in one.clusters(goal - current) if c not in emptied]:
         yield one.difference(
-            "name-lacks", f"{what} lacks {some(lacking)}, which can serve {application.name}"
+            "name-lacks", f"DNS record {what} lacks {some(lacking)}, which can serve {application.name}"
         )
     elif light:
-        yield one.difference("name-lacks", f"{what} gives {some(light)} less than its resting weight")
+        yield one.difference(
+            "name-lacks", f"DNS record {what} gives {some(light)} less than its baseline weight"
+        )
     elif switches(name, held) and (left := _left_switched(one, held)):
         yield one.difference(
-            "name-lacks", f"{what} has {some(left)} switched, although no open move needs that"
+            "name-lacks",
+            f"DNS record {what} still has temporary routing settings for {some(left)}, "
+            "although no evacuation or drain requires them",
         )
 
 
@@ -148,8 +156,8 @@ def _beside_a_copy(one: _Name, current: frozenset[str]) -> Iterator[Difference]:
         return
     if apart := [name for name in one.clusters(current) if region_of[name] != region_of[writer]]:
         sentence = (
-            f"{one.name.label} sends clients to {some(apart)}, but {application.name} is served only beside the writer of "
-            f"{found.name}, which is at {writer}"
+            f"{one.name.label} sends clients to {some(apart)}, but {application.name} must be served in "
+            f"the same region as the writer of {found.name}, which is at {writer}"
         )
         yield one.difference("dead-address", sentence, found.switch_command(writer), apart)
 
@@ -242,16 +250,18 @@ def _of_dropped_name(fleet: FleetView, key: NameKey, owner: ApplicationName) -> 
         one for one in clusters if fleet.kind(one).no_longer_serves and fleet.verdicts[one].confirmed
     )
     remedy = (
-        "list it there again, or change it in its zone. A release only ends the watch, and its clients go on failing"
+        "add the DNS name to the policy again, or change the record in its zone. Releasing the name "
+        "only stops failover from monitoring it, and its clients keep failing"
         if dead
-        else "list it there again, delete it in its zone, or release it"
+        else "add the DNS name to the policy again, delete the record in its zone, or "
+        "release it so that failover stops managing it"
     )
     if clusters:
         yield Difference(
             code="dead-address" if dead else "name-dropped",
             subject=subject_of(key),
             application=owner,
-            sentence=f"{held.label} has left the policy, and still sends clients to {some(dead or clusters)}; {remedy}",
+            sentence=f"{held.label} is no longer in the policy, but still sends clients to {some(dead or clusters)}; {remedy}",
             command=release_command(key[1]),
             failing=dead,
         )
@@ -266,7 +276,8 @@ def _of_former_members(owner: ApplicationName, key: NameKey, held: RecordSet) ->
             code="name-dropped",
             subject=subject_of(key),
             application=owner,
-            sentence=f"{held.name} has left the policy with {some(switched)} still switched; list it there again until the "
-            f"failback, set what the TXT record {memory_name(*held.key)} remembers, or release it as it is",
+            sentence=f"{held.name} is no longer in the policy, but failover's routing changes for {some(switched)} are still "
+            "in effect; add the DNS name to the policy again until the failback, restore the settings saved in the "
+            f"TXT record {memory_name(*held.key)}, or release the name as it is",
             command=release_command(key[1]),
         )

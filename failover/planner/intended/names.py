@@ -74,7 +74,9 @@ def duties_of(
     outlook: AfterPlan = AS_IT_IS,
     clusters: Collection[ClusterName] = (),
 ) -> Duties:
-    """The duty of each cluster that one of the application's names lists. `clusters`: asks about these instead, listed or not."""
+    """Return whether each cluster listed for the application's DNS names should get traffic. `clusters`: use these instead, listed
+    or not.
+    """
     running = [
         one
         for one in carriers_of(fleet, application)
@@ -109,7 +111,10 @@ def _duty(
     needed: Collection[WorkloadRef],
     outlook: AfterPlan,
 ) -> Duty:
-    """`running`: the workloads that carry clients and run somewhere. `needed`: those without which a cluster serves nobody."""
+    """Decide whether one cluster should get traffic.
+
+    `running`: the workloads that answer clients and run somewhere. `needed`: the workloads that a cluster requires to serve.
+    """
     returns = cluster in outlook.returning
     away = not returns and (cluster, application.name) in fleet.snapshot.away
     if fleet.kind(cluster).no_longer_serves:

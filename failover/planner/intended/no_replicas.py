@@ -55,8 +55,9 @@ def of_no_replicas(fleet: FleetView, application: Application) -> Iterator[Diffe
             code="no-replicas",
             subject=name,
             application=name,
-            sentence=f"{names} leads to no replica of {name}; {some(str(one.ref) for one in workloads)} "
-            f"has 0 replicas in {some(failing)}. {advice}",
+            sentence=f"no replica of {name} serves {names}; "
+            f"{some((str(one.ref) for one in workloads))} has 0 replicas in "
+            f"{some(failing)}. {advice}",
             command=f"failover {'deploy' if deployed else 'explain'} {name}",
             failing=tuple(failing),
         )

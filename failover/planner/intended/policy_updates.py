@@ -18,7 +18,7 @@ from failover.planner.intended.missing_workloads import missing_workloads
 Listings = Mapping[tuple[ClusterName, str, str], frozenset[str]]
 """The names of the workloads by cluster, kind and namespace. A list that could not be read has no entry."""
 SIMILAR = 0.6
-"""From this ratio of `difflib` on, two names count as alike. `web` and `web-v2` have 0.67."""
+"""Two names count as similar at this `difflib` ratio or above. `web` and `web-v2` have 0.67."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

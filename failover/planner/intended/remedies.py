@@ -32,7 +32,7 @@ def without_futile_sync(
         return differences
     reason = next(
         (one.sentence for one in part.plan.held_back),
-        "no cluster that may take the replicas has free capacity",
+        "no eligible cluster has free capacity for the replicas",
     )
     return [
         replace(

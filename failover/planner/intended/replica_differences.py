@@ -119,7 +119,7 @@ def of_replicas(fleet: FleetView, application: Application, targets: Targets) ->
                 code="misplaced-replicas",
                 subject=str(ref),
                 application=name,
-                sentence=f"the single writer {ref} does not run in {cluster}, where it has its baseline",
+                sentence=f"the single writer {ref} does not run in {cluster}, where it normally runs",
                 command=f"failover failback cluster/{cluster}",
             )
     if torn:
@@ -141,7 +141,7 @@ def _barred(fleet: FleetView, application: Application, targets: Targets) -> Ite
                     code="misplaced-replicas",
                     subject=f"{name}@{cluster}",
                     application=name,
-                    sentence=f"{cluster} lacks {target.ref}, and cannot get it: {why}",
+                    sentence=f"{cluster} lacks {target.ref}, which cannot be created there: {why}",
                     command=f"failover deploy {name}",
                 )
                 return
@@ -170,12 +170,17 @@ def _of_workload(fleet: FleetView, application: Application, target: Target) -> 
         what = counted(sum(more.values()), "replica")
         return "misplaced-replicas", f"{name} runs {what} of {ref} in {some(fewer)} instead of {some(more)}"
     if fewer and name not in fleet.snapshot.suspected:
-        what = counted(sum(fewer.values()), "replica") if any(fewer.values()) else "a raised minimum"
-        return "surplus-replicas", f"{name} has {what} of {ref} in {some(fewer)} that no open move needs"
+        what = (
+            counted(sum(fewer.values()), "replica") if any(fewer.values()) else "a raised autoscaler minimum"
+        )
+        return (
+            "surplus-replicas",
+            f"{name} has {what} of {ref} in {some(fewer)} that no evacuation or drain still needs",
+        )
     if target.no_room and not fleet.snapshot.away and not target.replicas.derived:
         what = counted(sum(target.no_room.values()), "replica")
         return (
             "misplaced-replicas",
-            f"{name} runs {what} of {ref} elsewhere, because {some(target.no_room)} has no room for them",
+            f"{name} runs {what} of {ref} elsewhere, because {some(target.no_room)} has no free capacity for them",
         )
     return None

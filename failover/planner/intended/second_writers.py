@@ -33,7 +33,9 @@ def of_second_writers(fleet: FleetView, application: Application) -> Iterator[Di
 
 
 def _runs_in(fleet: FleetView, application: Application, workload: Workload, cluster: ClusterName) -> bool:
-    """Pods that terminate do not count, and neither does the last inventory of a cluster that has stopped answering."""
+    """Whether the workload runs there. Terminating pods do not count, nor does the last inventory of a cluster that stopped
+    answering.
+    """
     state = fleet.state(cluster, workload.ref)
     if state is None or not state.wanted or not (state.pods or state.ready) or not fleet.fresh(cluster):
         return False

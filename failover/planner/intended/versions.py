@@ -114,8 +114,9 @@ def _without_newer(
     """
     for cluster in sorted(clusters.difference(newer)):
         sentence = (
-            f"{cluster} lacks the version of {application.name} that {some(newer)} got after the store's backup: "
-            f"`failover deploy {application.name}` with its manifests brings it"
+            f"{cluster} lacks the version of {application.name} that was deployed to "
+            f"{some(newer)} after the backup that the store was restored from: run `failover "
+            f"deploy {application.name}` with that version's manifests"
         )
         refusal = Refusal(code="version", sentence=sentence, application=application.name, overridable=True)
         if not fleet.overridden(refusal):
