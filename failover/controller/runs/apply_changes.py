@@ -53,7 +53,9 @@ from failover.model.steps import ScaleStep
 Completed = Callable[[Intent, Effect], Sequence[Entry]]
 """Further journal entries for a change that landed. A scale step is done at once, a record change must be verified first."""
 
-RAN_OUT = "the lease or the readiness reading expired before the change was sent; nothing was sent"
+RAN_OUT = (
+    "the leader's lease or the latest readiness check expired before the change was sent; nothing was sent"
+)
 
 OVERTAKEN = "the run was stopped before the change was sent; nothing was sent"
 
@@ -233,9 +235,10 @@ async def _record(
     if entries:
         await context.append([(run.id, entry) for entry in entries])
     if fenced:
-        await halt(context, run, refuse("epoch", f"a fence refuses our epoch: {fenced}"))
+        await halt(context, run, refuse("epoch", f"a fence rejects this controller's epoch: {fenced}"))
         context.require_operator_review(
-            f"a fence holds a newer epoch, so another controller has acted: {fenced}; check that, then `failover resume`",
+            "a fence holds a newer epoch, so another controller has made changes: "
+            f"{fenced}; check that controller, then run `failover resume`",
             run=run.id,
         )
 

@@ -33,14 +33,14 @@ class CronJobSteps:
         context, progress = self._context, run.steps[step.id]
         state = await self._read(step.cluster, step.object)
         if isinstance(state, TargetError):
-            await self._block(run, step, TARGET_ERROR, f"it cannot be read: {state}")
+            await self._block(run, step, TARGET_ERROR, f"{step.object} cannot be read: {state}")
             return
         context.blocked_steps.target_answers(run.id, [step.id])
         reached, entries = state.due is not step.suspend, list[Entry]()
         if progress.state is StepState.INTENDED and progress.intent is not None:
             entries.append(settled(progress.intent, landed=reached, note=f"read back: {_word(state)}"))
         if reached:
-            entries.append(done(step.id, f"it is {_word(state)}"))
+            entries.append(done(step.id, f"{step.object} is {_word(state)}"))
         elif not state.exists:
             refusal = Refusal(
                 code="missing-object", sentence=f"{step.object} does not exist in {step.cluster}"
@@ -63,7 +63,14 @@ class CronJobSteps:
             others = await self._of_others(step)
             if not any(one is None or one.due for one, _ in others.values()):
                 await self._context.append(
-                    [(run.id, done(step.id, "it is due nowhere else by now, and stays"))]
+                    [
+                        (
+                            run.id,
+                            done(
+                                step.id, "not suspended, because no other cluster runs this CronJob any more"
+                            ),
+                        )
+                    ]
                 )
                 return
         await self._send(run, step, state, None)
@@ -75,12 +82,12 @@ class CronJobSteps:
                 # No step suspends it there, so a wait would only keep the application busy.
                 refusal = Refusal(
                     code="due-elsewhere",
-                    sentence=f"{step.object} is due in {name}, which has joined since the plan",
+                    sentence=f"{step.object} is active in {name}, which joined the fleet after the plan was made",
                 )
                 await self._context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
                 return
             if (other is None or other.due) and (answers or name not in step.despite):
-                why = "is due" if answers and other else "may be due"
+                why = "is still active" if answers and other else "may still be active"
                 await self._block(run, step, "due-elsewhere", f"{step.object} {why} in {name}")
                 return
             if other and answers and other.forbids_overlap and other.running and name not in step.despite:
@@ -141,12 +148,12 @@ class CronJobSteps:
         verdict = context.judgement.of_cluster(step.cluster)
         lost = isinstance(state, TargetError) and verdict is not None and verdict.kind.no_longer_serves
         if waited_s >= SETTLE_S and not isinstance(state, TargetError) and not runs:
-            await context.append([(run.id, done(step.id, "it holds up no other run"))])
-        elif lost or waited_s > step.deadline_s or (runs and is_stopping(run)):
-            why = "it still runs" if runs else f"it cannot be read: {state}"
-            sentence = (
-                f"{step.reason}, but after {waited_s:.0f} s {why}. It stays suspended until `failover sync`"
+            await context.append(
+                [(run.id, done(step.id, "no running Job blocks resuming the CronJob elsewhere"))]
             )
+        elif lost or waited_s > step.deadline_s or (runs and is_stopping(run)):
+            why = "a Job is still running" if runs else f"the CronJob cannot be read: {state}"
+            sentence = f"{step.reason}, but after {waited_s:.0f} s {why}. The CronJob stays suspended until `failover sync`"
             refusal = Refusal(code="job-runs", sentence=sentence)
             await context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
         else:
@@ -158,7 +165,7 @@ class CronJobSteps:
         """Returns the CronJob's state, or the read error."""
         observed, port = self._context.observed, self._context.ports.clusters.get(cluster)
         if port is None or cluster in observed.identity_mismatches:
-            return TargetError(f"{cluster} is not open", target=cluster)
+            return TargetError(f"the controller has no usable connection to {cluster}", target=cluster)
         try:
             async with asyncio.timeout(READ_S):
                 state = await port.read_cron_job(ref, with_jobs=with_jobs)
@@ -175,4 +182,4 @@ class CronJobSteps:
 
 
 def _word(state: CronJobState) -> str:
-    return state_word(state.ref, suspended=state.suspended) if state.exists else "not there"
+    return state_word(state.ref, suspended=state.suspended) if state.exists else "absent"

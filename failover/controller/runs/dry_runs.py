@@ -44,7 +44,7 @@ class DryRuns:
         if tried is not None:
             refusal = self._tries.pop(key).result()
             if refusal is None:
-                return StepDone(step=step.id, note="none is refused")
+                return StepDone(step=step.id, note="all objects passed the dry run")
             waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
             if waited > _patience_s(step, refusal):
                 return StepFailed(step=step.id, refusal=refusal)
@@ -79,7 +79,7 @@ class DryRuns:
         except Forbidden as error:
             return Refusal(code="target-rejects", sentence=str(error))
         except (TargetError, TimeoutError) as error:
-            sentence = f"the objects of {step.cluster} cannot be tried: {str(error) or 'no answer in time'}"
+            sentence = f"cannot dry-run the objects in {step.cluster}: {str(error) or 'no answer in time'}"
             return Refusal(code=SILENT, sentence=sentence)
         early = any(isinstance(one, DryRunStep) and one.awaits_webhooks and one.id != step.id for one in left)
         found = (
@@ -97,7 +97,7 @@ class DryRuns:
         if not wanted:
             return ()
         if port is None:
-            raise TimeoutError("it is not open")
+            raise TimeoutError("the controller has no connection to the cluster")
         async with asyncio.timeout(ANSWER_MAX_S):
             return await port.compare_objects(step.application, wanted, context.ledger.rows(step.cluster))
 
@@ -118,14 +118,14 @@ def _as_tried(step: ObjectStep, body: str, *, replaced: bool) -> tuple[WantedObj
 
 
 def _refusal(step: ObjectStep, state: ObjectState) -> Refusal | None:
-    rest = f"; nothing more of this version goes to {step.cluster}"
+    rest = f"; the rest of this version is not applied to {step.cluster}"
     renamed = state.ref != step.object
     if state.refused and not (renamed and "exceeded quota" in state.refused):  # its predecessor still counts
         why = state.refused.replace(state.ref.name, step.object.name)
         return Refusal(code="target-rejects", sentence=f"{step.cluster} refuses {step.object}: {why}{rest}")
     if state.conflicts and not step.force:
         first = state.conflicts[0]
-        sentence = f"{first.field} of {step.object} in {step.cluster} belongs to {first.manager}{rest}"
+        sentence = f"{first.field} of {step.object} in {step.cluster} belongs to the field manager {first.manager}{rest}"
         return Refusal(code="conflict", sentence=sentence, overridable=True)
     return None
 

@@ -36,7 +36,9 @@ class ObjectRounds(ABC):
         context = self._context
         steps = [action.step for action in actions if isinstance(action.step, ObjectStep)]
         if cluster not in context.ports.clusters:
-            refusal = Refusal(code="target-missing", sentence=f"{cluster} is not open")
+            refusal = Refusal(
+                code="target-missing", sentence=f"the controller has no connection to {cluster}"
+            )
             await context.append([(run.id, StepFailed(step=step.id, refusal=refusal)) for step in steps])
             return
         if lacking := await lacking_secret(context, run, cluster):
@@ -51,7 +53,7 @@ class ObjectRounds(ABC):
         try:
             wanted, events = await self._sort_out(run, cluster, steps, unsettled)
         except (TargetError, TimeoutError) as error:
-            why = f"its objects cannot be read: {error or type(error).__name__}"
+            why = f"the cluster's objects cannot be read: {error or type(error).__name__}"
             for step in steps:
                 context.block_step(run, step.id, Refusal(code=TARGET_ERROR, sentence=why))
             await context.ports.clock.sleep(RETRY_READ_S)

@@ -67,7 +67,7 @@ class ObjectSteps(ObjectRounds):
         for step in steps:
             state, intent = states.get(step.object), run.steps[step.id].intent
             if state is None:
-                sentence = f"the controller no longer has the contents of {step.object}; `failover deploy` brings them again"
+                sentence = f"the controller no longer has the contents of {step.object}; run `failover deploy` to supply them again"
                 events.append(
                     StepFailed(step=step.id, refusal=Refusal(code="no-contents", sentence=sentence))
                 )
@@ -79,7 +79,7 @@ class ObjectSteps(ObjectRounds):
                     events.append(
                         settled(intent, landed=True, note="read back: it had been applied", found=state)
                     )
-                events.append(done(step.id, "it is as it should be"))
+                events.append(done(step.id, "the object is up to date"))
             elif step.id in unsettled and intent is not None:
                 events.append(settled(intent, landed=False, note="read back: it had not been applied"))
             elif refusal := _impossible(step, state, ours=ours):
@@ -142,10 +142,12 @@ def _impossible(step: ObjectStep, state: ObjectState, *, ours: bool) -> Refusal 
         )
         return Refusal(code="missing-object", sentence=sentence)
     if state.exists and state.uid != step.uid and not (step.force or ours):
-        sentence = f"{step.object} in {step.cluster} was made by somebody else meanwhile, and is left alone"
+        sentence = f"{step.object} in {step.cluster} was created by somebody else after the plan was made, and is left alone"
         return Refusal(code="not-ours", sentence=sentence)
     if state.conflicts and not step.force:
         first = state.conflicts[0]
-        sentence = f"{first.field} of {step.object} in {step.cluster} belongs to {first.manager}"
+        sentence = (
+            f"{first.field} of {step.object} in {step.cluster} belongs to the field manager {first.manager}"
+        )
         return Refusal(code="conflict", sentence=sentence, overridable=True)
     return None

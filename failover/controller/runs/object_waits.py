@@ -21,7 +21,7 @@ ReadinessByObject = dict[ObjectRef, Readiness]
 
 
 class ObjectWaits:
-    """The readings of the objects that runs wait for."""
+    """Reads the readiness of the objects that runs wait for."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -29,12 +29,12 @@ class ObjectWaits:
         self._rounds: dict[
             tuple[RunId, StepId, ClusterName], tuple[asyncio.Task[ReadinessByObject], ReadinessByObject]
         ] = {}
-        """For steps that wait for many objects: the reading under way in each cluster, and the last one."""
+        """For steps that wait for many objects: the read in progress in each cluster, and the last result."""
 
     def check(self, run: Run, step: WaitObjectStep) -> StepDone | StepFailed | None:
         """Returns the step's result from the latest read, or None while the step still waits."""
         if step.assumed:
-            return StepDone(step=step.id, note=f"{run.actor} says that it has succeeded")
+            return StepDone(step=step.id, note=f"{run.actor} has declared that {step.object} succeeded")
         key = (run.id, step.id)
         reading = self._readings.get(key)
         if reading is not None and not reading.done():
@@ -47,7 +47,7 @@ class ObjectWaits:
         return None
 
     def latest(self, run: Run, step: WaitReadyStep) -> dict[tuple[ClusterName, ObjectRef], Readiness | None]:
-        """The last reading of each object of the step, None before the first. Starts the next readings."""
+        """Returns the last known readiness of each object of the step, None before the first read. Starts the next reads."""
         found: dict[tuple[ClusterName, ObjectRef], Readiness | None] = {}
         for cluster in dict.fromkeys(name for name, _ in step.objects):
             key, refs = (run.id, step.id, cluster), [ref for name, ref in step.objects if name == cluster]
@@ -62,12 +62,12 @@ class ObjectWaits:
         return found
 
     def forget(self, run: Run, step: WaitReadyStep) -> None:
-        """Ends the readings for a step that is over."""
+        """Cancels the reads of a step that has ended."""
         for key in [key for key in self._rounds if key[:2] == (run.id, step.id)]:
             self._rounds.pop(key)[0].cancel()
 
     async def stop(self) -> None:
-        """Cancel all readings."""
+        """Cancels all reads."""
         await cancel_and_wait(*self._readings.values(), *(task for task, _ in self._rounds.values()))
         self._readings.clear()
         self._rounds.clear()
@@ -89,21 +89,22 @@ class ObjectWaits:
         await context.ports.clock.sleep(pause_s)
         owned, port = context.ledger.owned.get(cluster, {}).get(ref), context.ports.clusters.get(cluster)
         if owned is None or port is None:
-            return Readiness(progress=Progress.UNKNOWN, detail="it is no longer ours")
+            return Readiness(progress=Progress.UNKNOWN, detail="the object is no longer managed by failover")
         try:
             async with asyncio.timeout(ANSWER_MAX_S):
                 return await port.readiness_of(owned)
         except (TargetError, TimeoutError) as error:
             return Readiness(
-                progress=Progress.PENDING, detail=f"it cannot be read: {error or type(error).__name__}"
+                progress=Progress.PENDING,
+                detail=f"the object cannot be read: {error or type(error).__name__}",
             )
 
     def _ended(self, run: Run, step: WaitObjectStep, found: Readiness) -> StepDone | StepFailed | None:
         ref, what = step.object, f"{step.object} in {step.cluster}"
         waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
         if not found.holds_up:
-            usual = "it has succeeded" if ref.is_job else "it is ready"
-            usual = "it is applied" if found.progress is Progress.APPLIED else usual
+            usual = "the Job has succeeded" if ref.is_job else "the object is ready"
+            usual = "the object is applied" if found.progress is Progress.APPLIED else usual
             return (
                 None
                 if found.tentative and waited < SETTLE_S

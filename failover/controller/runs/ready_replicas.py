@@ -24,7 +24,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.steps import Step
 
 VALID_S = 5.0
-"""How long a removal may rely on a reading, counted from the request to the last byte of the removal (I9, I10)."""
+"""How long a removal may rely on a readiness read, counted from that request to the last byte of the removal (I9, I10)."""
 
 ANSWER_MAX_S = 30.0
 """How long other reads wait for an answer."""
@@ -47,7 +47,7 @@ class WorkloadReading(NamedTuple):
     def ready(self, ref: WorkloadRef) -> int | str:
         """Ready replicas of a workload, or why they are unknown."""
         if self.error or ref not in self.states:
-            return self.error or "it was left out of the answer"
+            return self.error or "the workload was missing from the API server's response"
         return self.states[ref].ready if self.states[ref].exists else 0
 
 
@@ -170,11 +170,11 @@ class ReadinessReader:
         ports, verdict = self._context.ports, self._context.judgement.of_cluster(cluster)
         error = ""
         if verdict is None or (not verdict.serves and has_endpoint(self._context.policy.fleet, cluster)):
-            error = "it does not serve"
+            error = "the cluster is not known to serve traffic"
         elif cluster in self._context.observed.identity_mismatches:
-            error = "its kubeconfig reaches another cluster"
+            error = "the cluster's kubeconfig points to a different cluster"
         elif cluster not in ports.clusters:
-            error = ports.closed.get(cluster, "it is not open")
+            error = ports.closed.get(cluster, "the controller has no connection to the cluster")
         if error:
             return WorkloadReading(self._now(), {}, error)
         return await self.read(run, cluster, refs, max_age_s=max_age_s, within_s=VALID_S)

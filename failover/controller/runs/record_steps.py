@@ -80,7 +80,9 @@ class RecordSteps:
             return
         zone = self._context.ports.zones.get(step.zone)
         if zone is None:
-            refusal = Refusal(code="target-missing", sentence=f"zone {step.zone} is not open")
+            refusal = Refusal(
+                code="target-missing", sentence=f"the controller has no connection to zone {step.zone}"
+            )
             await self._context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
         elif isinstance(action, Observe):
             await self._verify(run, step, zone)
@@ -138,11 +140,11 @@ class RecordSteps:
         if isinstance(sent, Refusal):
             return (
                 intent,
-                f"{note}; it may still land, because no newer fence could be written: {sent.sentence}",
+                f"{note}; the change may still be applied later, because no newer fence could be written: {sent.sentence}",
             )
         intent, effect = sent
         if effect.result.landed:
-            return intent, f"{note}; a newer fence prevents it from landing later"
+            return intent, f"{note}; a newer fence prevents the change from being applied later"
         if effect.result is EffectResult.UNKNOWN:
             await self._context.append([(run.id, recorded(self._context, intent, effect))])
             return None, ""  # read back like any other
@@ -221,7 +223,7 @@ class RecordSteps:
             intent=IntentId(f"{run.id}/{step.id}/none"),
             step=step.id,
             result=EffectResult.UNCHANGED,
-            detail="the records and their fence already are as intended",
+            detail="the records and their fence are already up to date",
         )
         await self._context.append([(run.id, event)])
 
@@ -337,7 +339,9 @@ class RecordSteps:
         elif _as_intended(step, state) or run.steps[step.id].attempts >= ATTEMPTS_MAX:
             await context.ports.clock.sleep(VERIFY_EVERY_S)
         else:
-            sentence = f"zone {step.zone}: the provider accepted the change and has lost it; it is sent again"
+            sentence = (
+                f"zone {step.zone}: the provider accepted the change but then lost it; sending it again"
+            )
             context.emit_event("dns.lost", sentence, target=step.zone, run=run.id)
             await self._change(run, step, state)
 
@@ -392,9 +396,12 @@ def _became(intent: Intent, step: ChangeRecordsStep, state: ZoneState) -> tuple[
         # An earlier part of the run wrote the same fence, so only the record sets can tell.
         if _alters(change.change) and _as_intended(step, state):
             return True, "read back: it had been applied"
-        return False, "read back: our fence was there before, and the records are not as intended"
+        return False, "read back: this run's fence predates the change, and the records are not as intended"
     if not _as_intended(step, state):
-        return True, "read back: our fence is there, so it was applied; the records were edited since"
+        return (
+            True,
+            "read back: this run's fence is present, so the change was applied; the records have been edited since",
+        )
     return True, "read back: it had been applied"
 
 
@@ -424,7 +431,11 @@ def _not_served(
     step: ChangeRecordsStep, answers: Sequence[ServerAnswer], waited_s: float, *, pending: bool
 ) -> Refusal:
     """The refusal for an acknowledged change that the servers do not serve in time. A pending one may still be served later."""
-    wrong = tuple(f"{item.server}: {item.detail or 'another answer'}" for item in answers if not item.matches)
+    wrong = tuple(
+        f"{item.server}: {item.detail or 'returns a different answer'}"
+        for item in answers
+        if not item.matches
+    )
     sentence = f"zone {step.zone} does not serve the change after {waited_s:.0f} s: {'; '.join(wrong)}"
     if not pending:
         return Refusal(code="dns-not-effective", sentence=sentence, evidence=wrong)

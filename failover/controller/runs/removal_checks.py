@@ -46,7 +46,8 @@ def _named_by_others(
     return {
         step.id: Refusal(
             code="needed",
-            sentence=f"the manifests of {heirs[step.object]} name {step.object} now: the same command passes it on",
+            sentence=f"the manifests of {heirs[step.object]} now include {step.object}: repeat the "
+            "command to transfer the object to that application",
         )
         for step in steps
         if step.object in heirs
@@ -71,7 +72,8 @@ async def _data(
     owners = {uid for listing in listings for uid, _ in owners_of_data(listing, uids)}
     return {
         step.id: Refusal(
-            code="data", sentence=f"{step.object} in {cluster} stays: volume claims would be deleted with it"
+            code="data",
+            sentence=f"{step.object} in {cluster} was not deleted: volume claims would be deleted with it",
         )
         for step, state in guarded
         if state.deletes_claims or step.uid in owners
@@ -117,7 +119,7 @@ def _in_the_way(run: Run, step: ObjectStep, listing: Listing, going: set[str]) -
     """
     with_data = "data" in run.plan.overrides
     if why := why_it_stays(listing, going, with_data=with_data):
-        sentence = f"{step.object} in {step.cluster} stays, because {why}"
+        sentence = f"{step.object} in {step.cluster} was not deleted, because {why}"
         if strangers(listing, going, with_data=with_data):
             return Refusal(code="not-empty", sentence=sentence)
         return Hold(sentence, CONTAINER_S)  # discovery follows a deleted APIService late
