@@ -29,7 +29,11 @@ class OpenMove:
     applications: tuple[ApplicationName, ...]
 
     def __str__(self) -> str:
-        return f"the unfinished {self.title} (run {self.run})" if self.run else f"the open {self.title}"
+        return (
+            f"the unfinished {self.title} (run {self.run})"
+            if self.run
+            else f"the {self.title} (awaiting failback)"
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -105,7 +109,7 @@ def _marks_of(entry: ClusterEntry) -> frozenset[str]:
     if entry.hostname:
         marks.add(f"the endpoint {absolute_name(entry.hostname)}")
     if access.in_cluster:
-        marks.add("the access `inCluster`")
+        marks.add("the access setting `inCluster`")
     elif access.context or access.kubeconfig:
         context = f"the context {access.context}" if access.context else "the current context"
         marks.add(f"{context} of {access.kubeconfig or 'the default kubeconfig'}")
@@ -143,7 +147,8 @@ def _of_clusters(change: _TwoPolicies, moves: Sequence[OpenMove]) -> Iterator[Co
                 code="cluster-leaves",
                 subject=name,
                 cause=f"cluster/{name}",
-                sentence=f"cluster {name} leaves the fleet: no probe sees its loss. Its workloads go on running, and a name that holds its address keeps it",
+                sentence=f"cluster {name} leaves the fleet and is no longer probed, so an outage there will not be detected. Its "
+                "workloads keep running, and its address stays in any DNS records that contain it",
             )
 
 
@@ -152,8 +157,8 @@ def _renamed(old: ClusterName, new: ClusterName, marks: list[str], moves: Sequen
     sentence, refusal = f"cluster {old} is renamed to {new}, which counts as a new cluster", None
     if held := [one for one in moves if old in (*one.sources, *one.stand_ins)]:
         sentence = (
-            f"cluster {old} is renamed to {new} during {held[0]}, which knows it only as {old}: "
-            f"keep that name until {'the run has ended' if held[0].run else 'the failback'}"
+            f"cluster {old} is renamed to {new} during {held[0]}, which recorded the cluster as {old}: keep "
+            f"that name until {'the run has ended' if held[0].run else 'the failback'}"
         )
         evidence = (
             *(f"{old} and {new} both have {mark}" for mark in marks),
@@ -166,7 +171,9 @@ def _renamed(old: ClusterName, new: ClusterName, marks: list[str], moves: Sequen
 
 
 def _role_of(cluster: ClusterName, move: OpenMove) -> str:
-    return "a source" if cluster in move.sources else "a stand-in" if move.sources else "a cluster"
+    return (
+        "a source cluster" if cluster in move.sources else "a target cluster" if move.sources else "a cluster"
+    )
 
 
 # -- applications, names and zones -------------------------------------------------------------------------------------
@@ -177,13 +184,13 @@ def _of_applications(change: _TwoPolicies) -> Iterator[Consequence]:
         new = change.new_applications.get(name)
         if new is None:
             code = "application-leaves"
-            sentence = f"application {name} is no longer protected: its workloads go on running, and nothing moves them after a loss"
+            sentence = f"application {name} is no longer protected: its workloads keep running, but will not be moved after an outage"
         elif new.mode.rank < old.mode.rank and old.mode.rank >= Mode.APPROVE.rank:
             code = "mode-lowered"
             waits = (
-                "waits for an approval" if new.mode is Mode.APPROVE else "moves only by a person's command"
+                "waits for an approval" if new.mode is Mode.APPROVE else "fails over only by a manual command"
             )
-            sentence = f"application {name} goes from mode {old.mode} to {new.mode}: after a loss it {waits}"
+            sentence = f"application {name} goes from mode {old.mode} to {new.mode}: after an outage the application {waits}"
         else:
             continue
         yield Consequence(code=code, subject=name, cause=f"application/{name}", sentence=sentence)
@@ -202,7 +209,8 @@ def _of_workloads(change: _TwoPolicies) -> Iterator[Consequence]:
                     code="workload-leaves",
                     subject=str(workload.ref),
                     cause=f"application/{name}",
-                    sentence=f"{workload.ref} of {name} is no longer protected: it goes on running, and nothing replaces its replicas after a loss",
+                    sentence=f"{workload.ref} of {name} is no longer protected: the workload keeps running, "
+                    "but its replicas will not be replaced after an outage",
                 )
 
 
@@ -213,7 +221,10 @@ def _of_names(change: _TwoPolicies) -> Iterator[Consequence]:
         what = f"{label_of(name, kind)} in zone {zone}"
         if new is None:
             code = "name-leaves"
-            sentence = f"{what} is no longer protected: no run takes a dead address out of it. {_watch_of(change, key)}"
+            sentence = (
+                f"{what} is no longer protected: addresses of failed clusters will not "
+                f"be removed from it. {_watch_of(change, key)}"
+            )
         elif (
             old in owners
             and new not in owners
@@ -221,9 +232,7 @@ def _of_names(change: _TwoPolicies) -> Iterator[Consequence]:
             and not change.new_zones[zone].adopt
         ):
             code = "name-needs-adoption"
-            sentence = (
-                f"{what} goes from {old} to {new}, and is not protected until `failover dns adopt {zone}`"
-            )
+            sentence = f"{what} moves from application {old} to {new}, and is not protected until you run `failover dns adopt {zone}`"
         else:
             continue
         yield Consequence(code=code, subject=subject_of(key), cause=f"application/{old}", sentence=sentence)
@@ -233,18 +242,25 @@ def _watch_of(change: _TwoPolicies, key: NameKey) -> str:
     """Returns a message on whether `status` keeps watching a DNS name that is removed from the policy."""
     zone, name, kind = key
     if zone not in change.new_zones:
-        return "Nothing watches it, because its zone leaves too"
+        return "The DNS name is no longer monitored, because its zone is also removed from the policy"
     if key not in change.owners:
-        return "Nothing watches it, because failover has never written or adopted it"
+        return "The DNS name is no longer monitored, because failover has never written or adopted it"
     if kind == RecordType.STEERED:
-        return f"`failover status` names it while a member is still switched, until `{release_command(name)}`"
-    return f"`failover status` watches it until `{release_command(name)}`"
+        return (
+            "`failover status` reports the DNS name while one of its routing records still differs "
+            f"from the baseline, until you run `{release_command(name)}`"
+        )
+    return f"`failover status` keeps monitoring the DNS name until you run `{release_command(name)}`"
 
 
 def _of_zones(change: _TwoPolicies) -> Iterator[Consequence]:
     for zone in sorted(change.old_zones.keys() - change.new_zones.keys()):
         ours = sorted({name for at, name, _ in change.owners if at == zone})
-        unwatched = f": nothing watches {some(ours)} there, which failover has written" if ours else ""
+        unwatched = (
+            f": the records that failover has written there for {some(ours)} are no longer monitored"
+            if ours
+            else ""
+        )
         yield Consequence(
             code="zone-leaves",
             subject=zone,
@@ -270,46 +286,50 @@ def _of_move(change: _TwoPolicies, move: OpenMove) -> Iterator[Consequence]:
                 code="move-touched",
                 subject=move.run or move.title,
                 cause=cause,
-                sentence=f"{move} is touched: {what}",
+                sentence=f"{move} is affected: {what}",
             )
 
 
 def _cluster_in_move(change: _TwoPolicies, move: OpenMove, name: ClusterName) -> str:
-    """How the change of one of its clusters touches a move; "" if it does not."""
+    """Describes how a change to one of its clusters affects a move, or returns "" if the move is unaffected."""
     old, new = change.old_clusters.get(name), change.new_clusters.get(name)
-    who = f"{name}, {_role_of(name, move)} of it,"
+    who = f"{name}, {_role_of(name, move)} of that operation,"
     if old is None:
         return ""
     if new is None:
         if move.run:
-            return f"{who} leaves, and the run can change nothing there"
+            return f"{who} is removed from the policy, so the run can no longer change that cluster"
         lost = (
-            "returns anything to it"
+            "return traffic or replicas to that cluster"
             if name in move.sources
-            else "takes back the replicas that were added there"
+            else "remove the replicas that were added there"
         )
-        return f"{who} leaves, and no failback {lost}"
+        return f"{who} is removed from the policy, so a failback will not {lost}"
     if _marks_of(old) != _marks_of(new):
-        return f"{who} gets another endpoint or kubeconfig context"
+        return f"{who} gets a different endpoint or kubeconfig context"
     if moved := [str(one) for one in new.domains() if one not in old.domains()]:
         return f"{who} is in {some(moved)} from now on"
     return ""
 
 
 def _application_in_move(change: _TwoPolicies, move: OpenMove, name: ApplicationName) -> str:
-    """How the change of one of its applications touches a move; "" if it does not."""
+    """Describes how a change to one of its applications affects a move, or returns "" if the move is unaffected."""
     old, new = change.old_applications.get(name), change.new_applications.get(name)
     if old is None:
         return ""
     if new is None:
-        stays = "the run may end with a part of its plan undone" if move.run else "no failback returns it"
+        stays = (
+            "the run may end without completing its plan"
+            if move.run
+            else "will not be included in the failback"
+        )
         return f"{name} leaves the policy, and {stays}"
     keys = ((one.zone, absolute_name(one.name), one.record_type.value) for one in old.dns)
     if gone := sorted({key[1] for key in keys if key not in change.new_names}):
-        return f"{name} loses {some(gone)}, whose records stay as they are now"
+        return f"{name} no longer lists {some(gone)}, whose records stay as they are now"
     if _is_placed_anew(old, new):
-        follows = "the run keeps its plan" if move.run else "the failback follows the new one"
-        return f"{name} gets another placement, and {follows}"
+        follows = "the run keeps its original plan" if move.run else "the failback will use the new placement"
+        return f"the placement of {name} changes, and {follows}"
     return ""
 
 

@@ -77,13 +77,15 @@ def translated(cron: str) -> dict[str, str]:
     parts = _parts(cron)
     if nth := _NTH_WEEKDAY.fullmatch(parts[4]):
         if parts[2] != "*":
-            raise CronError(f"{cron[:60]!r} names a day beside {parts[4]}; write * for the day")
+            raise CronError(
+                f"{cron[:60]!r} cannot combine a day of the month with {parts[4]}; write * for the day"
+            )
         parts[2], parts[4] = f"{7 * int(nth[2]) - 6}-{7 * int(nth[2])}", nth[1]
     minute, hour, day, month, weekday = (
         _values(part, field) for part, field in zip(parts, _FIELDS, strict=True)
     )
     if not any(number <= LONGEST_MONTHS[which - 1] for which in month for number in day):
-        raise CronError(f"{cron!r} never comes due: no such month has day {min(day)}")
+        raise CronError(f"{cron!r} would never run: none of its months has day {min(day)}")
     return {
         "minute": _listed(minute, _FIELDS[0]),
         "hour": _listed(hour, _FIELDS[1]),
@@ -108,11 +110,13 @@ def zone_of(name: str) -> zoneinfo.ZoneInfo:
     try:
         return zoneinfo.ZoneInfo(name)
     except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError, ImportError):
-        raise CronError(f"there is no time zone {name[:60]!r} (IANA names, such as Europe/Berlin)") from None
+        raise CronError(
+            f"there is no time zone {name[:60]!r} (use an IANA name, such as Europe/Berlin)"
+        ) from None
 
 
 def first_due(cron: str, timezone: str, after: datetime) -> datetime | None:
-    """When an expression first comes due after a moment, jitter apart. Raises CronError."""
+    """Returns the first time after `after` at which the expression fires, ignoring jitter. Raises CronError."""
     found: datetime | None = trigger_of(cron, timezone).get_next_fire_time(
         None, after.astimezone(UTC) + timedelta(microseconds=1)
     )
@@ -126,7 +130,9 @@ def _check_jitter(trigger: Any, jitter_s: float) -> None:
     times = list(_times(trigger, GAPS_LOOKED_AT + 1))
     gaps = [(later - earlier).total_seconds() for earlier, later in pairwise(times)]
     if gaps and jitter_s >= min(gaps):
-        raise CronError(f"a jitter of {jitter_s:g} s is not less than the {min(gaps):g} s between two runs")
+        raise CronError(
+            f"a jitter of {jitter_s:g} s is too long: it must be less than the {min(gaps):g} s between two runs"
+        )
 
 
 def _times(trigger: Any, count: int) -> Iterator[datetime]:
@@ -155,7 +161,7 @@ def _values(part: str, field: _Field) -> list[int]:
 def _of_piece(piece: str, field: _Field) -> list[int]:
     match = _PART.fullmatch(piece)
     if match is None:
-        raise CronError(f"{piece[:60]!r} is no {field.name}")
+        raise CronError(f"{piece[:60]!r} is not a valid {field.name}")
     low, _, high = match[1].partition("-")
     first, last = (field.low, field.last) if low == "*" else _ends(piece, low, high, field)
     if match[2] is None:
@@ -166,7 +172,7 @@ def _of_piece(piece: str, field: _Field) -> list[int]:
     if step == 0:
         raise CronError(f"{piece!r} has a step of 0")
     if step > last - first:
-        raise CronError(f"{piece!r} has a step of {step}, which is more than there is from {first} to {last}")
+        raise CronError(f"{piece!r} has a step of {step}, which is too large for the range {first} to {last}")
     return [_folded(value, field) for value in range(first, last + 1, step)]
 
 
@@ -179,7 +185,7 @@ def _ends(piece: str, low: str, high: str, field: _Field) -> tuple[int, int]:
     if field.name == "weekday" and high == "sun" and first > 0:
         last = 7
     if first > last:
-        raise CronError(f"{piece!r} runs backwards")
+        raise CronError(f"{piece!r} is not a valid range: its start is after its end")
     return first, last
 
 
@@ -188,10 +194,10 @@ def _number(piece: str, text: str, field: _Field) -> int:
     if text.isdigit():
         number = int(text)
     if number is None or not field.low <= number <= field.high:
-        raise CronError(f"{piece!r} is no {field.name} ({field.low}-{field.high})")
+        raise CronError(f"{piece!r} is not a valid {field.name} ({field.low}-{field.high})")
     return number
 
 
 def _folded(value: int, field: _Field) -> int:
-    """Weekday 7 is weekday 0."""
+    """Maps weekday 7 to 0, because both mean Sunday."""
     return 0 if field.name == "weekday" and value == 7 else value

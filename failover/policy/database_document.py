@@ -32,11 +32,12 @@ class MemberDocument(Document):
         description="The cluster that runs this database member, or a cluster in the same region. Commands identify the member by this name."
     )
     namespace: Name | None = Field(
-        None, description="`cloudnative-pg`, and `patroni` with `statefulSet`, required: its namespace."
+        None,
+        description="Namespace of the database member. Required for `cloudnative-pg`, and for `patroni` with `statefulSet`.",
     )
     name: Name | None = Field(
         None,
-        description="`cloudnative-pg`, required: name of the Cluster. `aurora-global`, required: identifier of the DB cluster.",
+        description="Required for `cloudnative-pg`: name of the Cluster. Required for `aurora-global`: identifier of the DB cluster.",
     )
     host: HostName | None = Field(
         None,
@@ -50,34 +51,38 @@ class MemberDocument(Document):
     )
     stateful_set: Name | None = Field(
         None,
-        description="`patroni`: the StatefulSet of its pods. The fence stops them. Without `urls`, the API server's proxy leads "
-        "to their REST API.",
+        description="`patroni`: the StatefulSet of this database member. Fencing stops its pods. Without "
+        "`urls`, their REST API is reached through the API server's proxy.",
     )
     api_port: Port = Field(8008, description="`patroni` without `urls`: port of the REST API in the pods.")
     api_scheme: Literal["http", "https"] = Field(
         "http", description="`patroni` without `urls`: scheme of the REST API in the pods."
     )
-    region: Name | None = Field(None, description="`aurora-global`, required: its AWS region.")
+    region: Name | None = Field(
+        None, description="Required for `aurora-global`: the AWS region of the database member."
+    )
 
 
 class WriterNameDocument(Document):
-    """A CNAME that leads to the writer's `host`."""
+    """A CNAME that points to the `host` of the current primary."""
 
     name: HostName = Field(description="Name that applications connect to, such as `orders.example.net`.")
-    zone: Name = Field(description="The DNSZone document of the zone that holds it.")
+    zone: Name = Field(description="Name of the DNSZone document whose zone contains this DNS name.")
     ttl: Duration = Field(
         5.0, description="How long resolvers may keep an answer, whole seconds from 1s to 1h."
     )
 
 
 class DatabaseSpec(Document):
-    """A database with one writer, and copies at other clusters. failover copies no data: it decides which member writes."""
+    """A database with one primary, and standby databases at other clusters. failover copies no data: it only chooses the primary."""
 
     driver: Literal["cloudnative-pg", "patroni", "aurora-global", "manual"] = Field(
         description="The system that replicates the database. With `manual`, you change the roles yourself and name the primary."
     )
     members: list[MemberDocument] = Field(
-        min_length=2, max_length=16, description="One for each cluster, in order of preference."
+        min_length=2,
+        max_length=16,
+        description="The database members, one for each cluster, in order of preference.",
     )
     max_lag: Duration = Field(
         MAX_LAG_S,
@@ -92,22 +97,24 @@ class DatabaseSpec(Document):
         description="Who promotes a standby database when the primary is lost. `person`: only you. `when-fenced`: automation, once the old primary is confirmed stopped. `unfenced`: also once the primary's region has been down for `after`, which accepts two writers (two primaries at once).",
     )
     after: Duration | None = Field(
-        None, description="`unfenced`, required: how long the primary's region must be down. At least 30s."
+        None,
+        description="Required with `promote: unfenced`: how long the primary's region must be down. At least 30s.",
     )
     fence: Literal["best-effort"] | None = Field(
         None,
-        description="`patroni`, `aurora-global`, required: acknowledges that these systems cannot reject a former leader's changes.",
+        description="Required for `patroni` and `aurora-global`: acknowledges that these systems cannot "
+        "reject changes from a controller that is no longer the leader.",
     )
     dns: WriterNameDocument | None = Field(
         None, description="A DNS name that follows the writer: it points to the current primary."
     )
     global_cluster: Name | None = Field(
-        None, description="`aurora-global`, required: identifier of the global cluster."
+        None, description="Required for `aurora-global`: identifier of the global cluster."
     )
     credentials_file: OneLine = Field(
         "",
-        description="`patroni` with `urls`: a file with `USER:PASSWORD` of the REST API. `aurora-global`: shared credentials file; "
-        "default: those that the SDK finds by itself. Mode 0600.",
+        description="`patroni` with `urls`: a file with `USER:PASSWORD` of the REST API. `aurora-global`: an AWS shared credentials "
+        "file; if unset, the SDK's default credentials are used. The file must have mode 0600.",
     )
     ca_file: OneLine = Field(
         "", description="`patroni` with `urls`: CA bundle of the REST API. Default: the system's."
@@ -118,7 +125,8 @@ class DatabaseSpec(Document):
     endpoint: OneLine = Field(
         "",
         max_length=256,
-        description="`aurora-global`: URL of the API, where it is not the public one. `{region}` stands for the member's region.",
+        description="`aurora-global`: URL of the API, if you do not use the public endpoint. "
+        "`{region}` is replaced by the database member's region.",
     )
 
 

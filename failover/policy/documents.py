@@ -43,13 +43,18 @@ class PlacementDocument(Document):
 
     cluster: Name | None = Field(None, description="One cluster.")
     domain: OneLine | None = Field(
-        None, description="Every cluster of a domain, such as `region/eu-west`; of the whole `fleet`."
+        None, description="Every cluster of a domain, such as `region/eu-west`. `fleet` selects all clusters."
     )
     labels: Labels | None = Field(None, description="Every cluster that has all of these labels.")
-    weight: int = Field(1, ge=0, le=1000, description="Share of each cluster, relative to the others'.")
-    min: int = Field(0, ge=0, le=100_000, description="Fewest replicas in each cluster.")
+    weight: int = Field(
+        1,
+        ge=0,
+        le=1000,
+        description="Each selected cluster's share of the replicas, relative to the weights of the other clusters.",
+    )
+    min: int = Field(0, ge=0, le=100_000, description="Minimum number of replicas in each cluster.")
     max: int | None = Field(
-        None, ge=0, le=100_000, description="Most replicas in each cluster. Default: no limit."
+        None, ge=0, le=100_000, description="Maximum number of replicas in each cluster. Default: no limit."
     )
     group: int = Field(
         0,
@@ -62,7 +67,9 @@ class PlacementDocument(Document):
 class SpreadDocument(Document):
     """Spreads a workload over failure domains of one kind. Needs `atLeast` or `atMost`."""
 
-    over: Literal["provider", "region", "datacenter", "cluster"] = Field(description="Kind of the domains.")
+    over: Literal["provider", "region", "datacenter", "cluster"] = Field(
+        description="Kind of failure domain to spread the replicas over."
+    )
     at_least: int = Field(
         0, ge=0, le=1000, description="Number of domains that must hold a replica. 0: no limit."
     )
@@ -79,7 +86,7 @@ class SpreadDocument(Document):
 
 
 class WorkloadDocument(Document):
-    """One workload, or several alike."""
+    """One workload, or several workloads that share the same rules."""
 
     kind: Annotated[str, Field(pattern=KIND_PATTERN)] = Field(
         "Deployment",
@@ -113,10 +120,10 @@ class WorkloadDocument(Document):
     )
     requests: Amounts = Field(
         {},
-        description="Resources of one replica, where the object's pods request none. CPU in cores, memory in bytes.",
+        description="Resource requests to assume for one replica if the workload's pods request none. CPU in cores, memory in bytes.",
     )
     replicas: Literal["divided", "each"] | None = Field(
-        None, description="As `replicas` of the application, for this workload alone."
+        None, description="Overrides the application's `replicas` setting for this workload."
     )
     placement: list[PlacementDocument] = Field(
         [],
@@ -135,12 +142,13 @@ class WorkloadDocument(Document):
         0,
         ge=0,
         le=100_000,
-        description="Replicas that run in later groups even when the first group has free capacity.",
+        description="Replicas to keep running in fallback clusters (those with a higher "
+        "`group`), even when the first group has free capacity.",
     )
 
 
 class WindowDocument(Document):
-    """Other weights or groups at certain hours ("follow the sun"). Two windows of an application never overlap."""
+    """A time window with different weights or groups ("follow the sun"). The windows of an application must not overlap."""
 
     name: Name = Field(description="Unique in the application.")
     cron: OneLine = Field(description="When the window begins: minute, hour, day, month, weekday.")
@@ -158,14 +166,15 @@ class DNSDocument(Document):
     """One record set that publishes the application."""
 
     name: PublishedName = Field(
-        description="Name that clients ask for, such as `shop.example.test`. `*.shop.example.test` stands for every name below "
-        "`shop.example.test` that has no records of its own."
+        description="DNS name that clients use, such as `shop.example.test`. `*.shop.example.test` matches "
+        "every name below `shop.example.test` that has no records of its own."
     )
     zone: Name | None = Field(
-        None, description="The DNSZone document of the zone that holds it. `zone` or `zones` is required."
+        None,
+        description="Name of the DNSZone document whose zone contains this DNS name. `zone` or `zones` is required.",
     )
     zones: list[Name] = Field(
-        [], description="The DNSZone documents, where several providers serve the zone."
+        [], description="Names of the DNSZone documents, if several providers serve the zone."
     )
     type: Literal["A", "AAAA", "CNAME"] = Field(
         "A", description="Record type. A CNAME requires `publish: first`."
@@ -174,11 +183,14 @@ class DNSDocument(Document):
         60.0, description="How long resolvers may keep an answer, whole seconds from 1s to 7d."
     )
     publish: Literal["all", "first"] = Field(
-        "all", description="Every serving cluster, or only the first healthy one in the order of `clusters`."
+        "all",
+        description="`all` publishes every serving cluster. `first` publishes only the "
+        "first healthy cluster in the order of `clusters`.",
     )
     weights: bool = Field(
         False,
-        description="Use weighted records, so that a failback gives exact shares. `route53` and `clouddns` have them.",
+        description="Use weighted records, so that a failback can return exact shares of the "
+        "traffic. Supported by `route53` and `clouddns`.",
     )
     clusters: list[Name] = Field(
         [],
@@ -190,12 +202,13 @@ class DNSDocument(Document):
     )
     external_dns: Literal["create-only"] | None = Field(
         None,
-        description="The external-dns that has marked this name runs with `--policy=create-only`, so it undoes no change.",
+        description="Declares that the external-dns instance that has marked this DNS name as its own runs with "
+        "`--policy=create-only`, so it will not revert failover's changes.",
     )
 
 
 class OverrideDocument(Document):
-    """Other values for one object of `manifests` in some clusters. Where several set one field, the last one counts."""
+    """Overrides values of one object of `manifests` in some clusters. If several overrides set the same field, the last one wins."""
 
     where: OneLine = Field(
         description="Cluster or domain whose clusters get the values, such as `provider/aws`."
@@ -258,13 +271,14 @@ class ApplicationSpec(Document):
     )
     jobs: Literal["each", "once"] | dict[OneLine, Literal["each", "once"]] | None = Field(
         None,
-        description="Required if `manifests` hold Jobs: `each` runs them in every cluster, `once` in one cluster of the fleet. "
-        'The same holds for CronJobs. A mapping says it for each by name, and `"*"` for the others.',
+        description="Required if `manifests` contain Jobs: `each` runs them in every cluster, `once` in one cluster of the fleet. The "
+        'same applies to CronJobs. Use a mapping to choose by name, with `"*"` for all others.',
     )
     together: bool | None = Field(
         None,
-        description="A cluster runs at least one replica of each workload with the same clusters, or none of them. Default: "
-        "true with `manifests`. `false` is for a service mesh or queue workers.",
+        description="Keeps workloads that may run in the same clusters together: a cluster runs at "
+        "least one replica of each, or none of them. Default: true with `manifests`. Use "
+        "`false` for a service mesh or queue workers.",
     )
     replicas: Literal["divided", "each"] | None = Field(
         None,
@@ -272,8 +286,9 @@ class ApplicationSpec(Document):
     )
     placement: list[PlacementDocument] = Field(
         [],
-        description="Clusters that hold the objects of `manifests`, and how replicas are divided; also for `workloads` without a "
-        "placement. Required with `manifests`, unless `workloads` names the clusters.",
+        description="Clusters that receive the objects of `manifests`, and how replicas are divided among "
+        "them. Also applies to `workloads` without their own placement. Required with "
+        "`manifests`, unless `workloads` names the clusters.",
     )
     overrides: list[OverrideDocument] = Field(
         [], max_length=1000, description="Values of the manifests that differ in some clusters."
@@ -295,8 +310,8 @@ class ApplicationSpec(Document):
     )
     probe: Probe | None = Field(
         None,
-        description="Checks the application itself at each cluster. A failure there takes the cluster out of this "
-        "application's names only.",
+        description="Checks the application itself at each cluster. If this probe fails, the "
+        "cluster is removed only from this application's DNS names.",
     )
     check: bool = Field(
         True,
@@ -304,7 +319,8 @@ class ApplicationSpec(Document):
     )
     failback_steps: list[Annotated[int, Field(ge=1, le=100)]] = Field(
         [10, 50, 100],
-        description="Percent of their traffic that clusters get back at each step of a failback. Rises and ends with 100.",
+        description="Percent of their traffic that clusters get back at each step of a "
+        "failback. The values must increase and end with 100.",
     )
     tier: int = Field(
         5,
@@ -330,7 +346,7 @@ class ApplicationSpec(Document):
 
     @property
     def has_manifests(self) -> bool:
-        """Whether it names a folder of manifests, or a team may push them."""
+        """Whether the application names a folder of manifests, or a team may push manifests."""
         return self.manifests is not None or self.team is not None
 
     @model_validator(mode="after")
@@ -345,7 +361,7 @@ class ApplicationSpec(Document):
 
     @property
     def placed(self) -> list[WorkloadDocument]:
-        """Everything that has a placement: the workloads, and the manifests as one more."""
+        """All entries that have a placement: the workloads, plus one entry that represents the manifests."""
         if not self.placement or not self.has_manifests:
             return self.workloads
         return [*self.workloads, workloads_alike("Deployment", "", ["the manifests"], self.placement)]
@@ -354,7 +370,7 @@ class ApplicationSpec(Document):
 def workloads_alike(
     kind: str, namespace: str, names: list[str], placement: list[PlacementDocument]
 ) -> WorkloadDocument:
-    """An entry of `workloads` as it would stand in the file. `placement`: checked already."""
+    """Builds an entry of `workloads` without validation. `placement` must already be validated."""
     return WorkloadDocument.model_construct(
         kind=kind,
         namespace=namespace,
@@ -369,14 +385,14 @@ class _Kinded(Document):
 
 
 class FleetDocument(_Kinded):
-    """The clusters that one installation looks after, and the vantages that watch them. There is exactly one."""
+    """The clusters that one installation manages, and the vantages that probe them. A policy has exactly one Fleet."""
 
     kind: Literal["Fleet"]
     spec: FleetSpec
 
 
 class JoinedClusterDocument(_Kinded):
-    """A cluster of the fleet. `failover join` writes one for each cluster; those that the Fleet names need none."""
+    """A cluster of the fleet. `failover join` writes this document for each cluster; clusters listed in the Fleet do not need one."""
 
     kind: Literal["Cluster"]
     spec: ClusterSpec
@@ -390,7 +406,7 @@ class DNSZoneDocument(_Kinded):
 
 
 class ApplicationDocument(_Kinded):
-    """An application: what belongs together, where it may run, and what automation may do for it."""
+    """An application: its workloads and DNS names, where it may run, and what automation may do for it."""
 
     kind: Literal["Application"]
     spec: ApplicationSpec
@@ -404,7 +420,7 @@ class DatabaseDocument(_Kinded):
 
 
 class GuardsDocument(_Kinded):
-    """Limits for what automation does in the whole fleet. At most one; without it the defaults hold."""
+    """Fleet-wide limits on automation. A policy has at most one Guards document; without it, the defaults apply."""
 
     kind: Literal["Guards"]
     spec: GuardsSpec

@@ -16,7 +16,7 @@ PERCENT_PATTERN = r"^[0-9]{1,2}(\.[0-9]{1,6})? ?%$"
 def parse_percent(value: Any) -> float:
     """Parses `0.5%` as 0.5. The sign is required, because a bare number could also mean a fraction. Raises ValueError."""
     if not isinstance(value, str) or not re.fullmatch(PERCENT_PATTERN, value):
-        raise ValueError(f"write a percentage below 100 with its sign, such as 0.5%, not {shown(value)}")
+        raise ValueError(f"write a percentage below 100 with a % sign, such as 0.5%, not {shown(value)}")
     return float(value.removesuffix("%"))
 
 
@@ -30,7 +30,7 @@ class DrillSpec(Document):
 
     cron: OneLine = Field(
         "",
-        description="When it starts: minute, hour, day, month, weekday. Default: only by `failover drill run`.",
+        description="When the drill starts: minute, hour, day, month, weekday. If unset, only `failover drill run` starts the drill.",
     )
     timezone: OneLine = Field("UTC", description="IANA time zone of `cron`, such as `Europe/Berlin`.")
     suspended: bool = Field(
@@ -47,7 +47,8 @@ class DrillSpec(Document):
     applications: list[Name] = Field(
         [],
         max_length=1000,
-        description="Required with `how: application`. With `how: plan` or `how: traffic`, only these take part.",
+        description="Applications to test. Required with `how: application`. With `how: plan` or "
+        "`how: traffic`, limits the drill to these applications.",
     )
     databases: list[Name] = Field(
         [],

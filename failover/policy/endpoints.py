@@ -15,14 +15,18 @@ PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"
 def url_problem(url: str, *, any_scheme: bool = False) -> str:
     """Returns why `url` is not a valid receiver URL, or "" if it is valid. `any_scheme` accepts Apprise's schemes."""
     if any_scheme:
-        return "" if url.partition("://")[0].isalnum() and "://" in url else "is no URL, such as mailtos://…"
+        return (
+            ""
+            if url.partition("://")[0].isalnum() and "://" in url
+            else "is not a valid URL: write an Apprise URL, such as mailtos://…"
+        )
     try:
         parts = urlsplit(url)
         _ = parts.port, (parts.hostname or "").encode("idna")
     except ValueError:
-        return "is no URL: its host or its port is wrong"
+        return "is not a valid URL: its host or its port is wrong"
     if parts.scheme not in ("http", "https") or not parts.hostname or any(one in url for one in ' <>|"'):
-        return "is no URL: write https://HOST/PATH"
+        return "is not a valid URL: write https://HOST/PATH"
     return ""
 
 
@@ -49,7 +53,10 @@ def read_endpoint(notifier: Notifier) -> tuple[NotifierEndpoint, str]:
         try:
             signing_key(secret)
         except ValueError:
-            sentence = f"the secret file {notifier.secret_file} holds no base64: `openssl rand -base64 32` makes a secret"
+            sentence = (
+                f"the secret file {notifier.secret_file} does not contain valid base64: "
+                "generate a secret with `openssl rand -base64 32`"
+            )
             raise LocalFault(sentence) from None
     warnings = (
         readable_by_others(Path(name), "file") for name in (notifier.url_file, notifier.secret_file) if name
@@ -67,5 +74,5 @@ def _line_of(name: str, what: str) -> str:
     if not text:
         raise LocalFault(f"the {what} {name} is empty")
     if not text.isprintable():
-        raise LocalFault(f"the {what} {name} must hold one line")
+        raise LocalFault(f"the {what} {name} must contain exactly one line of text")
     return text

@@ -58,7 +58,7 @@ def parse_duration(value: Any) -> float:
         )
     parts = _DURATION.findall(value)
     if not parts or "".join(number + unit for number, unit in parts) != value:
-        raise ValueError(f"{shown(value)} is no duration; write 5s, 250ms, 30m or 1h30m")
+        raise ValueError(f"{shown(value)} is not a valid duration; write 5s, 250ms, 30m or 1h30m")
     seconds = sum(float(number) * _SECONDS[unit] for number, unit in parts)
     if seconds > DURATION_MAX_S:
         raise ValueError(f"{shown(value)} is longer than a year")
@@ -87,7 +87,7 @@ _LABEL = re.compile(r"[a-z0-9_]([-a-z0-9_]{0,61}[a-z0-9_])?")
 def _hostname(value: str) -> str:
     bare = value.rstrip(".").lower()
     if not bare or len(bare) > 253 or not all(_LABEL.fullmatch(label) for label in bare.split(".")):
-        raise ValueError(f"{shown(value)} is no host name")
+        raise ValueError(f"{shown(value)} is not a valid host name")
     return bare
 
 
@@ -108,20 +108,22 @@ def _published_name(value: str) -> str:
 
 
 _CONTROL = ("Cc", "Cs", "Zl", "Zp")
-"""Unicode categories of characters that end a line, steer a terminal, or are half a character."""
+"""Unicode categories of control characters, surrogates, and line and paragraph separators."""
 
 
 def _line(value: str) -> str:
     wrong = next((char for char in value if unicodedata.category(char) in _CONTROL), None)
     if wrong is not None:
-        raise ValueError(f"holds the control character U+{ord(wrong):04X}; it must be one line of plain text")
+        raise ValueError(
+            f"contains the control character U+{ord(wrong):04X}; it must be one line of plain text"
+        )
     return value
 
 
 def _name_pattern(value: str) -> str:
     if not re.fullmatch(r"[-a-z0-9.*]{1,253}", value):
         raise ValueError(
-            f"{shown(value)} is no name or pattern; write the name alone, such as debug or preview-*"
+            f"{shown(value)} is not a valid name or pattern; write the name alone, such as debug or preview-*"
         )
     return value
 
@@ -148,9 +150,11 @@ def parse_quantity(value: Any) -> Decimal:
     except InvalidOperation:
         found = None
     if found is None:
-        raise ValueError(f"{shown(value)} is no quantity; write it as Kubernetes does: 500m, 2, 512Mi")
+        raise ValueError(
+            f"{shown(value)} is not a valid quantity; write it as Kubernetes does: 500m, 2, 512Mi"
+        )
     if found > QUANTITY_MAX:
-        raise ValueError(f"{shown(value)} is more than any machine has")
+        raise ValueError(f"{shown(value)} is too large for a resource quantity")
     return found
 
 
@@ -162,7 +166,9 @@ def smallest_units(resource: str, quantity: Decimal) -> int:
 
 def _resource_name(value: str) -> str:
     if not _RESOURCE.fullmatch(value):
-        raise ValueError(f"{shown(value)} is no resource; such are cpu, memory, pods, nvidia.com/gpu")
+        raise ValueError(
+            f"{shown(value)} is not a valid resource name, such as cpu, memory, pods or nvidia.com/gpu"
+        )
     return value
 
 
@@ -181,10 +187,10 @@ def _digests(value: Any) -> tuple[str, ...]:
     """Validates up to two token digests. Errors never quote the value, because it may be the token itself."""
     found = tuple(value) if isinstance(value, list) else () if value is None else (value,)
     if len(found) > 2 or (value is not None and not found):
-        raise ValueError("takes one digest, or a list of two while a token is replaced")
+        raise ValueError("must be one digest, or a list of two during a token rotation")
     if not all(isinstance(one, str) and re.match(_DIGEST, one) for one in found):
         raise ValueError(
-            "is no digest: write the 64 hex digits that `failover vantage-token` prints, not the token"
+            "is not a valid digest: write the 64 hex digits that `failover vantage-token` prints, not the token"
         )
     return found
 
@@ -214,10 +220,10 @@ KIND_PATTERN = r"^[A-Za-z][A-Za-z0-9]{0,62}$"
 API_VERSION_PATTERN = r"^[a-z0-9][-a-z0-9.]*/[a-z0-9]+$"
 KEY_PATTERN = r"^[A-Za-z][A-Za-z0-9]*$"
 PATTERN_WORDS = {
-    NAME_PATTERN: "name: lower-case letters, digits, - and . (at most 63)",
+    NAME_PATTERN: "name: use lower-case letters, digits, - and . (at most 63 characters)",
     KIND_PATTERN: "kind: write it as its manifest does, such as CloneSet",
     API_VERSION_PATTERN: "group and version, such as apps.kruise.io/v1alpha1",
-    KEY_PATTERN: "key of `spec`: write `size` for `.spec.size`. A field that lies deeper cannot be named",
+    KEY_PATTERN: "key of `spec`: write `size` for `.spec.size`. Nested fields are not supported",
 }
 """For each pattern, the end of the error message for a value that does not match."""
 Duration = Annotated[
@@ -245,7 +251,7 @@ def _steer(value: object) -> bool | dict[str, str]:
     for cluster, identifier in value.items():
         if not isinstance(identifier, str) or not identifier:
             raise ValueError(
-                f"the set identifier of {str(cluster)[:63]} must be a text; write a number in quotes"
+                f"the set identifier of {str(cluster)[:63]} must be a non-empty string; write a number in quotes"
             )
     return {_line(str(cluster)): _line(identifier) for cluster, identifier in value.items()}
 

@@ -1,7 +1,7 @@
-"""Finds the policy files of a folder and reads their text. Files of other programs beside them are left out.
+"""Finds the policy files of a folder and reads their text. Skips files that belong to other programs.
 
-Read are `*.yaml`, `*.yml` and `*.json`, in any letter case. A `.yaml` or `.yml` file is a policy unless it is clearly
-something else; a file of another name is one if it says `apiVersion: failover/…`.
+Reads `*.yaml`, `*.yml` and `*.json`, in any letter case. A `.yaml` or `.yml` file is a policy unless it is clearly
+something else; any other file must contain `apiVersion: failover/…`.
 """
 
 import os
@@ -26,7 +26,7 @@ SUFFIXES = (*SURE, ".json")
 CHART = "Chart.yaml"
 KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 LEFTOVER = re.compile(r"\.[#_~].*|~\$.*")
-"""Locks of Emacs and of office programs, and what macOS keeps beside a file on other file systems."""
+"""Matches lock files of Emacs and office programs, and macOS `._` metadata files."""
 BACKUP = re.compile(r"(?i).*\.(ya?ml|json)(~|\.(bak|orig|old|save|sw[a-p]|tmp))|#.*#")
 ENTRIES_MAX = 5000
 _POLICY = re.compile(rb"apiVersion[\"']?\s*:\s*[\"']?failover", re.IGNORECASE)
@@ -58,9 +58,9 @@ class Unreadable(Exception):
 
 
 def policy_files(directory: Path, folders: Iterable[Path] = ()) -> list[Path]:
-    """The files of a directory that may hold policies, or the one file. Raises PolicyError where there is none.
+    """Returns the candidate policy files in `directory`, which may also be a single file. Raises PolicyError if there are none.
 
-    `folders`: further ones, which are read with all folders inside them.
+    `folders`: additional folders to search recursively.
     """
     try:
         if directory.is_file():
@@ -75,7 +75,7 @@ def policy_files(directory: Path, folders: Iterable[Path] = ()) -> list[Path]:
         found = (path for path in _below(folder, without_sources=True) if _may_be_policy(path))
         files.update(islice(found, ENTRIES_MAX))
     if not files:
-        raise refused(directory, "holds no *.yaml file")
+        raise refused(directory, "contains no *.yaml file")
     return sorted(files)
 
 
@@ -84,7 +84,7 @@ def _may_be_policy(path: Path) -> bool:
 
 
 def folder_beside(folder: Path, name: str) -> Path | None:
-    """A folder within another by its relative name; None where there is none."""
+    """Returns the subfolder `name` of `folder`, or None if it does not exist or the path leaves `folder`."""
     inside = not Path(name).is_absolute() and ".." not in Path(name).parts
     return folder / name if inside and (folder / name).is_dir() else None
 
@@ -108,9 +108,9 @@ def told_apart(directory: Path, files: list[Path]) -> tuple[list[Path], list[Lef
         policies.append(path)
         size += min(_size(path), BYTES_MAX)
     if len(policies) > FILES_MAX:
-        raise refused(directory, f"holds more than {FILES_MAX} policy files")
+        raise refused(directory, f"contains more than {FILES_MAX} policy files")
     if size > FOLDER_BYTES_MAX:
-        sentence = f"holds {size >> 20} MiB of policies, and {FOLDER_BYTES_MAX >> 20} MiB are read at most"
+        sentence = f"contains {size >> 20} MiB of policies; the limit is {FOLDER_BYTES_MAX >> 20} MiB"
         raise refused(directory, sentence)
     return policies, others
 
@@ -129,7 +129,7 @@ def _other(path: Path) -> str:
         return "" if head or path.suffix in SURE else "cannot be read"
     if _KUBECONFIG.search(head):
         return "a kubeconfig"
-    return "" if path.suffix in SURE else "no policy"
+    return "" if path.suffix in SURE else "not a policy"
 
 
 def head_of(path: Path) -> bytes | None:
@@ -144,7 +144,7 @@ def head_of(path: Path) -> bytes | None:
 
 
 def lies_in(path: Path, folders: Collection[Path]) -> bool:
-    """Whether a file lies in one of some folders, or in a folder inside them. `folders`: resolved."""
+    """Whether a file is inside one of `folders`, at any depth. `folders` must be resolved paths."""
     if not folders:
         return False
     folder = path.parent.resolve()
@@ -167,10 +167,10 @@ def not_looked_at(directory: Path, read: Collection[Path], manifests: Iterable[P
                 found.append(LeftOut(file=str(path), reason="left over from an editor"))
         elif path.parent != directory and path.suffix.lower() in SUFFIXES and holds_policy(path):
             folder = path.relative_to(directory).parts[0]
-            reason = f"holds a policy and is not read; if it should be, add `folders: [{folder}]` to the spec of the Fleet"
+            reason = f"contains a policy but is not read; to load it, add `folders: [{folder}]` to the spec of the Fleet"
             found.append(LeftOut(file=str(path), reason=reason, policy=True))
         elif path.parent == directory and path.suffix.lower() not in SUFFIXES and holds_policy(path):
-            reason = "holds a policy and is not read: its name must end in .yaml, .yml or .json"
+            reason = "contains a policy but is not read: its name must end in .yaml, .yml or .json"
             found.append(LeftOut(file=str(path), reason=reason, policy=True))
     # A subfolder with a second Fleet is a policy of its own, such as the EKS example.
     unread = (Path(entry.file) for entry in found)
@@ -212,11 +212,9 @@ def read_policy(path: Path, bytes_max: int = BYTES_MAX) -> str:
         if not path.is_file():
             raise Unreadable("is not a regular file")
         if stat.st_mode & 0o002:
-            raise Unreadable("may be written by everybody; `chmod o-w` it first")
+            raise Unreadable("is world-writable; run `chmod o-w` on it first")
         if stat.st_size > bytes_max:
-            sentence = (
-                f"is larger than {bytes_max >> 20} MiB: split it into several files, where a line says ---"
-            )
+            sentence = f"is larger than {bytes_max >> 20} MiB: split it into several files at the --- document separators"
             raise Unreadable(sentence)
         return decoded(path.read_bytes())
     except OSError as error:

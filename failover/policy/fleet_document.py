@@ -60,12 +60,15 @@ class ClusterProbe(Probe):
 
 
 class HoldDown(Document):
-    """Keeps a cluster that flaps from taking replicas or clients back for a while."""
+    """Temporarily keeps a flapping cluster from getting replicas or traffic back."""
 
     changes: int = Field(
-        3, ge=2, le=100, description="Changes between serving and not serving that start a hold-down."
+        3,
+        ge=2,
+        le=100,
+        description="Number of changes between serving and not serving within `window` that starts a hold-down.",
     )
-    window: Duration = Field(600.0, description="Time in which these changes are counted.")
+    window: Duration = Field(600.0, description="Time window in which `changes` are counted.")
     base: Duration = Field(
         300.0, description="Length of the first hold-down. Each further one is twice as long."
     )
@@ -85,10 +88,10 @@ class ObjectiveDocument(Document):
 
 
 class TimingDocument(Document):
-    """Replaces single timings of the profile."""
+    """Overrides individual timings of the profile."""
 
     interval: Duration | None = Field(
-        None, description="Time between two probes of one subject by one vantage, 100ms to 10m."
+        None, description="Time between two probes of the same target from one vantage, 100ms to 10m."
     )
     jitter: float | None = Field(
         None, ge=0, le=0.5, description="Share of the interval by which each probe is randomly shifted."
@@ -121,14 +124,15 @@ class TimingDocument(Document):
     lease_renew: Duration | None = Field(None, description="Time between two renewals of the lease.")
     lease_margin: Duration | None = Field(
         None,
-        description="The leader sends nothing in this last part of its lease. `leaseRenew` and `leaseMargin` together "
-        "are shorter than `lease`.",
+        description="Safety margin before the lease expires, in which the leader sends no changes. "
+        "`leaseRenew` plus `leaseMargin` must be shorter than `lease`.",
     )
     stable: Duration | None = Field(
         None, description="How long a cluster must have been healthy before a failback to it."
     )
     hold_down: HoldDown | None = Field(
-        None, description="When a cluster that flaps is held down, and for how long."
+        None,
+        description="When a flapping cluster is put in hold-down (receives no replicas), and for how long.",
     )
     objective: ObjectiveDocument | None = Field(None, description="When a data plane counts as `DEGRADED`.")
 
@@ -148,8 +152,8 @@ class EndpointDocument(Document):
     ipv6: list[IPv6] = Field([], description="Addresses that AAAA records publish.")
     hostname: HostName | None = Field(
         None,
-        description="Name that CNAME records point to, and the default `serverName` of probes. Without `ipv4` and `ipv6`, each "
-        "vantage resolves it for each probe.",
+        description="Name that CNAME records point to, and the default `serverName` of probes. Without "
+        "`ipv4` and `ipv6`, each vantage resolves this name for each probe.",
     )
 
 
@@ -165,8 +169,8 @@ class Access(Document):
     )
     exec_allowed: list[AbsolutePath] = Field(
         [],
-        description="Absolute paths of the credential plugins that the kubeconfig may start, also where it names them without "
-        "a path.",
+        description="Absolute paths of the credential plugins that the kubeconfig may start, "
+        "even if the kubeconfig names them without a path.",
     )
 
 
@@ -177,13 +181,13 @@ Amounts = dict[ResourceName, Quantity]
 
 
 class DomainFacts(Document):
-    """Facts of a domain. They hold for every cluster in it; what stands nearer to the cluster wins."""
+    """Settings that apply to every cluster in a domain. The setting of the most specific domain wins."""
 
     labels: Labels = Field({}, description="Labels by which placements select clusters.")
     price: dict[ResourceName, Price] = Field(
         {},
-        description="Price an hour, by resource: of one core (`cpu`), one GiB (`memory`), one pod (`pods`), or one unit of "
-        "any other resource. Used by `strategy: cost`.",
+        description="Hourly price by resource, for one core (`cpu`), one GiB (`memory`), one pod (`pods`), "
+        "or one unit of any other resource. Used by `strategy: cost`.",
     )
 
 
@@ -194,27 +198,27 @@ class Named(Document):
 
 
 class ClusterFacts(DomainFacts):
-    """What belongs to one cluster, wherever it is written."""
+    """Settings of one cluster, whether it is defined in the Fleet or in a Cluster document."""
 
     endpoint: EndpointDocument = Field(
         EndpointDocument(),
-        description="How clients reach the cluster. Without an address or a host name no probe can tell whether it serves: it gets replicas "
-        "from a person's `failover deploy`, and nothing from automation.",
+        description="How clients reach the cluster. Without an address or a host name, probes cannot check whether the cluster "
+        "serves: it then gets replicas when you run `failover deploy`, but never from automation.",
     )
-    access: Access = Field(description="How the controller reaches its API server.")
+    access: Access = Field(description="How the controller reaches the cluster's API server.")
     fence: Literal["policy", "best-effort"] | None = Field(
         None,
-        description="How the cluster refuses a controller that no longer leads. `policy`: by the admission policy of "
-        "`failover rbac --fence`. `best-effort`: by `resourceVersion` alone. Must be set, to either value, "
-        "if an application in mode `auto` is placed in the cluster.",
+        description="How the cluster rejects changes from a controller that is no longer the leader. `policy`: by the "
+        "admission policy of `failover rbac --fence`. `best-effort`: by `resourceVersion` alone. Must be set, to "
+        "either value, if an application in mode `auto` is placed in the cluster.",
     )
     probe: ClusterProbe = Field(ClusterProbe(), description="How vantages check the cluster's data plane.")
     heartbeat_sha256: TokenDigests = Field(
         None,
         validate_default=True,
         alias="heartbeatSHA256",
-        description="SHA-256 digest of the token with which the cluster sends heartbeats (`failover heartbeat`). A list of "
-        "two while the token is replaced.",
+        description="SHA-256 digest of the token with which the cluster sends heartbeats (`failover "
+        "heartbeat`). List two digests during a token rotation.",
     )
     assumed_free: Amounts = Field(
         {},
@@ -231,9 +235,12 @@ class ClusterSpec(ClusterFacts):
 
     provider: Name = Field(description="The cluster's provider, which may also appear in the Fleet.")
     region: Name = Field(description="The cluster's region. A region name belongs to only one provider.")
-    datacenter: Name | None = Field(None, description="Its datacenter. Default: the name of the region.")
+    datacenter: Name | None = Field(
+        None, description="The cluster's datacenter. Default: the name of the region."
+    )
     probes: Probes = Field(
-        Probes(), description="Private ranges that probes may go to, beside those that the Fleet names."
+        Probes(),
+        description="Private ranges that probes may go to, in addition to those listed in the Fleet.",
     )
 
 
@@ -241,30 +248,32 @@ class Datacenter(DomainFacts):
     """One datacenter of a region."""
 
     name: Name = Field(description="Unique in the fleet.")
-    clusters: list[ClusterDocument] = Field(min_length=1, description="Its clusters.")
+    clusters: list[ClusterDocument] = Field(min_length=1, description="The datacenter's clusters.")
 
 
 class Region(DomainFacts):
     """One region of a provider."""
 
     name: Name = Field(description="Unique in the fleet.")
-    datacenters: list[Datacenter] = Field(min_length=1, description="Its datacenters.")
+    datacenters: list[Datacenter] = Field(min_length=1, description="The region's datacenters.")
 
 
 class Provider(DomainFacts):
     """A cloud provider, or your own machines."""
 
     name: Name = Field(description="Unique in the fleet.")
-    regions: list[Region] = Field(min_length=1, description="Its regions.")
+    regions: list[Region] = Field(min_length=1, description="The provider's regions.")
 
 
 class ReferenceDocument(Document):
     """An address that a vantage probes to check its own network."""
 
-    name: Name = Field(description="Unique in the vantage.")
+    name: Name = Field(description="Unique among the vantage's references.")
     address: Address = Field(description="IPv4 or IPv6 address.")
     port: Port = Field(443, description="TCP port.")
-    kind: ClientProbe = Field("tcp", description="As in a probe.")
+    kind: ClientProbe = Field(
+        "tcp", description="How to probe the address: an HTTPS request, an HTTP request, or a TCP connection."
+    )
     region: Name | None = Field(None, description="Region of the fleet that the address lies in, if any.")
 
 
@@ -274,19 +283,20 @@ class VantageDocument(Document):
     name: Name = Field(description="Unique in the fleet.")
     region: Name | None = Field(
         None,
-        description="Region of the fleet that the vantage lies in. It has no vote on the data plane of that region. "
-        "Default: outside every region.",
+        description="Region of the fleet in which the vantage runs. The vantage does not vote on the "
+        "data plane of that region. Default: outside every region.",
     )
     controller: bool = Field(
         False,
-        description="This vantage is a controller. At least one vantage must be. With several, `run --vantage` tells each controller its vantage.",
+        description="Whether this vantage is a controller. At least one vantage must be a controller. If there are "
+        "several, `run --vantage` tells each controller which vantage it is.",
     )
     token_sha256: TokenDigests = Field(
         None,
         validate_default=True,
         alias="tokenSHA256",
-        description="SHA-256 digest of the vantage's token, as `failover vantage-token` prints it. A list of two while the "
-        "token is replaced. Required for every vantage except the controller's.",
+        description="SHA-256 digest of the vantage's token, as `failover vantage-token` prints it. List two digests "
+        "during a token rotation. Required for every vantage except the controller's.",
     )
     references: list[ReferenceDocument] = Field(
         [],
@@ -301,7 +311,9 @@ class FleetSpec(Document):
         "balanced",
         description="Set of timings. `fast` detects an outage in seconds instead of tens of seconds, with more false alarms.",
     )
-    timing: TimingDocument = Field(TimingDocument(), description="Single timings that replace the profile's.")
+    timing: TimingDocument = Field(
+        TimingDocument(), description="Overrides individual timings of the profile."
+    )
     probes: Probes = Field(Probes(), description="Private ranges that probes may go to.")
     headroom: float = Field(
         5.0,
@@ -319,14 +331,14 @@ class FleetSpec(Document):
     dashboard_url: OneLine = Field(
         "",
         max_length=500,
-        description="Address at which people reach `failover dashboard`. Notifications link it and its runbooks. Default: "
-        "the `--dashboard-url` of the controller that sends them.",
+        description="Address at which people reach `failover dashboard`. Notifications link to the dashboard and its "
+        "runbooks. Default: the `--dashboard-url` of the controller that sends them.",
     )
     folders: list[OneLine] = Field(
         [],
         max_length=100,
-        description="Folders beside this file whose policies belong to the fleet as well, with all folders inside them. Other "
-        "folders are not read.",
+        description="Additional folders next to this file from which policies are read, "
+        "including their subfolders. Other folders are not read.",
     )
     providers: list[Provider] = Field(
         [],
@@ -335,8 +347,8 @@ class FleetSpec(Document):
     )
     witnesses: list[Name] = Field(
         [],
-        description="Clusters that run a controller and never an application, as `failover join --witness` writes them. No "
-        "placement selects them, and they need no endpoint.",
+        description="Clusters that run a controller but no applications, as added by `failover join "
+        "--witness`. No placement selects them, and they need no endpoint.",
     )
     vantages: list[VantageDocument] = Field(
         min_length=1,

@@ -11,7 +11,7 @@ WHOLE_FLEET = "fleet"
 
 
 def by_name(domains: Iterable[Domain]) -> dict[str, list[Domain]]:
-    """Domains by both ways to write them: `eu-west` and `region/eu-west`."""
+    """Indexes domains by short name (`eu-west`) and by qualified name (`region/eu-west`)."""
     found: dict[str, list[Domain]] = {}
     for domain in domains:
         found.setdefault(str(domain), []).append(domain)
@@ -66,7 +66,7 @@ class FleetIndex:
         return [entry for entry in fewest if set(labels.items()) <= set(entry.labels)]
 
     def chosen(self, names: frozenset[ClusterName]) -> tuple[ClusterEntry, ...]:
-        """The clusters of these names, without names that the fleet lacks."""
+        """Returns the clusters with these names, ignoring names that are not in the fleet."""
         if names not in self._chosen:
             numbers = sorted(self._order[name] for name in names if name in self._order)
             self._chosen[names] = tuple(self.fleet.clusters[number] for number in numbers)
