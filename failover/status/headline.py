@@ -40,9 +40,9 @@ def _worst(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
         return word, f"{_outage([one for one in ranked if one.rank is rank])} {capitalised(moved)}".strip()
     unsteered = some(one.subject for one in conditions if one.code == "no-names")
     serving, unverified = _counts(status)
-    served = "clients are served" if serving else "nothing is known to fail"
+    served = "clients are served" if serving else "no failure is known"
     if unsteered:
-        served = f"the replicas of {unsteered} have moved, and something else has to move the clients"
+        served = f"the replicas of {unsteered} have moved, but the traffic is not managed by failover and must be moved separately"
     served += unverified
     well = f"{served}. {capitalised(moved)}" if moved else _well(status)
     if word == "OK":
@@ -81,7 +81,7 @@ def _well(status: Status) -> str:
     clusters = [item for item in status["clusters"] if not item.get("witness")]
     if hidden := [item["name"] for item in clusters if not reachable(item)]:
         who = f"{hidden[0]} has" if len(hidden) == 1 else f"{len(hidden)} clusters have"
-        return f"nothing is known to fail. {who} no endpoint yet (`failover join`){_counts(status)[1]}."
+        return f"no failure is known. {who} no endpoint yet (`failover join`){_counts(status)[1]}."
     serving, unverified = _counts(status)
     serve = f" and serve {counted(serving, 'application')}" if serving or not unverified else ""
     return f"all {len(clusters)} clusters are healthy{serve}{unverified}."

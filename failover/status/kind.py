@@ -18,7 +18,7 @@ class Shown(StrEnum):
     TASK = "task"
     NOTE = "note"
     ALERT = "alert"
-    """A note that stands for all alerts of its kind."""
+    """One note that represents all alerts with the same code."""
     NOWHERE = "nowhere"
     """Not listed, because the headline or a table already shows the condition."""
 

@@ -1,4 +1,4 @@
-"""Derives the conditions of applications: drift ("differences"), replica problems, missed objectives ("promises") and schedules."""
+"""Derives the conditions of applications: drift, replica problems, missed objectives and scheduled jobs."""
 
 import re
 from collections.abc import Iterator
@@ -71,7 +71,9 @@ def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Conditi
     for number, one in enumerate(rest, 1):
         last = number == DIFFERENCES_SHOWN < len(rest)
         more = (
-            f" {len(rest) - number} more differences follow from `failover sync --dry-run`." if last else ""
+            f" Run `failover sync --dry-run` to see the remaining drift ({len(rest) - number} more)."
+            if last
+            else ""
         )
         yield Condition.of(
             one["code"],
@@ -141,7 +143,8 @@ def of_clients(status: Status) -> Iterator[Condition]:
                 "still-answered",
                 f"{zone['name']}/{one['name']}/{one['cluster']}",
                 severity=DEFAULT if fails else WARN,
-                sentence=f"{one['sentence']}. No run stops replicas there meanwhile. See to the health checks and load balancers of the other members.",
+                sentence=f"{one['sentence']}. Meanwhile, failover does not stop replicas in that cluster. Inspect "
+                "the health checks and load balancers of the other routing records.",
                 rank=DEFAULT if fails else Rank.DIFFERENCE,
                 name=one["name"],
                 cluster=one["cluster"],
@@ -170,8 +173,8 @@ def of_set_back(status: Status, found: list[OutagePlace]) -> Iterator[Condition]
         if task:
             more = f" (and {len(needed) - 1} more like it)" if needed[1:] else ""
             sentence += (
-                f"{more}. They replace lost ones: make the other manager leave the number of replicas alone, then scale up again "
-                "with `kubectl scale`."
+                f"{more}. These replicas replace those lost in the outage: stop the other tool from "
+                "managing the replica count, then scale up again with `kubectl scale`."
             )
         yield Condition.of(
             "set-back",
@@ -214,8 +217,8 @@ def of_replicas(status: Status) -> Iterator[Condition]:
                 "uneven",
                 name,
                 severity=INFO,
-                sentence=f"{name} runs few replicas for the share of clients that its names send to {places}; "
-                f"`failover rebalance --application {name}` divides them by the placement",
+                sentence=f"{name} runs few replicas for the share of traffic that DNS sends to {places}; `failover rebalance "
+                f"--application {name}` redistributes the replicas according to the placement",
                 shown=Shown.NOTE,
                 summary="",
                 rank=Rank.NONE,
@@ -238,12 +241,12 @@ def _too_few_for_their_clients(
         advice, command = "", sync
     elif intended and intended.get("rebalancing_helps") and not running:
         advice, command = (
-            " Scale it up there, or divide its replicas by the placement:",
+            " Scale the application up there, or redistribute its replicas according to the placement:",
             f"failover rebalance --application {name}",
         )
     else:
         advice, command = (
-            " Find out why others there are not ready, or make room there:",
+            " Find out why the other replicas there are not ready, or free up capacity there:",
             f"failover explain {name}",
         )
     uneven = Condition.of(

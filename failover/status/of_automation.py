@@ -41,11 +41,14 @@ def progress_of(run: RunRow) -> str:
 def stale_sentence(status: Status, now: float) -> str:
     """Explains why the status is out of date, for example because no controller leads."""
     if copy_trouble(status, now):
-        return f"this controller cannot use etcd, so it changes nothing. Below is what it saw {ago(status['at'], now)} ago."
+        return (
+            "this controller cannot use etcd, so it cannot make changes. The status "
+            f"below is from {ago(status['at'], now)} ago."
+        )
     old = f"this status is {ago(status['at'], now)} old"
     if status.get("controller", "").startswith("acting"):
-        return f"{old}. {status['leader'].get('holder')} is the active controller, but does not update it."
-    return f"{old} and no active controller is known; start one with `failover run`."
+        return f"{old}. {status['leader'].get('holder')} is the leader, but is not updating the status."
+    return f"{old} and no leader is known; start a controller with `failover run`."
 
 
 def of_controller(status: Status, now: float) -> Iterator[Condition]:
@@ -59,9 +62,9 @@ def of_controller(status: Status, now: float) -> Iterator[Condition]:
             commands=() if copy_trouble(status, now) else ("failover run",),
         )
     if status["doubt"]:
-        yield Condition.of("doubt", sentence=f"DOUBT: {status['doubt']}", commands=RESUME)
+        yield Condition.of("doubt", sentence=f"JOURNAL UNVERIFIED: {status['doubt']}", commands=RESUME)
     if freeze := status["freeze"]:
-        sentence = f"FROZEN: {freeze['sentence']}. This ends by itself; to end it now:"
+        sentence = f"FROZEN: {freeze['sentence']}. The freeze ends automatically; to end it now:"
         yield Condition.of("frozen", sentence=sentence, since=freeze.get("since"), commands=RESUME)
     if pause := status["pause"]:
         yield Condition.of(
@@ -77,10 +80,10 @@ def of_controller(status: Status, now: float) -> Iterator[Condition]:
 
 def _of_store(status: Status) -> Iterator[Condition]:
     if trouble := status["leader"].get("trouble"):
-        sentence = f"The journal cannot be written, and without it nothing is changed: {trouble}"
+        sentence = f"The journal cannot be written, so failover cannot make any changes: {trouble}"
         yield Condition.of("journal", sentence=sentence)
     elif disk := status["leader"].get("disk"):
-        sentence = f"{capitalised(disk)}. Until the reserve is used up, everything works."
+        sentence = f"{capitalised(disk)}. The controller works normally until the reserved space is used up."
         yield Condition.of("disk-full", sentence=sentence)
     for number, problem in enumerate(status["policy_problems"]):
         yield Condition.of(
@@ -110,13 +113,15 @@ def of_notifiers(status: Status) -> Iterator[Condition]:
         name = one["name"]
         if one["trouble"]:
             instead = (
-                f"Its messages go to {one['otherwise']}" if one["otherwise"] else "It has no `otherwise`"
+                f"Its messages go to {one['otherwise']}"
+                if one["otherwise"]
+                else "It has no fallback notifier (`otherwise`)"
             )
             waiting = f"; {counted(one['waiting'], 'message')} not delivered" if one["waiting"] else ""
             yield Condition.of(
                 "notifier",
                 name,
-                sentence=f"Notifier {name} fails: {one['trouble']}. {instead}{waiting}. Mend it, then test it:",
+                sentence=f"Notifier {name} fails: {one['trouble']}. {instead}{waiting}. Fix the notifier, then test it:",
                 since=one["since"],
                 commands=(f"failover notify test {name}",),
             )
@@ -197,7 +202,7 @@ def _was_left(cluster: ClusterRow, run: RunRow) -> bool:
 def _is_mended(status: Status, run: RunRow) -> bool:
     """Whether later inventories show that the applications of an incomplete run lack nothing any more.
 
-    An incomplete drain or deletion leaves too much rather than too little, so it never counts as mended.
+    An incomplete drain or deletion leaves too much rather than too little, so it never counts as resolved.
     """
     if run["run_kind"] == "fencing":
         return _has_one_writer(status, run["domain"].removeprefix("database/"))
@@ -249,8 +254,10 @@ def _waiting(run: RunRow) -> Condition:
     passes = why is not None and why["code"] in AWAITS_PROBES
     if run["state"] == "halted":
         code = "run-halted"
-        by_itself = " It goes on, or ends, by itself once the probes are clear." * passes
-        sentence = f"The {what} is halted: {why['sentence'] if why else ''}.{by_itself} Continue it, or stop it for good:"
+        by_itself = " The run resumes or ends automatically once the probe results are conclusive." * passes
+        sentence = (
+            f"The {what} is halted: {why['sentence'] if why else ''}.{by_itself} Resume the run, or abort it:"
+        )
         commands = (f"failover resume-run {name}", f"failover abort {name}")
     else:
         code = "approval"
@@ -265,7 +272,10 @@ def _waiting(run: RunRow) -> Condition:
 def _running(run: RunRow, *, carried_on: bool) -> Condition:
     what, progress = _title(run), progress_of(run)
     if not carried_on:
-        sentence = f"The {what} stopped at {run['changes_done']} of {run['changes']} changes. A new controller continues it; without one:"
+        sentence = (
+            f"The {what} stopped at {run['changes_done']} of {run['changes']} changes. The next "
+            "leader resumes the run. To resume it without a controller:"
+        )
         commands = (f"failover resume-run {run['id']}",)
         return Condition.of(
             "run-stopped", run["id"], sentence=sentence, commands=commands, run=what, progress=progress

@@ -37,7 +37,7 @@ def of_failing_clients(status: Status) -> Iterator[Condition]:
 
 def _sentence(failure: FailureRow) -> str:
     if failure["cause"] == ENDS_BY_ITSELF:
-        return f"Resolvers still send some to {failure['cluster']}, until the old TTL has passed."
+        return f"DNS resolvers still send some clients to {failure['cluster']}, until the old TTL has passed."
     return (
         f"In {failure['cluster']}, {failure['sentence']}."
         if failure["cluster"]

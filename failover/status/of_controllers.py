@@ -52,14 +52,14 @@ def standby_problems(status: Status) -> Iterator[str]:
     for one in (one for one in status.get("controllers", ()) if one["state"] != "acts"):
         who = f"standby controller {name_of(one)}"
         if one["state"] == "silent":
-            yield f"{who} is silent"
+            yield f"{who} is not reporting"
         elif one["state"] != "stands by":
             yield f"{who} cannot lead: {one['state']}"
         elif unusable := [lack for lack in one.get("lacks", ()) if lack["kind"] in USED]:
             names = some((" ".join(_target(lack)) for lack in unusable), 3)
             yield f"{who} cannot use {names}: {unusable[0]['sentence']}".rstrip(".: ")
         elif not one.get("checked"):
-            yield f"{who} has not shown yet that it could act"
+            yield f"{who} has not finished checking whether it could take over as leader"
 
 
 def _target(lack: LackRow) -> tuple[str, str]:

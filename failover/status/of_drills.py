@@ -1,4 +1,4 @@
-"""Derives the conditions of drills and of `rto` and `rpo` objectives ("promises"). A drill pages only if it cannot fail back."""
+"""Derives the conditions of drills and of `rto` and `rpo` objectives. A drill pages only if it cannot fail back."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -25,7 +25,7 @@ def of_drills(status: Status) -> Iterator[Condition]:
         yield Condition.of(
             "drill-away",
             one["domain"],
-            sentence=f"Drill {one['name']} could not get home: {one['sentence']}. To bring it home:",
+            sentence=f"Drill {one['name']} could not fail back: {one['sentence']}. To undo the drill's changes:",
             since=one["ended_at"],
             commands=syncs or (f"failover failback {one['domain']}",),
             drill=one["name"],
@@ -43,7 +43,7 @@ def _of_the_past(drill: DrillRow, stranded: set[str]) -> Iterator[Condition]:
         yield Condition.of(
             "drill-failed",
             name,
-            sentence=f"drill {name} of {played['domain']} ended {played['outcome']}: {played['sentence']} (`{command}`)",
+            sentence=f"drill {name} of {played['domain']} ended with the result {played['outcome']}: {played['sentence']} (`{command}`)",
             since=played["ended_at"],
             commands=(command,),
             shown=Shown.NOWHERE if played["id"] in stranded else DEFAULT,
@@ -57,7 +57,7 @@ def _of_the_past(drill: DrillRow, stranded: set[str]) -> Iterator[Condition]:
             times=drill["unplayed"],
         )
         yield replace(
-            unplayed, sentence=f"{unplayed.summary}; the last was {last['outcome']}: {last['sentence']}"
+            unplayed, sentence=f"{unplayed.summary}; the last start was {last['outcome']}: {last['sentence']}"
         )
 
 
@@ -69,7 +69,7 @@ def _of_promises(drills: Drills) -> Iterator[Condition]:
         yield Condition.of(
             "promise-missed",
             incident["run"],
-            sentence=f"the loss of {domain} on {day} broke a promise: {_first(incident['broken'])} (`{command}`)",
+            sentence=f"a recovery objective was missed in the outage of {domain} on {day}: {_first(incident['broken'])} (`{command}`)",
             since=incident["began_at"],
             commands=(command,),
             domain=domain,

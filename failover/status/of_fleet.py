@@ -82,8 +82,8 @@ def of_unjudged(status: Status) -> Iterator[Condition]:
     if status["warm_up"] and len(unclear) == len(status["clusters"]):
         if not _starts_for_the_first_time(status):
             sentence = (
-                "Automation judges nothing yet. If clients fail now, do not wait for it: `failover evacuate region/NAME` moves a "
-                "region at once. To see from here which one fails:"
+                "Automation is warming up and has no health verdicts yet. If clients fail now, do not wait: `failover evacuate "
+                "region/NAME` moves a region at once. To check from this machine which region fails:"
             )
             since = status["warm_up"].get("since")
             lasting = seconds_of(status["at"]) - seconds_of(since or status["at"]) >= NOT_JUDGED_S
@@ -106,13 +106,13 @@ def of_unjudged(status: Status) -> Iterator[Condition]:
             any(_is_overdue(status, item) for item in here),
         )
         if any(item["verdict"] == "PATH_PROBLEM" for item in here):
-            what = f"Vantages disagree about {names}, so automation leaves region {region} alone"
+            what = f"Vantages disagree about {names}, so automation takes no action for region {region}"
         elif lasting:
-            what = f"Too few vantages can judge {names}, so automation leaves region {region} alone"
+            what = f"Too few vantages can determine the health of {names}, so automation takes no action for region {region}"
         else:
-            what = f"Too few vantages have judged {names} yet, so automation waits for them"
+            what = f"Too few vantages have reported on {names} so far, so automation waits for more probe results"
         told = any(alert["page"] and alert["subject"] in names.split(", ") for alert in status["alerts"])
-        sentence = f"{what}. Look from here whether its clients are served:"
+        sentence = f"{what}. Check from this machine whether the region serves its clients:"
         yield Condition.of(
             "not-judged",
             region,
@@ -145,7 +145,7 @@ def of_few_vantages(status: Status) -> Iterator[Condition]:
         names = some(item["name"] for item in reached)
         yield Condition.of(
             "loss-unseen",
-            sentence=f"Clients are served in {names}, but too few vantages vote to confirm a loss there.",
+            sentence=f"Clients are served in {names}, but too few vantages vote to confirm an outage if one occurs there.",
             since=min(filter(None, (item["since"] for item in reached)), default=None),
             shown=Shown.NOWHERE if status["warm_up"] else Shown.NOTE,
             rank=Rank.NONE if status["warm_up"] else DEFAULT,
@@ -157,8 +157,8 @@ def of_slow_clusters(status: Status) -> Iterator[Condition]:
     for cluster, applications, all_there in badly_served(status):
         only = "" if all_there else "".join(f" --application {name}" for name in applications)
         sentence = (
-            f"{cluster} serves clients of {', '.join(applications)} slowly or with errors; other clusters serve them well. "
-            "Automation leaves them there. To move them:"
+            f"{cluster} serves clients of {', '.join(applications)} slowly or with errors; other clusters "
+            "serve them well. Automation does not move these clients. To move them:"
         )
         yield Condition.of(
             "badly-served", cluster, sentence=sentence, commands=(f"failover drain cluster/{cluster}{only}",)
@@ -268,8 +268,8 @@ def of_zones(status: Status) -> Iterator[Condition]:
         )
         if until := zone.get("old_answers_until"):
             texts.append(
-                f"resolvers may still give clients addresses that were taken out of it, until {until[11:19]} UTC "
-                f"(`failover dns verify {name}` asks them)"
+                "resolvers may still give clients addresses that were removed from the zone, until "
+                f"{until[11:19]} UTC (`failover dns verify {name}` queries the resolvers)"
             )
         for number, text in enumerate(texts, 1):
             yield Condition.of("zone", f"{name}/{number}", sentence=f"zone {name}: {text}")
@@ -289,5 +289,8 @@ def of_zones(status: Status) -> Iterator[Condition]:
 
 def of_later_reading(status: Status, now: float) -> Iterator[Condition]:
     if not is_current(status) and seconds_of(inspected_at(status)) > seconds_of(status["at"]):
-        sentence = f"Replicas and DNS records are newer than the rest: a command read them {ago(inspected_at(status), now)} ago."
+        sentence = (
+            "The replica counts and DNS records shown are newer than the rest of this status: a "
+            f"command read them {ago(inspected_at(status), now)} ago."
+        )
         yield Condition.of("read-later", sentence=sentence)

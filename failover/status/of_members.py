@@ -16,15 +16,19 @@ def copy_trouble(status: Status, now: float) -> str:
     copy = status["leader"].get("copy")
     if copy is None or not copy["trouble"]:
         return ""
-    return f"{copy['trouble']}. The local copy is {short_duration(max(0.0, now - copy['at'])) + ' old' if 'at' in copy else 'empty'}"
+    return (
+        f"{copy['trouble']}. The local copy of the store is "
+        f"{short_duration(max(0.0, now - copy['at'])) + ' old' if 'at' in copy else 'empty'}"
+    )
 
 
 def of_store(status: Status, now: float) -> Iterator[Condition]:
     if status.get("detached"):
         failed = f" The last attach has failed: {why}." if (why := status.get("attach_failure")) else ""
         sentence = (
-            "The store is detached from etcd, and this controller acts alone, without the votes of the other controllers. "
-            f"Once etcd has a quorum again, `failover store attach` is the way back ({RUNBOOK}).{failed}"
+            "The store is detached from etcd, and this controller runs alone, without the health "
+            "votes of the other controllers. Once etcd has a quorum again, run `failover store "
+            f"attach` to return to etcd ({RUNBOOK}).{failed}"
         )
         yield Condition.of("detached", sentence=sentence)
     if (trouble := copy_trouble(status, now)).startswith(LEFT_BEHIND):
@@ -33,7 +37,7 @@ def of_store(status: Status, now: float) -> Iterator[Condition]:
     if trouble:
         yield Condition.of(
             "no-quorum",
-            sentence=f"{trouble}. Automation stands still, and traffic stays. Bring etcd back ({RUNBOOK}). "
+            sentence=f"{trouble}. Automation has stopped, and traffic is not moved. Bring etcd back ({RUNBOOK}). "
             "If you have to act before that, and the other controllers are dead:",
             commands=("failover store detach",),
         )
@@ -45,7 +49,7 @@ def of_store(status: Status, now: float) -> Iterator[Condition]:
         if one["state"] not in ("acts", "stands by"):
             name, state = (
                 one["vantage"] or one["holder"],
-                "is silent" if one["state"] == "silent" else f"cannot lead: {one['state']}",
+                "is not reporting" if one["state"] == "silent" else f"cannot lead: {one['state']}",
             )
             yield Condition.of("standby", name, state=state)
 
@@ -53,22 +57,24 @@ def of_store(status: Status, now: float) -> Iterator[Condition]:
 def _of_member(status: Status, member: EtcdMemberRow, sentence: str) -> Condition:
     """Returns the condition for a failing etcd member. `failover install` names a member and its controller after their cluster."""
     name, rank = member["name"], DEFAULT
-    summary = f"etcd's member {name or member['address']} does not serve" if member["trouble"] else sentence
+    summary = f"etcd member {name or member['address']} is unavailable" if member["trouble"] else sentence
     cluster = next((one for one in status["clusters"] if one["name"] == name), None)
     runs = any(one["vantage"] == name and one["state"] != "silent" for one in status.get("controllers", ()))
     if member["trouble"] and cluster is not None:
         if cluster.get("witness") and cluster["inventory_error"] and not runs:
-            rank, summary = Rank.VERDICT, f"the witness {name} in region {cluster['region']} is out of reach"
+            rank, summary = Rank.VERDICT, f"the witness {name} in region {cluster['region']} is unreachable"
             if not _can_lose_another(status["members"]):
-                summary += ", so a further loss could not be answered"
+                summary += ", so losing another etcd member would prevent failover"
             sentence = (
-                f"Neither the API server, the controller nor etcd's member in {name} answers. Bring it back. If it is lost for good, "
-                f"join another witness, and name the three contexts in `failover install --replace {name}`."
+                f"The API server, the controller and the etcd member in {name} do not answer. Bring "
+                "that cluster back. If it is lost for good, join another witness, and pass the three "
+                f"contexts to `failover install --replace {name}`."
             )
         elif runs and not member["voters"]:  # a member that answers tells its voters
             sentence += (
-                f". Its controller runs, so look at its pod. If it has lost its volume, `failover install --replace {name}` "
-                f"starts it anew, and deletes our volumes in {name}."
+                ". The controller in that cluster is running, so check the etcd pod. If the "
+                f"member has lost its volume, `failover install --replace {name}` recreates the "
+                f"member, and deletes failover's volumes in {name}."
             )
     return Condition.of("store-member", member["address"], sentence=sentence, rank=rank, summary=summary)
 
@@ -79,9 +85,9 @@ def _can_lose_another(members: Sequence[EtcdMemberRow]) -> bool:
 
 
 def member_warnings(members: Sequence[EtcdMemberRow]) -> Iterator[tuple[str, str]]:
-    """(address, sentence) for each member that does not serve or is nearly full."""
+    """Yields (address, sentence) for each etcd member that is unavailable or nearly full."""
     for one in members:
-        name = f"etcd's member {one['name'] or one['address']}"
+        name = f"etcd member {one['name'] or one['address']}"
         if one["trouble"]:
             yield one["address"], f"{name}: {one['trouble']}"
         elif (quota := quota_of(one)).fullness:
@@ -96,7 +102,7 @@ def layout_warnings(members: Sequence[EtcdMemberRow], regions: Sequence[str]) ->
     for region in regions:
         inside = [one["name"] or one["address"] for one in members if _region_of(one, regions) == region]
         if len(inside) > 1 and 2 * len(inside) >= voters:
-            yield f"etcd's members {', '.join(inside)} are in region {region}, so its loss ends the quorum"
+            yield f"etcd members {', '.join(inside)} are in region {region}, so etcd loses its quorum if that region fails"
 
 
 def _region_of(member: EtcdMemberRow, regions: Sequence[str]) -> str:

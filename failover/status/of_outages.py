@@ -82,7 +82,7 @@ def what_is_done(status: Status, outage: OutagePlace) -> str:
     """What happens about an outage at the moment, as one sentence."""
     run = outage.run
     if "copy" in status["leader"] and status["leader"]["copy"]["trouble"]:
-        return "Nothing is moved without the store."
+        return "Nothing can be moved while the store is unavailable."
     if run is not None and run["state"] in OPEN:
         return {
             "running": f"The {run['run_kind']} is running: {progress_of(run)}.",
@@ -92,23 +92,33 @@ def what_is_done(status: Status, outage: OutagePlace) -> str:
     words = ("waits for an operator", "is frozen", "is paused", "is still warming up")
     causes = (status["doubt"], status["freeze"], status["pause"], status["warm_up"])
     if held := next((word for word, cause in zip(words, causes, strict=True) if cause), ""):
-        by_hand = f" `{_evacuate(outage)}` does not wait." if held == words[-1] else ""
+        by_hand = f" To move traffic now, run `{_evacuate(outage)}`." if held == words[-1] else ""
         return f"Automation {held}, so nothing is moved.{by_hand}"
     if not outage.confirmed:
-        return f"Nothing is moved before this is confirmed{_prepared(status, outage)}. `{_evacuate(outage)}` does not wait."
+        return (
+            f"Nothing is moved until the outage is confirmed{_prepared(status, outage)}. "
+            f"To move traffic now, run `{_evacuate(outage)}`."
+        )
     if any(item["domain"] == outage.domain for item in status["recommendations"]):
-        return "Automation only recommends a move; you start it."
+        return "Automation only recommends a move; you must start it yourself."
     if names_wait(status, outage):
-        return "Its DNS names change as soon as their zone can be read."
+        return "The DNS records will be updated as soon as their zone can be read."
     if any(item["code"] == "no-writer" for item in refusals_of(status, outage)):
-        return "Applications beside a database keep their names until its writer has moved."
+        return (
+            "The DNS records of applications that run `beside` a database stay "
+            "unchanged until the database's writer has moved."
+        )
     if run is not None and _failure(status, outage):
         return f"The {run['run_kind']} failed, and automation will try again."
     if refusals := refusals_of(status, outage):
-        return f"Automation must not move {refusals[0]['application'] or 'it'}: rule `{refusals[0]['code']}`."
+        return (
+            "Automation is not allowed to move "
+            f"{refusals[0]['application'] or 'the applications'}: blocked by rule "
+            f"`{refusals[0]['code']}`."
+        )
     if run is not None:
         return f"The {run['run_kind']} ended as {run['state']}; not everything was moved."
-    return f"{NO_RUN_YET} `{_evacuate(outage)}` does not wait."
+    return f"{NO_RUN_YET} To move traffic now, run `{_evacuate(outage)}`."
 
 
 def _failure(status: Status, outage: OutagePlace) -> str:
@@ -121,13 +131,17 @@ def _failure(status: Status, outage: OutagePlace) -> str:
 
 
 def _prepared(status: Status, outage: OutagePlace) -> str:
-    """Returns a clause about pre-scaling, such as `; 4 replicas are being prepared elsewhere`, or ""."""
+    """Returns a clause about pre-scaling, such as `; 4 replacement replicas are being prepared elsewhere`, or ""."""
     number = sum(
         row["replicas"]
         for row in status.get("preparations", ())
         if row["domain"] == outage.domain or row["domain"].removeprefix("cluster/") in outage.clusters
     )
-    return f"; {number} replica{' is' if number == 1 else 's are'} being prepared elsewhere" if number else ""
+    return (
+        f"; {number} replacement replica{' is' if number == 1 else 's are'} being prepared elsewhere"
+        if number
+        else ""
+    )
 
 
 def of_refusals(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
@@ -164,8 +178,9 @@ def _not_moved(
     base = Condition.of("not-moved", _subject(outage), severity=DEFAULT if pages else Severity.WARN)
     if names_wait(status, outage) and not held:
         sentence = (
-            f"Clients of {', '.join(outage.published)} may still get the address of {outage.name}: a DNS zone cannot "
-            "be read. The names change by themselves as soon as it can. To find out what is wrong with it:"
+            f"Clients of {', '.join(outage.published)} may still get the address of "
+            f"{outage.name}: a DNS zone cannot be read. The DNS records are updated "
+            "automatically as soon as the zone can be read. To diagnose the zone:"
         )
         yield replace(base, sentence=sentence, commands=("failover validate --live",))
     elif reasons or held:
@@ -175,7 +190,7 @@ def _not_moved(
         if failure := _failure(status, outage):
             sentence = f"{capitalised(failure)}. {sentence.removesuffix('To move it yourself:')}Once the cause is removed:"
         if "single-writer" in codes:
-            sentence = f"{sentence.removesuffix(':')} (a single writer stays until you add `--override single-writer`):"
+            sentence = f"{sentence.removesuffix(':')} (a single-writer workload is not moved unless you add `--override single-writer`):"
         summary = f"Automation does not move {outage.name}"
         yield replace(base, sentence=sentence, summary=summary, commands=(f"{_evacuate(outage)}{named}",))
     elif (
@@ -252,7 +267,7 @@ def of_moves(status: Status, now: float) -> Iterator[Condition]:
             yield Condition.of(
                 "drained" if move["run_kind"] == "drain" else "returned",
                 domain,
-                sentence=f"{summary}, and has its clients again; {failback} closes that move",
+                sentence=f"{summary}, but already receives traffic again; {failback} completes the failback",
                 since=move["since"],
                 commands=(f"failover failback {domain}",),
                 shown=Shown.NOTE,
@@ -279,7 +294,7 @@ def of_moves(status: Status, now: float) -> Iterator[Condition]:
             yield Condition.of(
                 "moved",
                 domain,
-                sentence=f"{summary}; no quorum says whether it serves again",
+                sentence=f"{summary}; no quorum of vantages has confirmed whether it serves clients again",
                 since=move["since"],
                 move=summary,
             )

@@ -7,7 +7,10 @@ from failover.model.text import capitalised, some
 from failover.status.condition import Condition, Severity
 from failover.status.document import EtcdMemberRow, Status
 
-FOR_VOLUME = "Enlarge it; in a cluster it is the claim data-failover-controller-0 in the namespace failover."
+FOR_VOLUME = (
+    "Enlarge the volume; in a cluster it is the PersistentVolumeClaim "
+    "data-failover-controller-0 in the namespace failover."
+)
 RUNBOOK = ("failover runbook store-fills",)
 FOR_QUOTA = "Raise `etcd.quotaBytes` in the values of `failover install`, or etcd's --quota-backend-bytes."
 
@@ -33,13 +36,13 @@ def quotas_of(status: Status) -> dict[str, Space]:
 
 
 def of_space(status: Status) -> Iterator[Condition]:
-    """One condition for all volumes and one for all members, because they fill together."""
+    """Yields one condition for all volumes and one for all etcd members, because they fill up together."""
     volume = _filling("the volume of controller", volumes_of(status), FOR_VOLUME)
     if volume and not status["leader"].get("disk"):  # otherwise `disk-full` says it
         yield Condition.of(
             "volume-fills", severity=volume[0], summary=volume[1], sentence=volume[2], commands=RUNBOOK
         )
-    if quota := _filling("the quota of etcd's member", quotas_of(status), FOR_QUOTA):
+    if quota := _filling("the quota of etcd member", quotas_of(status), FOR_QUOTA):
         yield Condition.of(
             "quota-fills", severity=quota[0], summary=quota[1], sentence=quota[2], commands=RUNBOOK
         )
@@ -55,6 +58,6 @@ def _filling(what: str, spaces: Mapping[str, Space], remedy: str) -> tuple[Sever
     worst = spaces[found[0]]
     summary = f"{what} {found[0]} is {worst.share:.0%} full"
     others = f", and it is nearly full at {some(found[1:])} too" if found[1:] else ""
-    when = "now" if worst.fullness is Fullness.RESERVE else f"from {Fullness.RESERVE.value}% on"
+    when = "now" if worst.fullness is Fullness.RESERVE else f"once usage reaches {Fullness.RESERVE.value}%"
     sentence = f"{capitalised(summary)}{others}. Deploys, pushes and drills are refused {when}. {remedy}"
     return Severity.PAGE if worst.fullness >= Fullness.PAGE else Severity.WARN, summary, sentence

@@ -14,6 +14,7 @@ def of_unlisted(status: Status) -> Iterator[Condition]:
         yield Condition.of(
             "workload-unlisted",
             sentence=f"No application lists {some(workloads, 3)}, so a failover would not move "
-            f"{'them' if workloads[1:] else 'it'}. `{SUGGEST_COMMAND}` prints the lines to add; `ignoreWorkloads` ends this note.",
+            f"{'them' if workloads[1:] else 'it'}. `{SUGGEST_COMMAND}` prints the lines to add to "
+            "the policy; use `ignoreWorkloads` to silence this note.",
             commands=(SUGGEST_COMMAND,),
         )

@@ -18,10 +18,8 @@ def off_target(status: Status, item: ApplicationRow) -> dict[str, int]:
 
 
 def intended_beside_ready(status: Status, item: ApplicationRow) -> str:
-    """Formats ready and target replicas, such as `south-1 8 (4 intended)`, or "" if every cluster is at its target."""
+    """Formats ready and target replicas, such as `south-1 8 (4 desired)`, or "" if every cluster is at its target."""
     found, ready = off_target(status, item), {one["cluster"]: one["ready"] for one in item["clusters"]}
     return (
-        some([f"{name} {ready[name]} ({count} intended)" for name, count in found.items()], 3)
-        if found
-        else ""
+        some([f"{name} {ready[name]} ({count} desired)" for name, count in found.items()], 3) if found else ""
     )
