@@ -98,7 +98,7 @@ class RemovalSteps(ObjectRounds):
         if step.heir is not None:
             return _passed(step) if state.application == step.heir else None
         if step.action is ObjectAction.RELEASE and not state.application:
-            return StepDone(step=step.id, note="is no longer ours", forgets=True)
+            return StepDone(step=step.id, note="is no longer managed by failover", forgets=True)
         return None
 
     def _completed(self, run: Run, intent: Intent, effect: Effect) -> list[Entry]:

@@ -65,7 +65,7 @@ async def hold_of(port: Cluster, step: ObjectStep, state: ObjectState, *, overdu
 
 def hold_before(step: ObjectStep, first: Sequence[Occupant]) -> Hold:
     """The hold of a step that waits until these objects are gone."""
-    sentence = f"{step.object} in {step.cluster} stays until {described(first)} is gone"
+    sentence = f"{step.object} in {step.cluster} cannot be deleted until {described(first)} is gone"
     return Hold(sentence, CONTAINER_S if outlasts_others(step.object) else HOLD_S)
 
 
@@ -104,5 +104,5 @@ class Patience:
         """Returns `StepFailed` if the step has timed out, else None. A run that is being aborted does not wait."""
         if not is_stopping(self._run) and not self.is_over(step, hold.patience_s):
             return None
-        sentence = f"{hold.sentence}; the same command goes on from there"
+        sentence = f"{hold.sentence}; repeat the command to continue"
         return StepFailed(step=step.id, refusal=Refusal(code="not-gone", sentence=sentence))

@@ -24,7 +24,7 @@ class ResolverWatch:
         self._asked_at: dict[tuple[RunId, StepId], float] = {}
 
     def ask_due(self) -> None:
-        """Start to ask the questions that are due."""
+        """Starts the DNS queries that are due."""
         context, now = self._context, self._context.now()
         self._asking = {key: task for key, task in self._asking.items() if not task.done()}
         questions = due_questions(context.runs.values(), context.policy.zones, now.wall)
@@ -38,7 +38,7 @@ class ResolverWatch:
             self._asking[key] = start_task(partial(self._ask, question), context.report_defect)
 
     async def stop(self) -> None:
-        """Cancel all questions."""
+        """Cancels all DNS queries."""
         await cancel_and_wait(*self._asking.values())
         self._asking.clear()
 

@@ -20,7 +20,7 @@ POLL_S = 0.5
 
 
 class RestartSteps:
-    """`definitions`: the probes in force."""
+    """Carries out restart steps and the waits that follow them. `definitions`: returns the active probes."""
 
     def __init__(
         self,
@@ -36,7 +36,9 @@ class RestartSteps:
         reading = await self._reader.read(run, step.cluster, [step.workload])
         if reading.error:
             context.block_step(
-                run, step.id, Refusal(code=TARGET_ERROR, sentence=f"it cannot be read: {reading.error}")
+                run,
+                step.id,
+                Refusal(code=TARGET_ERROR, sentence=f"the workload cannot be read: {reading.error}"),
             )
             await context.ports.clock.sleep(POLL_S)
             return
@@ -46,12 +48,19 @@ class RestartSteps:
         if progress.state is StepState.INTENDED and progress.intent is not None:
             entries.append(
                 settled(
-                    progress.intent, landed=marked, note=f"read back: {'marked' if marked else 'not marked'}"
+                    progress.intent,
+                    landed=marked,
+                    note=f"read back: {'the restart annotation is set' if marked else 'the restart annotation is not set'}",
                 )
             )
         if marked or not state.exists:
             entries.append(
-                done(step.id, "its pods are being replaced" if marked else "it does not exist there")
+                done(
+                    step.id,
+                    "the workload's pods are being replaced"
+                    if marked
+                    else "the workload does not exist in this cluster",
+                )
             )
         if entries:
             await context.append([(run.id, one) for one in entries])
@@ -68,7 +77,7 @@ class RestartSteps:
                 run,
                 [(step.id, change)],
                 parallel=1,
-                completed=lambda *_: [done(step.id, "its pods are being replaced")],
+                completed=lambda *_: [done(step.id, "the workload's pods are being replaced")],
             )
 
     async def observe(self, run: Run, step: WaitServedStep) -> None:
@@ -92,9 +101,9 @@ class RestartSteps:
         if refs := application.workloads_at(step.cluster) if application is not None else ():
             reading = await self._reader.read(run, step.cluster, list(refs))
             if reading.error:
-                return f"its cluster cannot be read: {reading.error}", ""
+                return f"the cluster cannot be read: {reading.error}", ""
             if not any(state.wanted for state in reading.states.values()):
-                return "", "it runs no replica there"
+                return "", "the application has no replicas in this cluster"
             if old := next(
                 (ref for ref in step.restarted if ref in reading.states and not _is_new(reading.states[ref])),
                 None,
@@ -112,8 +121,8 @@ class RestartSteps:
         )
         failed = [result for _, result in asked if result.outcome is not Outcome.OK]
         if failed and not (seen and all(one.outcome is Outcome.LOCAL for one in failed)):
-            return f"its probe fails: {failed[0].detail or failed[0].outcome}", ""
-        return "", "its probe passes" if asked else "its new pods are ready"
+            return f"the application's probe fails: {failed[0].detail or failed[0].outcome}", ""
+        return "", "the application's probe passes" if asked else "the new pods are ready"
 
 
 def _is_new(state: WorkloadState) -> bool:

@@ -62,7 +62,9 @@ class RoleSteps:
         if member.error or (
             member.look.configured is MemberRole.UNKNOWN and step.action is not DatabaseAction.FENCE
         ):
-            await self._block(run, step, f"it does not answer: {member.error or member.look.detail}")
+            await self._block(
+                run, step, f"the database member does not answer: {member.error or member.look.detail}"
+            )
             return
         context.blocked_steps.target_answers(run.id, [step.id])
         shows, entries = shows_change(step, member.look), list[Entry]()
@@ -70,11 +72,13 @@ class RoleSteps:
             note = (
                 "read back: it had been applied"
                 if shows
-                else f"read back: it is set to be {member.look.configured}"
+                else f"read back: the database member's configured role is {member.look.configured}"
             )
             entries.append(settled(progress.intent, landed=shows, note=note))
         if shows:
-            entries.append(done(step.id, f"{step.cluster} is set to be {member.look.configured}"))
+            entries.append(
+                done(step.id, f"the configured role of {step.cluster} is {member.look.configured}")
+            )
         if entries:
             await context.append([(run.id, one) for one in entries])
         elif progress.state is not StepState.EFFECTED:
@@ -84,7 +88,7 @@ class RoleSteps:
                 run,
                 step,
                 "no-effect",
-                f"{step.cluster} accepted the change, and nothing has changed. {member.look.obstacle}".strip(),
+                f"{step.cluster} accepted the role change, but the change has not taken effect. {member.look.obstacle}".strip(),
             )
         else:
             await context.ports.clock.sleep(POLL_S)

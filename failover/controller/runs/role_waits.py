@@ -18,7 +18,7 @@ STEADY_S = 1.0
 
 
 class RoleWaits:
-    """`_since`: when this controller began each wait, or since when the member has been steady."""
+    """Checks the steps that wait for a database member. `_since`: when each wait began, or since when the role has been stable."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -32,7 +32,9 @@ class RoleWaits:
         if database is None:
             event = _failed(step, "target-missing", f"the policy no longer has {step.database}")
         elif database.driver is Driver.MANUAL:
-            event = StepDone(step=step.id, note=f"{run.actor} says so")
+            event = StepDone(
+                step=step.id, note=f"declared by {run.actor}; the manual driver cannot verify this"
+            )
         else:
             event = await self._look(run, step, database, waited_s)
         if event is None:
@@ -55,11 +57,17 @@ class RoleWaits:
         if step.until is Until.STEADY:
             self._since[key] = now.mono if lacks else since
             lacks = lacks or (
-                "it has only just begun to write" if (member.asked_mono or since) - since < STEADY_S else ""
+                "the database member has only just become the writer"
+                if (member.asked_mono or since) - since < STEADY_S
+                else ""
             )
         if not lacks:
             handover = member.look.handover if step.until is Until.DEMOTED else None
-            seen = "tells its last position" if handover is not None else f"answers as {member.look.role}"
+            seen = (
+                "reports its final WAL position"
+                if handover is not None
+                else f"reports the role {member.look.role}"
+            )
             return StepDone(step=step.id, note=f"{step.cluster} {seen}", handover=handover)
         # These waits would keep a promotion out.
         needs_writer = step.until is Until.CAUGHT_UP or (
@@ -87,16 +95,21 @@ def _lacks(until: Until, member: MemberState, state: DatabaseState, since_mono: 
     # Writes pause meanwhile, so a last position beyond all that it was seen to write need not wait for its start as a copy.
     starting = until is Until.DEMOTED and look.role is MemberRole.UNKNOWN and member.written is not None
     if not (look.role is wanted or starting) or look.configured is not wanted:
-        return look.obstacle or look.unsteady or look.detail or f"it answers as {look.role}"
+        return (
+            look.obstacle
+            or look.unsteady
+            or look.detail
+            or f"the database member reports the role {look.role}"
+        )
     if until is Until.CAUGHT_UP and not (member.follows and member.safe and member.safe.mono >= since_mono):
-        return "it does not reach the writer's position"
+        return "the standby database has not caught up with the writer's position"
     if until is Until.DEMOTED and (look.handover is None or look.handover.position < (member.written or 0)):
-        return look.unsteady or look.detail or "it tells no last position"
+        return look.unsteady or look.detail or "the old writer has not reported its final WAL position"
     last = state.record.handover
     if until is Until.LAST_POSITION and (
         last is None or look.position is None or look.position < last.position
     ):
-        return "it has not replayed the old writer's last position"
+        return "the standby database has not replayed up to the old writer's final WAL position"
     if until is Until.FOLLOWS and not member.follows:
-        return member.diverged or "it runs, and replays nothing of the writer's log"
+        return member.diverged or "the standby database is running, but is not replaying the writer's log"
     return {Until.STEADY: look.unsteady, Until.COMMITS: look.commit_obstacle}.get(until, "")

@@ -124,8 +124,11 @@ def _first(seen: SeenReadiness) -> str:
 
 def _failed(step: WaitReadyStep, sentence: str) -> StepFailed:
     if ":wave-" in step.id:
-        back = f"`failover deploy {step.application} --previous` goes back"
-        sentence += f"; no other cluster gets this version, and {back}{' (`--all-at-once` does not wait)' * bool(step.soak_s)}"
+        back = f"`failover deploy {step.application} --previous` rolls back"
+        sentence += (
+            "; no other cluster gets this version, and "
+            f"{back}{' (`--all-at-once` deploys without this wait)' * bool(step.soak_s)}"
+        )
     return StepFailed(step=step.id, refusal=Refusal(code="not-ready", sentence=sentence))
 
 
@@ -139,9 +142,11 @@ def _note(step: WaitReadyStep, seen: SeenReadiness) -> str:
     if not seen:
         return f"there was nothing to observe: no pod runs the new version in this wave; waited for {step.soak_s:g} s"
     if old:
-        return f"the new version is untried in {where}: no pod runs it of {some(old, 2)}"
+        return f"the new version is untested in {where}: no pod of {some(old, 2)} runs it"
     if step.soak_s and any(found.runs_template for found in seen.values()):
         return f"the new version has served in {where} for {step.soak_s:g} s"
     if step.soak_s:
         return f"nothing failed in {where} for {step.soak_s:g} s, but no pod was seen to run the new version"
-    return f"the rollout is complete in {where}" + (f"; not awaited: {some(waiting, 2)}" if waiting else "")
+    return f"the rollout is complete in {where}" + (
+        f"; did not wait for: {some(waiting, 2)}" if waiting else ""
+    )

@@ -130,7 +130,7 @@ class Runner:
             except StoreError as error:
                 context.emit_event(
                     "journal.trouble",
-                    f"run {run_id} cannot go on, the journal cannot be written: {error}",
+                    f"run {run_id} cannot continue, because the journal cannot be written: {error}",
                     run=run_id,
                 )
                 return
@@ -157,7 +157,7 @@ class Runner:
         if plan is None:
             return False
         names = ", ".join(sorted({str(step.workload) for step in plan.steps if starts_again(step)}))
-        reason = f"{names} cannot start elsewhere, and starts again where it ran"
+        reason = f"{names} cannot start elsewhere, so it is restarted in its original cluster"
         await self._context.append([(run.id, RunWidened(plan=plan, reason=reason))])
         self._context.notice("run.widened", f"run {run.id}: {reason}", about=run.id, run=run.id)
         return True

@@ -45,7 +45,7 @@ class ScaleSteps:
         context = self._context
         steps = [action.step for action in actions if isinstance(action.step, ScaleStep)]
         if cluster not in context.ports.clusters:
-            await self._fail_all(run, steps, f"{cluster} is not open")
+            await self._fail_all(run, steps, f"the controller has no connection to {cluster}")
             return
         if not (steps := await self._after_checks(run, steps)):
             await context.ports.clock.sleep(PAUSE_S)
@@ -57,7 +57,7 @@ class ScaleSteps:
         steps = retry_order(self._readable(run, cluster, steps), context.blocked_steps.of(run.id))[:allowed]
         reading = await self._reader.read(run, cluster, [step.workload for step in steps])
         if reading.error:
-            self._block(run, steps, f"it cannot be read: {reading.error}")
+            self._block(run, steps, f"the cluster's workloads cannot be read: {reading.error}")
             await context.ports.clock.sleep(max(0.05, reading.until_mono - context.now().mono))
             return
         states = [reading.states[step.workload] for step in steps]
@@ -84,7 +84,7 @@ class ScaleSteps:
         others = [step for step in steps if step.workload not in unread]
         for step in steps if others else ():
             if step.workload in unread:
-                self._block(run, [step], f"it cannot be read: {unread[step.workload]}")
+                self._block(run, [step], f"the workload cannot be read: {unread[step.workload]}")
         return others or steps
 
     def _block(self, run: Run, steps: Iterable[ScaleStep], why: str) -> None:
@@ -178,10 +178,17 @@ class ScaleSteps:
                 # The outage spread here after the change was sent, and it never arrived.
                 events.append(done(step.id, f"{step.cluster} is lost as well and takes no more replicas"))
             elif releases_stuck(step, run.plan) and state.ready > step.after:
-                events.append(done(step.id, f"{state.ready} replicas are ready by now, and stay"))
+                events.append(
+                    done(
+                        step.id, f"{state.ready} replicas have become ready in the meantime, so they are kept"
+                    )
+                )
             elif self._was_raised_by_a_person(run, step, state):
                 events.append(
-                    done(step.id, f"a person has set {value} replicas since the plan, and they stay")
+                    done(
+                        step.id,
+                        f"a person has set {value} replicas since the plan was made, so that count is kept",
+                    )
                 )
             else:
                 wanted.append((step, self._change(step, state, value)))
@@ -263,11 +270,11 @@ async def still_answered(context: Context, application: ApplicationName, cluster
             continue
         if cluster in held.answered:
             if any(one.value == cluster and one.overwritten for one in held.resting):
-                return f"somebody has switched {cluster} on again in {held.name}"
+                return f"somebody has re-enabled the routing record of {cluster} in {held.name}"
             continue
         for one in await observed.fallbacks.ask(name.zone, (held,)):
             if one.cluster == cluster and not one.unknown:
                 return one.sentence
         if observed.fallbacks.seconds_since(name.zone, held.name, cluster) < held.ttl:
-            return f"{held.name} was answered with {cluster} within its TTL of {held.ttl} s, and resolvers may still hold that"
+            return f"{held.name} still resolved to {cluster} within its TTL of {held.ttl} s, so resolvers may still cache that answer"
     return ""

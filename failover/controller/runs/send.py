@@ -153,7 +153,10 @@ async def _send_object(context: Context, permit: Permit, change: ObjectChange) -
 
 
 def _not_open(target: str) -> Effect:
-    return Effect(result=EffectResult.UNAVAILABLE, detail=f"{target} is not open; nothing was sent")
+    return Effect(
+        result=EffectResult.UNAVAILABLE,
+        detail=f"the controller has no connection to {target}; nothing was sent",
+    )
 
 
 def effect_of(error: TargetError) -> Effect:

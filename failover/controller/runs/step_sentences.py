@@ -28,7 +28,7 @@ if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
 def describe_blocked(step: Step, why: str) -> str:
     """Why a step may not go yet, with its application and cluster."""
     place = f" in {step.cluster}" if isinstance(step, ScaleStep | ObjectStep) else ""
-    return f"{step.application}{place}: not yet: {why}"
+    return f"{step.application}{place}: blocked: {why}"
 
 
 def describe_step(
@@ -40,14 +40,14 @@ def describe_step(
     elif isinstance(step, WriterMoveStep | CronJobMoveStep):
         yield f"{step.application}: {step.reason}{f' ({progress.note})' if progress.not_before else ''}"
     elif isinstance(step, WaitDatabaseStep | WaitServedStep):
-        yield f"{step.application}: waits since {wait_began(run, step):%H:%M:%S} UTC: {step.reason}"
+        yield f"{step.application}: waiting since {wait_began(run, step):%H:%M:%S} UTC: {step.reason}"
     elif isinstance(step, DatabaseStep | RestartStep) and progress.not_before is None:
         yield f"{step.application}: {step.reason}"
     elif isinstance(step, DryRunStep):
-        yield f"{step.application}: tries its objects in {step.cluster}: {step.reason}"
+        yield f"{step.application}: dry-runs its objects in {step.cluster}: {step.reason}"
     elif isinstance(step, WaitReadyStep):
         wanted = sum(count for _, _, count in step.targets)
-        enough = f" (enough: {step.threshold(wanted)})" if step.threshold(wanted) < wanted else ""
+        enough = f" ({step.threshold(wanted)} required)" if step.threshold(wanted) < wanted else ""
         ready = f"{_ready_of(step, world)} of {wanted}" if world is not None else f"{wanted}"
         yield f"{step.application}: waits for replicas, {ready} ready{enough}"
     elif isinstance(step, ProveGoneStep):
@@ -67,7 +67,7 @@ def describe_step(
         yield f"changes objects in {step.cluster}"
     elif progress.state is StepState.EFFECTED:
         count = len(world.zone_health.servers.get(step.zone, ())) if world is not None else 0
-        yield f"reads zone {step.zone} back from {f'{count} servers' if count else 'every server'}"
+        yield f"verifies zone {step.zone} at {f'{count} name servers' if count else 'every name server'}"
     else:
         yield f"changes zone {step.zone}"
 
