@@ -48,4 +48,4 @@ def no_longer_named(before: Policy, after: Policy) -> str:
     clusters = {item.name for item in after.fleet.clusters}
     gone = [f"application {item.name}" for item in before.applications if item.name not in applications]
     gone += [f"cluster {item.name}" for item in before.fleet.clusters if item.name not in clusters]
-    return f"; no longer in it: {', '.join(gone)}" if gone else ""
+    return f"; removed from the policy: {', '.join(gone)}" if gone else ""

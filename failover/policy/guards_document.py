@@ -14,14 +14,15 @@ class GuardsSpec(Document):
         1,
         ge=1,
         le=100,
-        description="Most regions that may be evacuated or steered away from, and still unhealthy, at the same time. Default with four or more regions: half of them.",
+        description="Maximum number of regions that may be evacuated or have their traffic moved away, and still be "
+        "unhealthy, at the same time. Default with four or more regions: half of them.",
     )
     per_hour: int = Field(
         1,
         ge=1,
         le=1000,
-        description="Regions that automation may move away from in an hour. One that is healthy again no longer counts. "
-        "Fleets of four and more regions: half of them by default.",
+        description="Maximum number of regions that automation may fail over from in an hour. A region that is healthy "
+        "again no longer counts. Default with four or more regions: half of them.",
     )
     per_day: int = Field(
         2,
@@ -33,22 +34,27 @@ class GuardsSpec(Document):
         None,
         ge=1,
         le=1000,
-        description="Most regions that may start to fail at once, meaning less than two probe intervals plus a timeout apart. If more fail, all automation freezes. Default: 1 with up to 5 regions, otherwise 34 % of the regions.",
+        description="Maximum number of regions that may start to fail at once, meaning less than two probe "
+        "intervals plus a timeout apart. If more fail, all automation freezes. Default: 1 with "
+        "up to 5 regions, otherwise 34 % of the regions.",
     )
     changes_per_second: float | None = Field(
         None,
         ge=0.01,
         le=10_000,
-        description="Changes sent to one cluster in a second. Default: 40, or 100 with `profile: fast`.",
+        description="Maximum number of changes sent to one cluster per second. Default: 40, or 100 with `profile: fast`.",
     )
     share_per_step: float = Field(
         1.0, ge=0.01, le=1, description="Share of a workload's replicas that a single change may move."
     )
     parallel_per_cluster: int = Field(
-        8, ge=1, le=256, description="Changes that are sent to one cluster at the same time."
+        8, ge=1, le=256, description="Maximum number of changes sent to one cluster at the same time."
     )
     rebalance_moves: int = Field(
-        50, ge=1, le=100_000, description="Replicas that one rebalancing, or one time window, may move."
+        50,
+        ge=1,
+        le=100_000,
+        description="Maximum number of replicas that one rebalance, or one time window, may move.",
     )
     add_replicas: Literal["on-suspicion", "on-verdict"] = Field(
         "on-suspicion",
@@ -56,6 +62,6 @@ class GuardsSpec(Document):
     )
     soak: Duration = Field(
         60.0,
-        description="How long a changed version must serve in one cluster, and then in each region, before the next one gets "
-        "it, up to 1h. 0s: all get it at once.",
+        description="How long a new version must serve in the first cluster, and then in each region, before the "
+        "rollout continues. At most 1h. With 0s, all clusters are updated at once.",
     )

@@ -24,7 +24,7 @@ class MarkedTree(Marked):
     origins: dict[Path_, Marked] = field(default_factory=dict)
 
     def _origin(self, path: Path_) -> tuple[Marked, Path_] | None:
-        """The document that a path leads into, and the path there."""
+        """Returns the Cluster document that a path in the tree came from and the path in that document, or None."""
         for length in range(len(path), 0, -1):
             if path[:length] in self.origins:
                 found, rest = self.origins[path[:length]], path[length:]

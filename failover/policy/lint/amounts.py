@@ -10,9 +10,9 @@ from failover.policy.marked import Path_
 MIB = 1 << 20
 IN_BYTES = ("memory", "storage", "ephemeral-storage")
 CORES_MAX = 1_000_000
-"""More than any cluster has."""
+"""A CPU amount from this size on is rejected, because no cluster is that large."""
 CORES_OF_A_POD = 256
-"""More than most machines have."""
+"""A pod that requests more cores than this gets a warning, because few machines are that large."""
 
 
 def check_amounts(
@@ -28,10 +28,12 @@ def check_amounts(
             )
             yield item.marked.problem(here, sentence)
         elif name in IN_BYTES and 0 < amount < MIB:
-            sentence = f"is {amount:f} bytes; write {amount:f}Mi for MiB"
+            sentence = f"is only {amount:f} bytes; write {amount:f}Mi for MiB"
             yield item.marked.problem(here, sentence, warning=True)
         elif name == "cpu" and amount >= CORES_MAX:
-            yield item.marked.problem(here, f"is {amount:,.0f} cores; 500m is half a core")
+            yield item.marked.problem(
+                here, f"is {amount:,.0f} cores, which is too many; check the unit: 500m is half a core"
+            )
         elif name == "cpu" and of_a_pod and amount > CORES_OF_A_POD:
-            sentence = f"is {amount:,.0f} cores for each replica; {amount:.0f}m is {amount / 1000:g} cores"
+            sentence = f"is {amount:,.0f} cores for each replica; check the unit: {amount:.0f}m is {amount / 1000:g} cores"
             yield item.marked.problem(here, sentence, warning=True)

@@ -29,7 +29,10 @@ def check_applications(items: Sequence[Parsed], known: Known) -> Iterator[Proble
         yield from check_atomic(item, known)
         yield from _whole(item)
         if item.document.spec.on_shortage == "shed" and item.document.spec.tier == last:
-            sentence = f"shed needs an application of a later tier to make room, and {last} is the last tier"
+            sentence = (
+                "`shed` frees capacity by scaling down lower-priority applications, but "
+                f"no application has a tier number above {last}"
+            )
             yield item.marked.problem(("spec", "onShortage"), sentence, warning=True)
         yield from check_promise(item, known)
         yield from check_windows(item, known)
@@ -45,16 +48,20 @@ def _whole(item: Parsed) -> Iterator[Problem]:
     if spec.on_shortage is None:
         yield item.marked.problem(
             ("spec",),
-            "onShortage is missing: choose partial (move what fits), hold (move nothing) or shed (later tiers make room)",
+            "onShortage is missing: choose partial (move what fits), hold (move nothing) "
+            "or shed (scale down lower-priority applications)",
         )
     if spec.rto == 0:
         yield item.marked.problem(("spec", "rto"), "must be longer than 0s")
     elif spec.rto is not None and not spec.dns and not item.repaired:
-        sentence = "is measured by requests for the application's DNS names, and it has none: add `dns`, or remove `rto`"
+        sentence = (
+            "is measured by requests to the application's DNS names, but the "
+            "application has no DNS name: add `dns`, or remove `rto`"
+        )
         yield item.marked.problem(("spec", "rto"), sentence)
     steps = spec.failback_steps
     if not steps or steps[-1] != 100 or sorted(set(steps)) != steps:
-        yield item.marked.problem(("spec", "failbackSteps"), "must rise and end with 100")
+        yield item.marked.problem(("spec", "failbackSteps"), "must increase and end with 100")
 
 
 def _mode(item: Parsed, known: Known) -> Iterator[Problem]:
@@ -65,7 +72,8 @@ def _mode(item: Parsed, known: Known) -> Iterator[Problem]:
     for name in sorted(used & set(known.fences)):
         if known.fences[name] is None:
             sentence = (
-                f"mode auto needs the fence in {name}: say fence: policy, or fence: best-effort, in its entry"
+                f"mode auto requires a `fence` setting for cluster {name}: set `fence: "
+                "policy` or `fence: best-effort` in that cluster's entry"
             )
             yield item.marked.problem(("spec", "mode"), sentence)
 
@@ -81,14 +89,17 @@ def _workload(
         key = (one.kind, one.namespace, name)
         if key in seen:
             yield item.marked.problem(
-                path, f"{one.kind} {one.namespace}/{name} belongs to {seen[key]} already"
+                path, f"{one.kind} {one.namespace}/{name} already belongs to application {seen[key]}"
             )
         seen.setdefault(key, owner)
     if one.replicas == "each" and one.writers == "single":
-        sentence = "each runs it in every cluster, and `writers: single` in one: keep one of them"
+        sentence = (
+            "`replicas: each` runs the workload in every cluster, but `writers: single` "
+            "allows only one cluster: remove one of the two settings"
+        )
         yield item.marked.problem((*path, "replicas"), sentence)
     if not one.placement:
-        sentence = "is missing: name its clusters here, or in the placement of the application"
+        sentence = "is missing: list the workload's clusters here, or in the placement of the application"
         yield item.marked.problem((*path, "placement"), sentence)
     else:
         yield from check_placement(
@@ -107,15 +118,21 @@ def _manifests(item: Parsed, known: Known) -> Iterator[Problem]:
             )
         for field in (*(() if used else ("placement",)), "overrides", "namespace", "values", "jobs"):
             if getattr(spec, field):
-                sentence = "is about the objects of manifests, which is missing: it names their folder"
+                sentence = (
+                    "applies to the objects of `manifests`, which is missing: set `manifests` to their folder"
+                )
                 yield item.marked.problem(("spec", field), sentence, key=True)
         return
     for field in ("overrides", "values", "jobs") if spec.manifests is None else ():
         if getattr(spec, field):
-            sentence = "is about the team's manifests: move it into the Application in the team's repository"
+            sentence = (
+                "applies to the team's manifests: move it into the Application in the team's repository"
+            )
             yield item.marked.problem(("spec", field), sentence, key=True)
     if not spec.placed:
-        yield item.marked.problem(("spec", "placement"), "is missing: it names the clusters of the manifests")
+        yield item.marked.problem(
+            ("spec", "placement"), "is missing: list the clusters to deploy the manifests to"
+        )
     if spec.placement:
         yield from check_placement(item, ("spec",), spec.placed[-1], known)
     for at, one in enumerate(spec.overrides):

@@ -57,7 +57,7 @@ def check_all(
         yield from _no_fleet(parsed, broken)
     for extra in fleets[1:]:
         yield extra.marked.problem(
-            ("kind",), "there is a Fleet already: one installation looks after one fleet"
+            ("kind",), "there is a Fleet already: an installation manages only one fleet"
         )
     for extra in documents_of(parsed, GuardsDocument)[1:]:
         yield extra.marked.problem(("kind",), "there is a Guards document already")

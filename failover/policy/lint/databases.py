@@ -67,8 +67,9 @@ def members_among_workloads(parsed: Sequence[Parsed], policy: Policy) -> Iterato
                 refs = (workload.ref for workload in application.workloads)
                 if any((ref.object_kind, ref.namespace, ref.name) == wanted for ref in refs):
                     sentence = (
-                        f"is a workload of the application {application.name}, whose plans would stop a copy or start "
-                        "a fenced writer: take it out of that application, and deploy it with your own tools"
+                        f"is a workload of the application {application.name}, so scaling that application "
+                        "would stop a standby database or start a fenced primary: remove the StatefulSet from "
+                        "that application, and deploy it with your own tools"
                     )
                     yield item.marked.problem(("spec", "members", number, "statefulSet"), sentence)
 
@@ -79,15 +80,15 @@ def _fields(item: Parsed, path: PolicyPath, part: Document, table: DriverFields)
     for name in needed:
         if not getattr(part, name) and not item.repaired:
             why = (
-                f"{driver} knows no epoch, so a controller that has lost its leadership could still change a role: "
-                "say fence: best-effort to accept that"
+                f"{driver} cannot reject requests from a controller that has lost its leadership, so that controller "
+                "could still change a database role: set `fence: best-effort` to accept this risk"
                 if name == "fence"
                 else f"the driver {driver} needs it"
             )
             yield item.marked.problem(path, f"{to_camel(name)} is missing: {why}")
     special = {name for lists in table.values() for some in lists for name in some}
     for name in sorted(special.intersection(part.model_fields_set).difference(needed, allowed)):
-        yield item.marked.problem((*path, to_camel(name)), f"is not for the driver {driver}", key=True)
+        yield item.marked.problem((*path, to_camel(name)), f"does not apply to the driver {driver}", key=True)
 
 
 def _access(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
@@ -99,15 +100,22 @@ def _access(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
     if spec.driver != "patroni":
         return
     if spec.credentials_file and not any(one.urls for one in spec.members):
-        sentence = "is only for members with `urls`: the API server's proxy passes on no password"
+        sentence = (
+            "applies only to database members with `urls`: the API server's proxy does not forward passwords"
+        )
         yield item.marked.problem(("spec", "credentialsFile"), sentence, key=True)
     for number, one in enumerate(spec.members):
         earlier = spec.members[:number]
         if one.host and any((other.host, other.port) == (one.host, one.port) for other in earlier):
-            sentence = "another member has this host and port: a copy is told its source by them"
+            sentence = (
+                "another database member has this host and port: they must be unique, "
+                "because standby databases use them to find the primary"
+            )
             yield item.marked.problem(("spec", "members", number, "host"), sentence)
         if any(url in other.urls for other in earlier for url in one.urls):
-            yield item.marked.problem(("spec", "members", number, "urls"), "another member has one of these")
+            yield item.marked.problem(
+                ("spec", "members", number, "urls"), "another database member already uses one of these URLs"
+            )
 
 
 def _promotion(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
@@ -117,26 +125,36 @@ def _promotion(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
     if spec.promote != "unfenced" and spec.after is not None:
         yield problem(("spec", "after"), "is only for promote: unfenced", key=True)
     if spec.promote != "person" and spec.driver == "manual":
-        yield problem(place, "the driver manual promotes nothing: only `person` is possible")
+        yield problem(
+            place, "the driver `manual` cannot promote a standby database: only `person` is possible"
+        )
     elif spec.promote == "when-fenced" and (why := _no_fence(spec)):
-        yield problem(place, f"no fence can precede a promotion: {why}. Choose person, or unfenced")
+        yield problem(
+            place,
+            f"the old primary cannot be fenced before a promotion: {why}. Choose `person` or `unfenced`",
+        )
     elif spec.promote == "when-fenced":
-        sentence = "a dead region cannot be fenced: after its loss the promotion waits for a person"
+        sentence = "a primary in a failed region cannot be fenced, so after a region outage you must start the promotion manually"
         yield problem(place, sentence, warning=True)
     elif spec.promote == "unfenced" and (spec.after or 0.0) < AFTER_MIN_S:
         yield problem(place, "needs `after`, at least 30s, such as after: 15m")
     elif spec.promote == "unfenced":
         sentence = (
-            "accepts two writers: a region that is only cut off keeps writing, and those writes are lost"
+            "accepts two writers (split brain): a primary that is only cut off by a network "
+            "partition keeps accepting writes, and those writes are lost"
         )
         yield problem(place, sentence, warning=True)
 
 
 def _no_fence(spec: DatabaseSpec) -> str:
     if spec.driver == "aurora-global":
-        return "Aurora fences only after the failover has begun, and goes on if that fails"
+        return "Aurora fences only after the failover has begun, and continues even if fencing fails"
     lacking = [one.cluster for one in spec.members if spec.driver == "patroni" and not one.stateful_set]
-    return f"the member at {lacking[0]} names no statefulSet whose pods could be stopped" if lacking else ""
+    return (
+        f"the database member at {lacking[0]} has no `statefulSet`, so its pods cannot be stopped"
+        if lacking
+        else ""
+    )
 
 
 def _name(item: Parsed, spec: DatabaseSpec, known: Known, names: dict[str, str]) -> Iterator[Problem]:
@@ -146,7 +164,7 @@ def _name(item: Parsed, spec: DatabaseSpec, known: Known, names: dict[str, str])
     if sentence := known.no_zone(dns.zone):
         yield item.marked.problem((*path, "zone"), sentence)
     elif apex and not absolute_name(dns.name).endswith(f".{apex}"):
-        yield item.marked.problem((*path, "name"), f"a CNAME must lie below the zone's apex {apex}")
+        yield item.marked.problem((*path, "name"), f"a CNAME must be a subdomain of the zone's apex {apex}")
     if not 1 <= dns.ttl <= TTL_MAX_S or dns.ttl % 1:
         yield item.marked.problem((*path, "ttl"), "must be whole seconds from 1s to 1h")
     if dns.name in names:
@@ -154,10 +172,13 @@ def _name(item: Parsed, spec: DatabaseSpec, known: Known, names: dict[str, str])
     names.setdefault(dns.name, f"the database {item.document.metadata.name}")
     for number, one in enumerate(spec.members):
         if not one.host or one.host.rpartition(".")[2].isdecimal():
-            sentence = "needs a host name as `host`: the CNAME of `dns` leads there"
+            sentence = "needs a host name as `host`, because the CNAME configured in `dns` points to it"
             yield item.marked.problem(("spec", "members", number), sentence)
         elif one.host in (dns.name, *(other.host for other in spec.members[:number])):
-            sentence = "must be a name of this member alone: the CNAME of `dns` tells the members apart by it"
+            sentence = (
+                "must differ from `dns.name` and from the other database members' hosts: the CNAME "
+                "configured in `dns` identifies the primary by this host name"
+            )
             yield item.marked.problem(("spec", "members", number, "host"), sentence)
 
 
@@ -168,7 +189,10 @@ def _member(item: Parsed, number: int, known: Known, seen: dict[tuple[str, ...],
     if sentence := known.no_cluster(one.cluster) or known.only_witnesses([one.cluster]):
         yield item.marked.problem((*path, "cluster"), sentence)
     if any(other.cluster == one.cluster for other in spec.members[:number]):
-        sentence = f"{one.cluster} has a member already: several instances there are one member"
+        sentence = (
+            f"cluster {one.cluster} already has a member of this database: list all "
+            "instances in one cluster as a single member"
+        )
         yield item.marked.problem((*path, "cluster"), sentence)
     key = (spec.driver, one.region or one.cluster, one.namespace or "", one.stateful_set or one.name or "")
     twice = one.region and any((one.region, one.name) == (to.region, to.name) for to in spec.members[:number])
@@ -180,14 +204,14 @@ def _member(item: Parsed, number: int, known: Known, seen: dict[tuple[str, ...],
 
 def _patroni(item: Parsed, path: PolicyPath, one: MemberDocument) -> Iterator[Problem]:
     if not one.urls and not one.stateful_set:
-        yield item.marked.problem(path, "urls or statefulSet is missing: one of them leads to the REST API")
+        yield item.marked.problem(
+            path, "urls or statefulSet is missing: one of them is required to reach Patroni's REST API"
+        )
     if one.stateful_set and not one.namespace:
         yield item.marked.problem(path, "namespace is missing: statefulSet needs it")
     for number, url in enumerate(one.urls):
         if not _is_url(url):
-            sentence = (
-                "must be http://HOST:PORT or https://HOST:PORT; a password belongs into credentialsFile"
-            )
+            sentence = "must be http://HOST:PORT or https://HOST:PORT; put any password in credentialsFile"
             yield item.marked.problem((*path, "urls", number), sentence)
 
 
@@ -210,17 +234,20 @@ def _uses(
         if use.name not in specs and all_known:
             yield item.marked.problem((*path, "name"), unknown("database", use.name, specs))
         if any(other.name == use.name for other in uses[:number]):
-            yield item.marked.problem((*path, "name"), "stands here twice")
+            yield item.marked.problem((*path, "name"), "is listed twice")
         elif use.beside and any(other.beside for other in uses[:number]):
             sentence = (
-                "an application can be beside one database only: two writers may be in different regions"
+                "an application can set `beside` for one database only: the primaries "
+                "of two databases may be in different regions"
             )
             yield item.marked.problem((*path, "beside"), sentence)
         elif use.beside and use.name in specs:
             yield from _beside(item, (*path, "beside"), specs[use.name], known)
         if use.restart and any(one.kind == "ReplicaSet" for one in item.document.spec.workloads):
             yield item.marked.problem(
-                (*path, "restart"), "a ReplicaSet replaces no pods, and keeps its own", warning=True
+                (*path, "restart"),
+                "has no effect on a ReplicaSet, which does not support rolling restarts and keeps its pods",
+                warning=True,
             )
 
 
@@ -234,5 +261,5 @@ def _beside(item: Parsed, path: PolicyPath, spec: DatabaseSpec, known: Known) ->
         for what, clusters in places.items():
             region = region_of.get(ClusterName(member.cluster))
             if region is not None and region not in {region_of.get(name) for name in clusters}:
-                sentence = f"needs a {what} in region {region}: the writer may move to {member.cluster}"
+                sentence = f"needs a {what} in region {region}, because the database's writer may move to {member.cluster}"
                 yield item.marked.problem(path, sentence)

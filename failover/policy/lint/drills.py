@@ -47,9 +47,9 @@ def _domains(item: Parsed, known: Known) -> Iterator[Problem]:
         sentence = known.no_domain(text)
         for domain in () if sentence else known.called.get(text, ()):
             if domain.kind is DomainKind.FLEET:
-                sentence = "nothing would be left to move to: name a provider, region, datacenter or cluster"
+                sentence = "a drill of the whole fleet would leave no cluster to move to: name a provider, region, datacenter or cluster"
             elif domain in seen:
-                sentence = f"{domain} is named already"
+                sentence = f"{domain} is listed twice"
             seen.add(domain)
         if sentence:
             yield item.marked.problem(("spec", "domains", number), sentence)
@@ -59,15 +59,13 @@ def _how(item: Parsed) -> Iterator[Problem]:
     spec = item.document.spec
     if spec.how == "application" and not spec.applications and not item.repaired:
         yield item.marked.problem(
-            ("spec", "how"), "`how: application` needs `applications`: name those that move"
+            ("spec", "how"), "`how: application` needs `applications`: list the applications to move"
         )
     if spec.how == "traffic" and spec.databases:
-        sentence = (
-            "`how: traffic` stops nothing, so it switches no database: remove these, or say `how: region`"
-        )
+        sentence = "`how: traffic` moves only traffic and performs no database switchover: remove `databases`, or set `how: region`"
         yield item.marked.problem(("spec", "databases"), sentence)
     if spec.how == "region" and spec.applications:
-        sentence = "`how: region` moves all applications: remove these, or say `how: application`"
+        sentence = "`how: region` moves all applications: remove `applications`, or set `how: application`"
         yield item.marked.problem(("spec", "applications"), sentence)
 
 
@@ -87,14 +85,17 @@ def _can_move(
     spec = item.document.spec
     for number, name in enumerate(spec.databases):
         if name in databases and databases[name].driver == "manual":
-            sentence = f"{name} has `driver: manual`, so only a person can switch it: remove it here"
+            sentence = f"database {name} has `driver: manual`, so a drill cannot switch it over: remove it from this list"
             yield item.marked.problem(("spec", "databases", number), sentence)
     for number, name in enumerate(
         spec.applications if spec.how == "application" and not item.repaired else ()
     ):
         for use in applications[name].databases if name in applications else ():
             if use.beside and use.name not in spec.databases:
-                sentence = f"{name} runs beside database {use.name}, and moves only with it: add {use.name} to `databases`"
+                sentence = (
+                    f"application {name} sets `beside` for database {use.name}, so the two can "
+                    f"only move together: add {use.name} to `databases`"
+                )
                 yield item.marked.problem(("spec", "applications", number), sentence)
 
 
@@ -122,16 +123,16 @@ def _overlaps(timed: Sequence[tuple[Parsed, Any, float]]) -> Iterator[Problem]:
     for (at, (item, own, wait_s)), (other_at, (other, theirs, _)) in product(enumerate(timed), repeat=2):
         spec, name = item.document.spec, other.document.metadata.name
         if other_at < at and (met := _meeting(own, theirs, timedelta(0), SECOND)):
-            sentence = f"is due at the same time as drill {name}, such as {met[0]:%d %B, %H:%M} UTC; one drill runs at a time"
+            sentence = f"is due at the same time as drill {name}, for example on {met[0]:%d %B, %H:%M} UTC; only one drill runs at a time"
             yield item.marked.problem(("spec", "cron"), sentence)
         elif spec.how != "plan" and (
             met := _meeting(own, theirs, SECOND, timedelta(seconds=wait_s + spec.hold) + SECOND)
         ):
-            whose = "its own next start" if other is item else f"drill {name}"
+            whose = "this drill's next run" if other is item else f"drill {name}"
             waits = f", after {short_duration(wait_s)} of `connectionDrain`," * bool(wait_s)
             yield item.marked.problem(
                 ("spec", "hold" if "hold" in spec.model_fields_set else "cron"),
-                f"a hold of {short_duration(spec.hold)}{waits} reaches into {whose}, which can be due "
+                f"a hold of {short_duration(spec.hold)}{waits} overlaps with {whose}, which can be due "
                 f"{short_duration((met[1] - met[0]).total_seconds())} later: shorten `hold`, or change `cron`",
             )
 

@@ -30,7 +30,9 @@ PRICES_APART = 100.0
 def check_fleet(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
     """Every problem of the fleet. `auto`: some application lets automation act."""
     if not item.document.spec.providers:
-        yield item.marked.problem(("spec", "providers"), "names no cluster (`failover join` adds some)")
+        yield item.marked.problem(
+            ("spec", "providers"), "the fleet has no clusters (add them with `failover join`)"
+        )
     yield from _domains(item)
     yield from _clusters(item)
     for number, name in enumerate(item.document.spec.witnesses):
@@ -71,7 +73,7 @@ def _headroom(item: Parsed) -> Iterator[Problem]:
     """Warns of a share (0.05) where a percentage (5) is asked for, and refuses an implausible one."""
     percent = item.document.spec.headroom
     if 0 < percent < 1:
-        sentence = f"is in percent: {percent:g} leaves next to nothing free; write {percent * 100:g} for {percent * 100:g} %"
+        sentence = f"is in percent: {percent:g} leaves almost no capacity free; write {percent * 100:g} for {percent * 100:g} %"
         yield item.marked.problem(("spec", "headroom"), sentence, warning=percent >= SHARES_BELOW)
 
 
@@ -98,7 +100,7 @@ def _prices(item: Parsed, known: Known) -> Iterator[Problem]:
             if price > least * PRICES_APART:
                 sentence = (
                     f"{resource} costs {price:g} an hour in {entry.name} and {least:g} in {other}, "
-                    f"{price / least:.0f} times less: is it the same unit?"
+                    f"{price / least:.0f} times less: check that both prices use the same unit"
                 )
                 yield item.marked.problem(path, sentence, warning=True)
 
@@ -117,7 +119,10 @@ def _clusters(item: Parsed) -> Iterator[Problem]:
             )
             yield item.marked.problem((*path, "endpoint", "hostname"), sentence, warning=True)
         if by_name is None and one.name not in item.document.spec.witnesses:
-            sentence = "has neither ipv4 nor ipv6 nor a hostname, so no probe can tell whether it serves: automation gives it nothing"
+            sentence = (
+                "has neither ipv4 nor ipv6 nor a hostname, so probes cannot check whether the cluster "
+                "serves: automation will not move replicas or traffic to it"
+            )
             yield item.marked.problem((*path, "endpoint"), sentence, warning=True)
         for family in ("ipv4", "ipv6"):
             for number, address in enumerate(getattr(endpoint, family)):
@@ -134,10 +139,12 @@ def _clusters(item: Parsed) -> Iterator[Problem]:
             yield item.marked.problem((*path, "probe", "address"), sentence)
         access = one.access
         if access.in_cluster == bool(access.kubeconfig):
-            yield item.marked.problem((*path, "access"), "name either a kubeconfig or inCluster: true")
+            yield item.marked.problem(
+                (*path, "access"), "set exactly one of `kubeconfig` and `inCluster: true`"
+            )
         for digest in one.heartbeat_sha256:
             if tokens.setdefault(digest, one.name) != one.name:
-                sentence = f"{tokens[digest]} has the same token; each cluster has its own"
+                sentence = f"cluster {tokens[digest]} has the same token; each cluster needs its own"
                 yield item.marked.problem((*path, "heartbeatSHA256"), sentence)
         yield from check_amounts(item, (*path, "assumedFree"), one.assumed_free, of_a_pod=False)
         yield from check_path(item, (*path, "access", "kubeconfig"), access.kubeconfig)
@@ -151,32 +158,32 @@ def _may_probe(address: str, allowed: list[ipaddress.IPv4Network | ipaddress.IPv
     except ValueError:
         return ""
     if ip.is_link_local or ip.is_multicast or ip.is_unspecified:
-        return f"{address} is no address that clients reach a cluster by"
+        return f"{address} is a link-local, multicast or unspecified address, so clients cannot reach a cluster there"
     if (ip.is_private or ip.is_loopback) and not any(ip in net for net in (*DOCUMENTATION, *allowed)):
-        return f"{address} is private or loopback; name its range in spec.probes.allowCidrs if probes may go there"
+        return f"{address} is private or loopback; to allow probes to this address, add its range to spec.probes.allowCidrs"
     return ""
 
 
 def _timing(item: Parsed, timing: Timing) -> Iterator[Problem]:
-    """Relations that must hold, as Patroni enforces `loop_wait + 2 * retry_timeout <= ttl`."""
+    """Checks that the timings are consistent with each other, as Patroni enforces `loop_wait + 2 * retry_timeout <= ttl`."""
     rules = (
         (0.1 <= timing.interval_s <= INTERVAL_MAX_S, "interval", "interval must be between 100ms and 10m"),
-        (timing.timeout_s <= timing.interval_s, "timeout", f"timeout ({timing.timeout_s:g} s) must not exceed the interval ({timing.interval_s:g} s): probes of a series never overlap"),
-        (timing.timeout_s > 0, "timeout", "timeout must be more than nothing"),
-        (timing.rise >= timing.fall, "rise", f"rise ({timing.rise}) must be at least fall ({timing.fall}): returning is slower than leaving"),
+        (timing.timeout_s <= timing.interval_s, "timeout", f"timeout ({timing.timeout_s:g} s) must not exceed the interval " f"({timing.interval_s:g} s): each probe must end before the next one starts"),
+        (timing.timeout_s > 0, "timeout", "timeout must be longer than 0s"),
+        (timing.rise >= timing.fall, "rise", f"rise ({timing.rise}) must be at least fall ({timing.fall}): a cluster " "must not be marked up faster than it is marked down"),
         (timing.lease_renew_s + timing.lease_margin_s < timing.lease_s, "lease", f"leaseRenew ({timing.lease_renew_s:g} s) and leaseMargin ({timing.lease_margin_s:g} s) together must be less than lease ({timing.lease_s:g} s)"),
-        (timing.lease_margin_s > 0 and timing.lease_renew_s > 0, "leaseMargin", "leaseRenew and leaseMargin must be more than nothing"),
-        (timing.inventory_interval_s > 0, "inventoryInterval", "inventoryInterval must be more than nothing"),
-        (timing.inventory_max_age_s >= 2 * timing.inventory_interval_s, "inventoryMaxAge", "inventoryMaxAge must be at least two inventoryIntervals"),
-        (timing.confirm_s <= CONFIRM_MAX_S, "confirm", "confirm must not exceed 1h: until then nothing is done about a loss"),
-        (timing.hold_down_window_s > 0, "holdDown", "holdDown.window must be more than nothing: no verdict could change in it"),
+        (timing.lease_margin_s > 0 and timing.lease_renew_s > 0, "leaseMargin", "leaseRenew and leaseMargin must be longer than 0s"),
+        (timing.inventory_interval_s > 0, "inventoryInterval", "inventoryInterval must be longer than 0s"),
+        (timing.inventory_max_age_s >= 2 * timing.inventory_interval_s, "inventoryMaxAge", "inventoryMaxAge must be at least twice inventoryInterval"),
+        (timing.confirm_s <= CONFIRM_MAX_S, "confirm", "confirm must not exceed 1h: automation waits this long before it fails over"),
+        (timing.hold_down_window_s > 0, "holdDown", "holdDown.window must be longer than 0s, or flapping cannot be detected"),
         (timing.hold_down_base_s <= timing.hold_down_max_s, "holdDown", "holdDown.base must not exceed holdDown.max"),
     )  # fmt: skip
     for holds, name, sentence in rules:
         if not holds:
             yield item.marked.problem(("spec", "timing", name), sentence)
     if timing.confirm_s < timing.interval_s:
-        sentence = "confirm is shorter than one interval: a quorum need not hold for a second look"
+        sentence = "confirm is shorter than one interval: automation may act before another round of probes confirms the outage"
         yield item.marked.problem(("spec", "timing", "confirm"), sentence, warning=True)
 
 
@@ -197,17 +204,17 @@ def _vantages(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
             sentence = (
                 "the controller's own vantage needs no token"
                 if one.controller
-                else "needs tokenSHA256 (`failover vantage-token`)"
+                else "needs tokenSHA256 (generate it with `failover vantage-token`)"
             )
             yield item.marked.problem(path, sentence)
         for digest in one.token_sha256:
             if tokens.setdefault(digest, one.name) != one.name:
-                sentence = f"is the token of vantage {tokens[digest]} already: one voice must not vote twice"
+                sentence = f"is the token of vantage {tokens[digest]} already: each vantage needs its own token, so that none can vote twice"
                 yield item.marked.problem((*path, "tokenSHA256"), sentence)
     controllers = sum(1 for one in spec.vantages if one.controller)
     if not controllers:
         yield item.marked.problem(
-            ("spec", "vantages"), "at least one vantage is a controller's: `controller: true`"
+            ("spec", "vantages"), "at least one vantage must be a controller: set `controller: true`"
         )
     quorum, configured = fleet.quorum, len(fleet.vantages)
     if auto and configured < VANTAGES_FOR_AUTO:
@@ -217,11 +224,15 @@ def _vantages(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
         outside = len(fleet.outside_vantages(region))
         if outside < quorum:
             sentence = (
-                f"only {outside} of {configured} vantages lie outside region {region}; a quorum is {quorum}"
+                f"only {outside} of {configured} vantages are outside region {region}, but "
+                f"confirming an outage there requires a quorum of {quorum}"
             )
             yield item.marked.problem(("spec", "vantages"), sentence, warning=not auto)
         elif outside == quorum:
-            sentence = f"exactly a quorum ({quorum}) lies outside region {region}: one silent vantage stops automation; five are recommended"
+            sentence = (
+                f"exactly a quorum ({quorum}) of vantages is outside region {region}: if one of them stops reporting, "
+                "automation cannot confirm an outage there; five vantages are recommended"
+            )
             yield item.marked.problem(("spec", "vantages"), sentence, warning=True)
 
 
@@ -240,8 +251,9 @@ def _references(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
         worst = len(one.references) - sum(lost)
         if worst < REFERENCES_NEEDED:
             sentence = (
-                f"only {worst} references lie outside two regions that are lost together; {REFERENCES_NEEDED} are needed, "
-                f"or this vantage cannot tell its own trouble from theirs{'; `mode: auto` requires them' if auto else ''}"
+                f"only {worst} references (addresses that the vantage probes to test its own network) may remain if two "
+                f"regions fail together; {REFERENCES_NEEDED} are needed, or this vantage cannot distinguish its own network "
+                f"failure from a region outage{'; `mode: auto` requires them' if auto else ''}"
             )
             yield item.marked.problem(path, sentence, warning=not auto)
 
@@ -249,7 +261,7 @@ def _references(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
 def _same_references(
     item: Parsed, path: tuple[str | int, ...], references: list[ReferenceDocument]
 ) -> Iterator[Problem]:
-    """Two references to the same address fail together, so they count as one."""
+    """Reports references with the same name, or with the same address and port, which would fail together."""
     names: set[str] = set()
     targets: dict[tuple[str, int], str] = {}
     for at, one in enumerate(references):
@@ -257,6 +269,6 @@ def _same_references(
         if one.name in names:
             yield item.marked.problem((*path, at, "name"), f"the reference {one.name!r} is listed twice")
         elif targets.setdefault(target, one.name) != one.name:
-            sentence = f"{one.address} port {one.port} is reference {targets[target]!r} already"
+            sentence = f"{one.address} port {one.port} is already used by reference {targets[target]!r}"
             yield item.marked.problem((*path, at, "address"), sentence)
         names.add(one.name)

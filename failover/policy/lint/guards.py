@@ -21,18 +21,20 @@ def check_guards(item: Parsed, known: Known) -> Iterator[Problem]:
     for name, field in LIMITS:
         limit = getattr(spec, name)
         if name in spec.model_fields_set and limit < getattr(usual, name):
-            sentence = f"{_waits(regions, field, limit)}; without this line it is {getattr(usual, name)}"
+            sentence = (
+                f"{_waits(regions, field, limit)}; the default for this fleet is {getattr(usual, name)}"
+            )
             yield item.marked.problem(("spec", field), sentence, warning=True)
     usual_at_once = Policy(generation="", fleet=known.fleet).correlated_limit
     if spec.correlated_limit is not None and spec.correlated_limit < usual_at_once:
         sentence = (
-            f"{_waits_at_once(regions, spec.correlated_limit)}; without this line it is {usual_at_once}"
+            f"{_waits_at_once(regions, spec.correlated_limit)}; the default for this fleet is {usual_at_once}"
         )
         yield item.marked.problem(("spec", "correlatedLimit"), sentence, warning=True)
 
 
 def losses_left_to_people(policy: Policy) -> tuple[str, ...]:
-    """Sentences for `failover validate`: the smallest losses that automation leaves to a person."""
+    """Returns messages for `failover validate` that describe the smallest outages that require a manual failover."""
     return tuple(_left_to_people(policy.fleet, policy.guards, policy.correlated_limit))
 
 
@@ -50,14 +52,16 @@ def _waits(regions: tuple[RegionName, ...], field: str, limit: int) -> str:
     """Describes an example loss that exceeds `limit`. `regions` must have more than `limit` entries."""
     when = {"perHour": " within an hour", "perDay": " within a day"}.get(field, "")
     return (
-        f"the loss of {regions[limit]} after {_listed(regions[:limit])}{when} would wait for a person while "
-        f"{'that one is' if limit == 1 else 'those are'} not healthy again: {field} is {limit}"
+        f"the loss of {regions[limit]} after {_listed(regions[:limit])}{when} would require a "
+        "manual failover while "
+        f"{'the earlier region is' if limit == 1 else 'the earlier regions are'} still "
+        f"unhealthy: {field} is {limit}"
     )
 
 
 def _waits_at_once(regions: tuple[RegionName, ...], limit: int) -> str:
     lost = _listed(regions[: limit + 1])
-    return f"the loss of {lost} in the same moment would wait for a person: correlatedLimit is {limit}"
+    return f"the loss of {lost} at the same time would require a manual failover: correlatedLimit is {limit}"
 
 
 def _listed(regions: tuple[RegionName, ...]) -> str:

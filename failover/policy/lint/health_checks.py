@@ -39,7 +39,7 @@ def check_prepared(
             for difference in _differences(entry) if entry.name in used else ():
                 found.setdefault(difference, []).append(entry.name)
         for (sentence, warning), clusters in found.items():
-            told = f"Route 53 cannot check {', '.join(clusters)} as the probe does: {sentence}"
+            told = f"Route 53 cannot check {', '.join(clusters)} the same way as failover's probe: {sentence}"
             yield zone.marked.problem(("spec", "prepare"), told, warning=warning)
 
 
@@ -52,10 +52,10 @@ def _differences(entry: ClusterEntry) -> Iterator[tuple[str, bool]]:
         if any(ip_address(value) in network for network in UNREACHABLE)
     ]
     if hidden:
-        yield f"its checkers do not reach {', '.join(hidden)}", False
+        yield f"Route 53's health checkers cannot reach private addresses ({', '.join(hidden)})", False
     if probe.address:
         yield (
-            f"it checks the addresses that it gives to clients, and the probe goes to {probe.address}",
+            f"Route 53 checks the addresses that it returns to clients, but the probe goes to {probe.address}",
             False,
         )
     if probe.probe not in (ProbeKind.HTTP, ProbeKind.HTTPS):
@@ -63,11 +63,14 @@ def _differences(entry: ClusterEntry) -> Iterator[tuple[str, bool]]:
     other = [str(status) for status in probe.statuses if status not in ACCEPTED]
     if other:
         sentence = (
-            f"status {', '.join(other)} counts as a failure there, and the healthy cluster would be removed from DNS. Probe a path "
-            "that answers with 200 to 399"
+            f"status {', '.join(other)} counts as a failure in Route 53, and the healthy cluster would "
+            "be removed from DNS. Probe a path that answers with 200 to 399"
         )
         yield sentence, False
     if len(probe.path) > PATH_MAX:
-        yield f"the path of a check has at most {PATH_MAX} characters", False
+        yield f"the path of a health check may have at most {PATH_MAX} characters", False
     if probe.body_contains:
-        yield "it does not look for `bodyContains`, and keeps a cluster that answers with another page", True
+        yield (
+            "the health check ignores `bodyContains`, so Route 53 keeps a cluster in DNS that returns the wrong page",
+            True,
+        )

@@ -86,7 +86,7 @@ class Known:
         if not found:
             return unknown("domain", text, [str(domain) for domain in self.domains])
         if len(found) > 1:
-            return f"{shown(text)} may mean {' or '.join(map(str, found))}: name it with its kind"
+            return f"{shown(text)} may mean {' or '.join(map(str, found))}: write the full name, including the kind"
         return ""
 
     def no_cluster(self, name: str) -> str:
@@ -99,7 +99,10 @@ class Known:
         found = sorted(names)
         if self.fleet is None or not found or not set(found) <= set(self.fleet.witnesses):
             return ""
-        return f"{found[0]} is a witness, and runs no application: name another cluster, or take it out of the Fleet's `witnesses`"
+        return (
+            f"{found[0]} is a witness cluster, which runs no applications: name another "
+            f"cluster, or remove {found[0]} from the Fleet's `witnesses`"
+        )
 
     def no_zone(self, name: str) -> str:
         """Returns an error message if the zone does not exist, else "". Also "" if the known names are incomplete."""

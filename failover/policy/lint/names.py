@@ -28,7 +28,7 @@ from failover.policy.lint.known_names import Known, placed_in
 
 FENCE_PREFIX = "_failover-fence."
 NAME_MAX = 254
-"""Characters of an absolute name."""
+"""Maximum length of an absolute DNS name."""
 
 
 def _published_by(one: Any, spec: Any, known: Known) -> tuple[ClusterEntry, ...]:
@@ -46,23 +46,29 @@ def check_name(
     name = absolute_name(one.name)
     yield from _zones(item, path, one, known)
     if name.startswith(FENCE_PREFIX):
-        yield item.marked.problem((*path, "name"), "names under _failover-fence are the fence's own")
+        yield item.marked.problem(
+            (*path, "name"),
+            "DNS names starting with _failover-fence are reserved for failover's fence records",
+        )
     if any(is_scratch(name, apex) for apex in known.zones.values() if apex):
         yield item.marked.problem(
             (*path, "name"),
-            f"names under {SCRATCH} are the scratch names of `failover dns selftest`: choose another",
+            f"DNS names under {SCRATCH} are reserved for the test records of `failover dns selftest`: choose another name",
         )
     if number == 0 and item.document.metadata.name == SCRATCH:
         yield item.marked.problem(
-            ("metadata", "name"), "`failover dns selftest` uses the fence of this name: choose another"
+            ("metadata", "name"),
+            "this application name is reserved, because `failover dns selftest` uses its fence record: choose another name",
         )
     if name.startswith(MEMORY_LABEL):
         yield item.marked.problem(
-            (*path, "name"), f"names under {MEMORY_LABEL} hold the resting weights of others"
+            (*path, "name"),
+            f"DNS names starting with {MEMORY_LABEL} are reserved for the records in which failover stores baseline weights",
         )
     elif (one.steer or one.weights) and len(memory_name(name, _type(one))) > NAME_MAX:
         yield item.marked.problem(
-            (*path, "name"), "is too long for the TXT record that holds its resting weights"
+            (*path, "name"),
+            "is too long: the TXT record that stores its baseline weights would exceed the length limit for DNS names",
         )
     yield from _clusters(item, path, one, known)
     if one.steer:
@@ -70,14 +76,16 @@ def check_name(
         yield from _steered(item, path, one, known)
         return
     if one.ttl < 1 or one.ttl != int(one.ttl):
-        yield item.marked.problem((*path, "ttl"), "a TTL is a whole number of seconds, at least 1s")
+        yield item.marked.problem((*path, "ttl"), "a TTL must be a whole number of seconds, at least 1s")
     if one.ttl > TTL_MAX_S:
-        sentence = "a TTL is at most a week (7d): clients may use the address of a lost region for that long"
+        sentence = (
+            "a TTL must be at most a week (7d): clients may use the address of a lost region for that long"
+        )
         yield item.marked.problem((*path, "ttl"), sentence)
     if one.type == "CNAME" and one.publish == "all":
         yield item.marked.problem(
             (*path, "publish"),
-            "a CNAME has one target: publish: first, or `steer: true` for weighted CNAMEs that exist",
+            "a CNAME can have only one target: set `publish: first`, or `steer: true` to use existing weighted CNAMEs",
         )
     yield from _overlap(item, path, name, one.type, owners)
     yield from _published(item, path, one, known)
@@ -93,7 +101,7 @@ def _steered(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) 
     Rejects `type`, `ttl`, `publish` and `weights`, because the existing records determine them.
     """
     for field in sorted(one.model_fields_set & {"type", "ttl", "publish", "weights"}):
-        sentence = "does not apply to a steered name, whose own records decide that: remove it"
+        sentence = "does not apply with `steer`, because the existing routing records determine this setting: remove it"
         yield item.marked.problem((*path, field), sentence, key=True)
     identifiers, seen = identifiers_of(one), dict[str, str]()
     entries = _published_by(one, item.document.spec, known)
@@ -105,24 +113,28 @@ def _steered(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) 
             sentence = f"{cluster} is neither in the application's placement nor under `clusters`"
             yield item.marked.problem(here, sentence, key=True)
         if seen.setdefault(identifier, cluster) != cluster:
-            sentence = (
-                f"{identifier} is the member of {seen[identifier]} already: each cluster needs one of its own"
-            )
+            sentence = f"routing record {identifier} is already assigned to cluster {seen[identifier]}: each cluster needs one of its own"
             yield item.marked.problem(here, sentence)
     for entry in entries:
         if entry.name not in identifiers and not is_reachable(entry):
-            sentence = f"{entry.name} has no endpoint by which its member could be found: give it one"
+            sentence = (
+                f"cluster {entry.name} has no endpoint, so its routing record cannot be "
+                "identified: add an `endpoint` to the cluster"
+            )
             yield item.marked.problem((*path, "steer"), sentence)
     if identifiers and item.document.spec.probe is None:
-        sentence = "names load balancers that no probe asks: give the application a `probe`, or only the loss of a cluster is seen"
+        sentence = (
+            "refers to load balancers that are not probed: give the application a "
+            "`probe`, or only the loss of a whole cluster is detected"
+        )
         yield item.marked.problem((*path, "steer"), sentence, warning=True)
 
 
 def _zones(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) -> Iterator[Problem]:
-    """One zone, or the same zone at several providers; then all of them must be listed, because clients may ask any."""
+    """Checks the zones of a DNS name. If several providers serve the zone, all must be listed, because clients may query any."""
     written = zones_of(one)
     if one.zone is not None and one.zones:
-        yield item.marked.problem((*path, "zones"), "say zone, or zones, one of them")
+        yield item.marked.problem((*path, "zones"), "set either `zone` or `zones`, not both")
     if not written:
         yield item.marked.problem(path, "zone is missing")
     for at, zone in enumerate(written):
@@ -134,7 +146,10 @@ def _zones(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) ->
         yield from _can(item, path, one, zone, known)
     apexes = {known.zones.get(zone, "") for zone in written}
     if len(apexes - {""}) > 1:
-        yield item.marked.problem((*path, "zones"), "are the same zone at several providers: one apex")
+        yield item.marked.problem(
+            (*path, "zones"),
+            "must all have the same apex: `zones` is for one zone that several providers serve",
+        )
     elif apexes and (apex := next(iter(apexes))):
         # A switch holds only its own names, so it is no further provider of the zone's other names.
         holders = [
@@ -146,8 +161,8 @@ def _zones(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) ->
         if others:
             field = "zone" if one.zone is not None else "zones"
             sentence = (
-                f"{apex} is served by {', '.join(sorted(others))} as well, and clients ask any of them: "
-                f"zones: [{', '.join(sorted({*written, *others}))}]"
+                f"{apex} is served by {', '.join(sorted(others))} as well, and clients may query any "
+                f"provider: write zones: [{', '.join(sorted({*written, *others}))}]"
             )
             yield item.marked.problem((*path, field), sentence)
 
@@ -159,32 +174,37 @@ def _can(item: Parsed, path: tuple[str | int, ...], one: Any, zone: str, known: 
         return
     if one.steer:
         if not able.steers:
-            sentence = f"zone {zone} is at {able.provider}, which has no routing records: publish the name without `steer`"
+            sentence = f"zone {zone} uses provider {able.provider}, which has no routing records: publish the name without `steer`"
             yield item.marked.problem((*path, "steer"), sentence)
         return
     if able.switch:
-        sentence = f"zone {zone} is at {able.provider}, which holds no records: write `steer: true`"
+        sentence = f"zone {zone} uses provider {able.provider}, which routes traffic but stores no DNS records: write `steer: true`"
         yield item.marked.problem(path, sentence)
         return
     if one.weights and not able.weights:
         sentence = (
-            f"zone {zone} is at {able.provider}, whose plain record sets have no weights; without weights a ramp "
-            "gives a share by a subset of the addresses, and says which"
+            f"zone {zone} uses provider {able.provider}, whose plain record sets have no weights; "
+            "without `weights`, a gradual traffic shift approximates each share by publishing a "
+            "subset of the addresses, and reports the result"
         )
         yield item.marked.problem((*path, "weights"), sentence)
     elif one.weights and one.publish == "first":
-        yield item.marked.problem((*path, "weights"), "weigh several clusters, and publish: first has one")
+        yield item.marked.problem(
+            (*path, "weights"),
+            "cannot be combined with `publish: first`: weights split traffic among "
+            "several clusters, but only one is published",
+        )
     if one.type not in able.record_types:
-        yield item.marked.problem((*path, "type"), f"{able.provider} cannot hold {one.type} records")
+        yield item.marked.problem((*path, "type"), f"{able.provider} does not support {one.type} records")
     if one.ttl < able.minimum_ttl:
-        yield item.marked.problem((*path, "ttl"), f"{able.provider} takes {able.minimum_ttl}s at least")
+        yield item.marked.problem(
+            (*path, "ttl"), f"{able.provider} requires a TTL of at least {able.minimum_ttl}s"
+        )
     most = able.weighted_max if one.weights else able.values_max
     count = len(_values(item, one, known))
     if most and count > most:
         what = "weighted records" if one.weights else "values"
-        sentence = (
-            f"{count} values of its clusters, and {able.provider} holds {most} {what} under one name and type"
-        )
+        sentence = f"the clusters need {count} record values, but {able.provider} allows at most {most} {what} per DNS name and type"
         if able.raisable:
             sentence += " unless the project's quota was raised"
         yield item.marked.problem((*path, "clusters"), sentence, warning=able.raisable)
@@ -202,9 +222,9 @@ def check_atomic(item: Parsed, known: Known) -> Iterator[Problem]:
         moves = tuple(RecordChange(before=one, after=replace(one, ttl=2)) for one in held)
         if apex and moves and len(in_parts(moves, able, apex)) > 1:
             sentence = (
-                f"has {len(held)} names with {sum(len(one.values) for one in held)} values in zone {zone}, more than one "
-                f"change at {provider} holds ({able.atomic_names} short values, fewer long ones): they are changed in "
-                "several parts, additions first and removals last"
+                f"has {len(held)} DNS names with {sum((len(one.values) for one in held))} values in zone {zone}, more "
+                f"than fit in one atomic change at {provider} ({able.atomic_names} short values, fewer long ones): they "
+                "are changed in several parts, additions first and removals last"
             )
             yield item.marked.problem(("spec", "dns"), sentence, warning=True)
 
@@ -226,7 +246,7 @@ def _in_zone(
     zone: str,
     known: Known,
 ) -> Iterator[Problem]:
-    """The zone exists and contains the name, and no other declared zone lies between them."""
+    """Checks that the zone exists and contains the DNS name, and that no more specific declared zone contains the name."""
     if sentence := known.no_zone(zone):
         yield item.marked.problem(here, sentence)
     zones, name = known.zones, absolute_name(one.name)
@@ -234,14 +254,14 @@ def _in_zone(
     if not apex:
         return
     if not _lies_in(name, apex):
-        yield item.marked.problem((*path, "name"), f"{name} does not lie in zone {zone} ({apex})")
+        yield item.marked.problem((*path, "name"), f"{name} is not in zone {zone} ({apex})")
         return
     if name == apex and one.type == "CNAME":
         yield item.marked.problem((*path, "type"), "the apex of a zone cannot be a CNAME")
     nearest = max((other for other in zones.values() if other and _lies_in(name, other)), key=len)
     if nearest != apex:
         other = next(item for item, found in zones.items() if found == nearest)
-        sentence = f"{name} lies in zone {other} ({nearest}), so clients never ask {zone} for it"
+        sentence = f"{name} belongs to the more specific zone {other} ({nearest}), so clients never query zone {zone} for it"
         yield item.marked.problem(here, sentence)
 
 
@@ -273,16 +293,16 @@ def _clusters(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known)
             yield item.marked.problem((*path, "clusters", at), sentence)
     if not one.clusters and not item.document.spec.placed:
         yield item.marked.problem(
-            path, "needs clusters, because the application has no placement to take them from"
+            path, "needs `clusters`, because the application has no placement to use as the default"
         )
 
 
 def _published(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) -> Iterator[Problem]:
-    """Every cluster that may be published has an address of the record's family."""
+    """Checks that every cluster that may be published has an address or host name for the record type."""
     field = {"A": "ipv4", "AAAA": "ipv6", "CNAME": "hostname"}[one.type]
     for entry in _published_by(one, item.document.spec, known):
         if not getattr(entry, field):
-            sentence = f"{entry.name} has no {field} that an {one.type} record could publish"
+            sentence = f"{entry.name} has no {field} in its endpoint, which {one.type} records require"
             alias = "; for aliases to its host name, write `steer: true`" if entry.hostname else ""
             yield item.marked.problem((*path, "type"), sentence + alias)
         elif one.type == "CNAME" and absolute_name(entry.hostname) == absolute_name(one.name):

@@ -47,30 +47,36 @@ def check_notifiers(parsed: Sequence[Parsed], broken: Sequence[Marked]) -> Itera
         elif circle := _circle(item.document.metadata.name, following):
             yield problem_at(
                 ("spec", "otherwise"),
-                f"leads in a circle ({' -> '.join(circle)}): remove it from the last notifier",
+                f"forms a cycle ({' -> '.join(circle)}): remove `otherwise` from the last notifier",
             )
     if items and all(
         item.document.spec.applications or item.document.spec.severity == "none" for item in items
     ):
-        sentence = "no notifier gets the pages about the whole fleet, such as a freeze: add one without `applications`"
+        sentence = "no notifier receives fleet-wide pages, such as for an automation freeze: add a notifier without `applications`"
         yield items[0].marked.problem(("spec",), sentence, warning=True)
 
 
 def _credentials(url: str) -> str:
-    return "must hold no user or password: messages show it" if "@" in urlsplit(url).netloc else ""
+    return (
+        "must not contain a user name or password, because notifications show this URL"
+        if "@" in urlsplit(url).netloc
+        else ""
+    )
 
 
 def _address(item: Parsed) -> Iterator[Problem]:
     spec, problem_at = item.document.spec, item.marked.problem
     if spec.url and spec.url_file:
-        yield problem_at(("spec", "urlFile"), "stands beside `url`: keep one of them")
+        yield problem_at(("spec", "urlFile"), "cannot be combined with `url`: keep one of them")
     elif not (spec.url or spec.url_file or spec.type == "pagerduty"):
         yield problem_at(("spec",), f"a notifier of type {spec.type} needs `url` or `urlFile`")
     elif spec.url and (problem := url_problem(spec.url, any_scheme=spec.type == "apprise")):
         yield problem_at(("spec", "url"), problem)
     elif spec.url and (spec.type in SECRET_IN_URL or _credentials(spec.url)):
         yield problem_at(
-            ("spec", "url"), "is a secret: put it into a file, and name that as `urlFile`", warning=True
+            ("spec", "url"),
+            "is a secret: put the URL in a file, and set `urlFile` to that file",
+            warning=True,
         )
     if spec.type == "pagerduty" and not spec.secret_file:
         yield problem_at(
@@ -78,11 +84,13 @@ def _address(item: Parsed) -> Iterator[Problem]:
         )
     if spec.type in SECRET_IN_URL and spec.secret_file:
         yield problem_at(
-            ("spec", "secretFile"), f"the secret of {spec.type} is its URL: name the file as `urlFile`"
+            ("spec", "secretFile"),
+            f"does not apply to {spec.type}, where the URL itself is the secret: use `urlFile` instead",
         )
     if spec.type == "apprise" and spec.ca_file:
         yield problem_at(
-            ("spec", "caFile"), "apprise trusts the bundle in $REQUESTS_CA_BUNDLE: remove this field"
+            ("spec", "caFile"),
+            "is not supported for apprise, which uses the CA bundle in $REQUESTS_CA_BUNDLE: remove this field",
         )
 
 
@@ -114,6 +122,6 @@ def unusable_files(parsed: Sequence[Parsed]) -> Iterator[Problem]:
         try:
             _, sentence = read_endpoint(compile_notifier(item))
         except LocalFault as error:
-            sentence = f"{error}; without it this notifier sends nothing"
+            sentence = f"{error}; this notifier sends nothing until the file is fixed"
         if sentence:
             yield item.marked.problem(("spec",), sentence, warning=True)

@@ -18,20 +18,20 @@ from failover.secret_files import read_private_file
 
 
 def check_path(item: Parsed, place: Path_, text: str) -> Iterator[Problem]:
-    """A path that begins with `~` needs an existing home directory."""
+    """Checks that the home directory exists if a path begins with `~`."""
     if not text.startswith("~"):
         return
     try:
         Path(text).expanduser()
     except RuntimeError:
-        sentence = f"there is no home directory {text.split('/', 1)[0]!r}; write the path out"
+        sentence = f"there is no home directory {text.split('/', 1)[0]!r}; write the full path"
         yield item.marked.problem(place, sentence)
 
 
 def check_probe(item: Parsed, place: Path_, probe: Any, told: dict[str, str]) -> Iterator[Problem]:
-    """The probe's CA bundle exists and holds certificates; otherwise every probe would fail through our own fault.
+    """Checks that the probe's CA bundle exists and contains certificates. Otherwise every probe would fail with a local error.
 
-    `told`: the result for each bundle checked so far, "" for a good one.
+    `told` caches the error for each bundle checked so far, or "" for a valid bundle.
     """
     here = (*place, "caFile")
     wrong = list(check_path(item, here, probe.ca_file))
@@ -62,7 +62,7 @@ def files_missing(parsed: Sequence[Parsed]) -> Iterator[Problem]:
         if reason := reasons[0] if all(reasons) else "":
             item, place, cluster = users[0]
             whom = cluster if len(users) == 1 else f"{cluster} and {len(users) - 1} more"
-            sentence = f"{name} {reason}: without it the controller does not reach the API server of {whom}"
+            sentence = f"{name} {reason}: without this kubeconfig the controller cannot reach the API server of {whom}"
             yield item.marked.problem(place, sentence, warning=True)
     for item in documents_of(parsed, DNSZoneDocument):
         for field, what in (("tsigKeyFile", "TSIG key"), ("credentialsFile", "credentials file")):
@@ -71,7 +71,7 @@ def files_missing(parsed: Sequence[Parsed]) -> Iterator[Problem]:
                 try:
                     read_private_file(Path(path_of(item, written)), what)
                 except LocalFault as error:
-                    sentence = f"{error}; without it the controller does not change this zone"
+                    sentence = f"{error}; without this file the controller cannot change this zone"
                     yield item.marked.problem(("spec", field), sentence, warning=True)
     for item in documents_of(parsed, DatabaseDocument):
         yield from _database_files(item)
@@ -83,12 +83,12 @@ def _database_files(item: Parsed) -> Iterator[Problem]:
         if spec.credentials_file:
             read_private_file(Path(path_of(item, spec.credentials_file)), "credentials file")
     except LocalFault as error:
-        sentence = f"{error}; without it the controller does not move this database"
+        sentence = f"{error}; without this file the controller cannot change this database's primary"
         yield item.marked.problem(("spec", "credentialsFile"), sentence, warning=True)
     try:
         read_certificates(path_of(item, spec.ca_file))
     except LocalFault as error:
-        sentence = f"{error}; without it the controller does not see this database"
+        sentence = f"{error}; without this file the controller cannot monitor this database"
         yield item.marked.problem(("spec", "caFile"), sentence, warning=True)
 
 
