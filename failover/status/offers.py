@@ -1,4 +1,4 @@
-"""Chooses the tasks and suggested commands ("offers") that `failover status` and the live page show, without duplicates.
+"""Chooses the tasks and suggested commands that `failover status` and the live page show, without duplicates.
 
 A command that cannot run yet is shown with what it waits for, or with the role that it needs.
 """
@@ -72,7 +72,7 @@ class Offer:
 
 
 def offers_for(status: Status, commands: Iterable[str], now: float, user: User | None = None) -> list[Offer]:
-    """Returns an offer for each distinct command, preceded by its prerequisite commands."""
+    """Returns a suggestion for each distinct command, preceded by its prerequisite commands."""
     found = dict(pair for command in commands for pair in _offers(status, command, now, user))
     return [Offer(command, unless) for command, unless in found.items()]
 
@@ -164,7 +164,7 @@ def _user_lacks(
     if not user.applications:
         return ""
     if verb in OF_THE_FLEET:
-        return f"for the role {role} over all applications"
+        return f"for the role {role} with access to all applications"
     others = applications.difference(user.applications)
     own_part = verb == "failback" and others != applications  # the controller narrows it to the user's own
     return f"for a user who may change {some(sorted(others))}" if others and not own_part else ""
@@ -176,7 +176,7 @@ def _state_lacks(status: Status, verb: str, rest: Sequence[str], applications: s
     if verb not in MOVES | OF_OBJECTS:
         return ""
     if status["doubt"]:
-        return "once the doubt has ended"
+        return "once the journal is no longer unverified"
     for run in status["runs"] if "busy" not in rest and verb not in ("evacuate", "drain") else ():
         if (
             run["state"] in OPEN

@@ -74,7 +74,7 @@ def verdict_shown(cluster: ClusterRow) -> str:
 def how_it_ended(outage: OutagePlace, now: float) -> str:
     """`was evacuated 3 min ago`, for an outage that is over."""
     if outage.run is None or outage.run["state"] != "done":
-        return "runs nothing"
+        return "has nothing left to move"
     return f"was {MOVED[outage.run['run_kind']]} {ago(outage.run['closed_at'], now)} ago"
 
 
@@ -122,7 +122,7 @@ def _outage(status: Status, domain: str, clusters: Sequence[ClusterRow]) -> Outa
 
 
 def _of_applications(status: Status, lost: set[str]) -> Iterator[OutagePlace]:
-    """Applications that do not serve in a cluster that does."""
+    """Yields an outage for each application that fails in a cluster that is not itself lost."""
     clusters = {item["name"]: item for item in status["clusters"]}
     for item in status["applications"]:
         for one in item["clusters"]:

@@ -65,7 +65,7 @@ def return_lacks(status: Status, domain: str, now: float, *, may_ack: bool) -> t
             and home["cluster"] in {one["name"] for one in clusters}
             and database["writes"] is not None
         ):
-            return f"once {home['cluster']} follows the writer of {database['name']}", []
+            return f"once {home['cluster']} replicates from the writer of {database['name']}", []
     moved = {name for move in moves for name in move["applications"]}
     awaited = [(one.application, one.awaited) for one in unfit_places(status, domain)]
     awaited += [

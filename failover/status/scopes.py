@@ -34,7 +34,7 @@ class Scope:
 
 
 class Scopes:
-    """An index of one status."""
+    """Indexes a status document to look up the scope of each condition."""
 
     def __init__(self, status: Status) -> None:
         self._status = status
@@ -58,7 +58,7 @@ class Scopes:
                 self._hosted.setdefault(place["cluster"], []).append(application["name"])
 
     def of_domain(self, domain: str) -> Scope:
-        """`domain`: as commands take it, such as `region/north`."""
+        """Returns the scope of a domain, written as in commands, such as `region/north`."""
         return self._of_clusters(self._domains.get(domain, []))
 
     def of(self, condition: Condition) -> Scope:

@@ -37,7 +37,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.HELD,
         TASK,
         "automation-waits",
-        "automation is frozen: too many regions look wrong at once",
+        "automation is frozen: too many regions appear to fail at once",
         counts_as="frozen",
         as_alert=None,
     ),
@@ -64,7 +64,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.DIFFERENCE,
         TASK,
         "controller-dead",
-        "the store's disk is full; the journal uses its reserve",
+        "the store's disk is full; the journal uses its reserved space",
         counts_as="journal.reserve",
         present=False,
     ),
@@ -83,12 +83,16 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.JOURNAL,
         TASK,
         "store-without-quorum",
-        "the store cannot be written, so nothing is changed",
+        "the store cannot be written, so no changes can be made",
         counts_as="journal.trouble",
     ),
     "detached": ConditionKind(WARN, Rank.NONE, TASK, "store-without-quorum"),
     "left-by-detach": ConditionKind(
-        PAGE, Rank.HELD, TASK, "store-without-quorum", "this controller was left behind"
+        PAGE,
+        Rank.HELD,
+        TASK,
+        "store-without-quorum",
+        "this controller still uses the old store after `failover store detach`",
     ),
     "volume-fills": ConditionKind(WARN, Rank.BLIND, TASK, "store-fills"),
     "quota-fills": ConditionKind(WARN, Rank.BLIND, TASK, "store-fills"),
@@ -160,7 +164,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.VERDICT,
         NOWHERE,
         "control-plane-lost",
-        "the API server of {place} cannot be judged; clients are still served",
+        "the health of the API server of {place} is unknown; clients are still served",
     ),
     "path-problem": ConditionKind(
         WARN,
@@ -175,7 +179,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.VERDICT,
         NOWHERE,
         "something-unseen",
-        "too few vantages report on {place} to judge it",
+        "too few vantages report on {place} to determine its health",
         counts_as=BLIND_SPOT,
     ),
     "degraded": ConditionKind(
@@ -190,43 +194,51 @@ TABLE: Mapping[str, ConditionKind] = {
     "no-dissent": ConditionKind(INFO, Rank.NONE, ALERT, "something-unseen", counts_as=BLIND_SPOT),
     "badly-served": ConditionKind(INFO, Rank.NONE, TASK, "planned-drain"),
     # Blind spots: what the controller cannot see. `failover status` lists them in this order, so the worst is first.
-    "loss-unseen": _blind_spot(WARN, "a loss could not be confirmed now, because too few vantages vote"),
-    "cluster-unreadable": _blind_spot(WARN, "cluster {subjects} cannot be read, so it takes no replicas"),
+    "loss-unseen": _blind_spot(WARN, "too few vantages vote to confirm an outage if one occurs"),
+    "cluster-unreadable": _blind_spot(
+        WARN, "cluster {subjects} cannot be read, so it receives no new replicas"
+    ),
     "application-unreadable": _blind_spot(WARN, "{subjects} cannot be read, so its state there is unknown"),
-    "fence-missing": _blind_spot(PAGE, "{subjects} would not refuse a controller that no longer leads"),
+    "fence-missing": _blind_spot(PAGE, "{subjects} would not reject changes from a former leader"),
     "cluster-replaced": ConditionKind(
         PAGE,
         Rank.BLIND,
         TASK,
         "something-unseen",
-        "the kubeconfig of {subjects} reaches another cluster",
+        "the kubeconfig of {subjects} points to a different cluster",
         counts_as="cluster.stranger",
     ),
     "kubeconfig-unreadable": _blind_spot(WARN, "the kubeconfig of {subjects} cannot be read any more"),
     "key-unreadable": _blind_spot(WARN, "the key of DNS zone {subjects} cannot be read any more"),
-    "credentials-end": _blind_spot(WARN, "the credentials for {subjects} end soon"),
-    "zone-credentials-end": _blind_spot(WARN, "the credentials for DNS zone {subjects} end soon"),
+    "credentials-end": _blind_spot(WARN, "the credentials for {subjects} expire soon"),
+    "zone-credentials-end": _blind_spot(WARN, "the credentials for DNS zone {subjects} expire soon"),
     "user-token-ends": ConditionKind(
-        WARN, Rank.NONE, NOTE, "rotate-credentials", "the token of user {subjects} ends"
+        WARN,
+        Rank.NONE,
+        NOTE,
+        "rotate-credentials",
+        "the token of user {subjects} expires soon or has expired",
     ),
     "same-cluster": _blind_spot(WARN, "cluster {subjects} is in the policy twice"),
     "vantage-silent": _blind_spot(WARN, "vantage {subjects} is silent"),
-    "self-suspect": _blind_spot(WARN, "vantage {subjects} distrusts itself and has no vote"),
+    "self-suspect": _blind_spot(WARN, "vantage {subjects} fails its own network check and does not vote"),
     "vantage-voteless": _blind_spot(WARN, "vantage {subjects} has no vote on any cluster"),
-    "reference-unasked": _blind_spot(WARN, "vantage {subjects} never asks some of its references"),
+    "reference-unasked": _blind_spot(WARN, "vantage {subjects} never probes some of its reference addresses"),
     "certificate": _blind_spot(WARN, "a certificate must be renewed"),
     "vantage-twice": _blind_spot(WARN, "two processes report as vantage {subjects}"),
     "cluster-twice": _blind_spot(WARN, "two processes send heartbeats as {subjects}"),
     "vantage-claims": _blind_spot(WARN, "vantage {subjects} alone claims that the journal was replaced"),
     "vantage-clock": _blind_spot(WARN, "the clock of vantage {subjects} differs from the controller's"),
-    "port-crowded": _blind_spot(WARN, "connections from {subjects} crowd the port for vantages"),
+    "port-crowded": _blind_spot(
+        WARN, "many unauthenticated connections from {subjects} occupy the port for vantages"
+    ),
     "vantage-cordoned": ConditionKind(
         INFO, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=NOWHERE
     ),
     # DNS
     "dead-address": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address"),
     "still-answered": ConditionKind(
-        PAGE, Rank.OUTAGE, TASK, "dns-refuses", "{name} is still answered with {cluster}"
+        PAGE, Rank.OUTAGE, TASK, "dns-refuses", "{name} still resolves to {cluster}"
     ),
     "zone-unreadable": ConditionKind(
         WARN,
@@ -288,7 +300,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.REPLICAS,
         TASK,
         "not-enough-room",
-        "{subject} has too few ready replicas for the clients that its names send to {places}",
+        "{subject} has too few ready replicas for the traffic that DNS sends to {places}",
         present=False,
     ),
     "cannot-start": ConditionKind(INFO, Rank.NONE, NOTE, "not-enough-room", present=False),
@@ -313,17 +325,22 @@ TABLE: Mapping[str, ConditionKind] = {
     # Drills and recovery objectives
     "drill": ConditionKind(INFO, Rank.RUNNING, NOTE, "drill", "drill {subject} of {domain} is under way"),
     "drill-away": ConditionKind(
-        PAGE, Rank.WAITS, TASK, "drill", "drill {drill} has not brought {subject} home"
+        PAGE, Rank.WAITS, TASK, "drill", "drill {drill} could not fail back to {subject}"
     ),
     "drill-failed": ConditionKind(WARN, Rank.NONE, NOTE, "drill", present=False),
     "drill-unplayed": ConditionKind(
-        WARN, Rank.NONE, NOTE, "drill", "drill {subject} was not played the last {times} times", present=False
+        WARN, Rank.NONE, NOTE, "drill", "drill {subject} did not run the last {times} times", present=False
     ),
     "promise-missed": ConditionKind(
-        WARN, Rank.NONE, NOTE, "drill", "The loss of {domain} on {day} broke a promise", present=False
+        WARN,
+        Rank.NONE,
+        NOTE,
+        "drill",
+        "A recovery objective was missed in the outage of {domain} on {day}",
+        present=False,
     ),
     "promise-too-short": ConditionKind(
-        WARN, Rank.NONE, NOTE, "drill", "A promised rto is shorter than a failover takes", present=False
+        WARN, Rank.NONE, NOTE, "drill", "An rto objective is shorter than a failover takes", present=False
     ),
     # Notices: recent events in one controller. They describe the past, so they never page.
     "defect": _notice("controller-dead", counts_as="defect"),

@@ -17,7 +17,7 @@ def ago(text: str | None, now: float) -> str:
 
 
 def is_current(status: Status) -> bool:
-    """Whether an active controller wrote this status a moment ago."""
+    """Whether the leader wrote this status a moment ago."""
     return status.get("controller", "acting") == "acting"
 
 

@@ -26,7 +26,10 @@ def waiting_notes(applications: Iterable[ApplicationRow]) -> Iterator[str]:
 def waiting_in(cluster: PlaceRow, now: float) -> Iterator[str]:
     """Yields why replicas cannot start in one cluster, and for how long they have waited."""
     for row in cluster.get("waiting", ()):
-        yield f"{row['replicas']} cannot start for {ago(row['since'], now)}: {quoted(row)}"
+        yield (
+            f"{row['replicas']} replica{'' if row['replicas'] == 1 else 's'} unable to "
+            f"start for {ago(row['since'], now)}: {quoted(row)}"
+        )
 
 
 def quoted(row: WaitingRow) -> str:

@@ -15,7 +15,7 @@ _ENDPOINT = re.compile(r"(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9_.-]+):([0-9]{1,5})")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EtcdAddress:
-    """`ca`, `certificate`, `key`: absolute paths of PEM files, or ""."""
+    """The endpoints and key prefix of a store on etcd. `ca`, `certificate`, `key`: absolute paths of PEM files, or ""."""
 
     endpoints: tuple[str, ...]
     prefix: str
@@ -39,12 +39,14 @@ def parse_address(
         or len(endpoints) < len(found)
         or not re.fullmatch(r"[\w./-]{1,200}", prefix := prefix.strip("/"))
     ):
-        raise UsageError(f"{url!r} is not {SCHEME}HOST:PORT,HOST:PORT,HOST:PORT/PREFIX")
+        raise UsageError(
+            f"invalid store address {url!r}: expected {SCHEME}HOST:PORT,HOST:PORT,HOST:PORT/PREFIX"
+        )
     if (certificate is None) != (key is None) or (key and not ca):
-        raise UsageError("--store-cert and --store-key go together, and with --store-ca")
+        raise UsageError("--store-cert and --store-key must be used together, and require --store-ca")
     if ca is None and not all(_is_loopback(one[1]) for one in endpoints):
         raise UsageError(
-            "etcd on another machine needs TLS, because whoever writes to it can move traffic: give --store-ca"
+            "etcd on another machine needs TLS, because anyone who can write to etcd can move traffic: pass --store-ca"
         )
     files = {
         name: str(path.absolute())

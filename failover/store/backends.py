@@ -28,5 +28,5 @@ BACKENDS = (SQLITE, ETCD)
 
 
 def backend_of(directory: Path) -> Backend | None:
-    """None if no controller has run with this state directory."""
+    """Returns the kind of store in a state directory, or None if no controller has run with it."""
     return next((backend for backend in BACKENDS if (directory / backend.marker).exists()), None)

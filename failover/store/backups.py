@@ -59,12 +59,12 @@ def verified_head(directory: Path) -> int:
     def check(store: sqlite3.Connection) -> int:
         refuse_newer(store, directory)
         if not version_of(store):
-            raise StoreDoubt("its file is empty, or holds no store")
+            raise StoreDoubt("the database file is empty, or holds no store")
         if (found := store.execute("PRAGMA quick_check(1)").fetchone()[0]) != "ok":
-            raise StoreDoubt(f"its file is damaged: {one_line(found)}")
+            raise StoreDoubt(f"the database file is damaged: {one_line(found)}")
         chain = ChainCheck(install_id_of(store))
         if fault := chain.fault_in(lambda after: segments.select_lines(store, after, None, PAGE)):
-            raise StoreDoubt(f"its journal is damaged: {fault}")
+            raise StoreDoubt(f"the journal is damaged: {fault}")
         return chain.head
 
     return read_from(directory, check)
@@ -114,10 +114,10 @@ def write_backup(
 ) -> None:
     """Atomically writes a complete store without a leader into `target`. Raises UsageError, StoreError."""
     if not contents.install_id:
-        raise StoreUnavailable("the controller has not got its copy from etcd yet")
+        raise StoreUnavailable("the controller has not copied the store from etcd yet")
     try:
         if backend_of(target):
-            raise UsageError(f"{target} has a store already: name a new directory")
+            raise UsageError(f"{target} has a store already: specify a new directory")
         target.mkdir(mode=0o700, parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=target, prefix=".backup-") as folder:
             create_if_missing(draft := Path(folder) / FILE_NAME)

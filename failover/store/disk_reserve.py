@@ -92,8 +92,8 @@ class DiskReserve:
 
     def _sentence(self, free: int) -> str:
         return (
-            f"the disk of {self._path.parent} is full ({free >> 20} MiB free) and the journal uses its reserve: make room there, "
-            f"at least {2 * self.size >> 20} MiB"
+            f"the disk of {self._path.parent} is full ({free >> 20} MiB free) and the journal uses its "
+            f"reserved space: free up at least {2 * self.size >> 20} MiB there"
         )
 
 

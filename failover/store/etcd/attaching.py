@@ -82,7 +82,7 @@ class Attachment:
             beats = await self._sees_beats(keys)
             install, copying, last = await keys.read(keys.install, keys.copying, keys.head)
         except StoreUnavailable as error:
-            sentence = "etcd cannot take the store yet: bring its quorum back first"
+            sentence = "cannot attach the store while etcd is unavailable: bring its quorum back first"
             raise Refused([Refusal(code="no-quorum", sentence=sentence, evidence=(str(error),))]) from None
         sequence, digest = head_in(last)
         with open_reader(self._state) as reader:
@@ -115,19 +115,25 @@ class Attachment:
         if theirs != ours:
             yield Refusal(
                 code="other-installation",
-                sentence=f"{self.store} holds the store of another installation: `failover store copy` brings this one into an empty prefix",
-                evidence=(f"etcd has installation {theirs}", f"this store is of {ours}"),
+                sentence=f"{self.store} holds the store of another installation: use `failover store "
+                "copy` to copy the local store to an empty prefix",
+                evidence=(
+                    f"etcd has installation {theirs}",
+                    f"the local store belongs to installation {ours}",
+                ),
             )
         elif beats:
             yield Refusal(
                 code="leader-acts",
-                sentence="a controller acts on etcd, beside this one: stop one of the two first",
+                sentence="another controller is the leader on etcd while this controller leads "
+                "the detached store: stop one of the two first",
                 evidence=(f"{row['holder']} renews its lease, with epoch {row['epoch']}",),
             )
         elif row["epoch"] > epoch:
             yield Refusal(
                 code="store-is-newer",
-                sentence="etcd's store was led after this one: stop this controller, and start it with an empty state directory",
+                sentence="the store on etcd has had a newer leader than the local store: stop this "
+                "controller, and start it with an empty state directory",
                 evidence=(f"etcd has epoch {row['epoch']}", f"this store has epoch {epoch}"),
             )
 
@@ -150,7 +156,9 @@ class Attachment:
             head = await upload(keys, source, mark)
         await keys.filling(mark, [put(keys.attached, b"%d" % epoch)])
         if (theirs := head_in((await keys.read(keys.head))[0])) != head:
-            raise StoreUnavailable(f"{self.store} ends at entry {theirs[0]}, and this store at {head[0]}")
+            raise StoreUnavailable(
+                f"the journals differ after the upload: {self.store} ends at entry {theirs[0]}, and the local store at {head[0]}"
+            )
         note_address(state, self._address)
         become_copy(state, epoch, mark.decode())
 

@@ -25,7 +25,7 @@ from failover.store.etcd.messages import pb
 CALL_S, PATIENCE_S, AGAIN_S = 1.5, 4.0, 0.05
 FILES_EVERY_S = 5.0
 BYTES_A_SECOND = 500_000
-"""A large request gets more time."""
+"""The assumed transfer rate, by which the timeout of a large request is extended."""
 NEEDS_LEADER = (("hasleader", "true"),)
 """Request metadata that makes an etcd member without a leader fail immediately."""
 OPTIONS = (
@@ -39,12 +39,12 @@ OPTIONS = (
 )
 HANGS_UP = "hangs up: it is down, or does not take this controller's TLS settings (--store-ca, --store-cert)"
 FINAL = {
-    "database space exceeded": "its quota is full; raise it, and the controllers go on by themselves (runbooks/store-fills.md)",
-    "permission denied": "its user lacks the right to read and write this prefix",
-    "user name is empty": "it wants a client certificate with a user's name: give --store-cert and --store-key",
-    "has been compacted": "it was compacted during a reading",
-    "future revision": "it went back during a reading",
-    "request is too large": "it takes no request of 1 MiB: raise its --max-request-bytes",
+    "database space exceeded": "its quota is full; raise the quota, and the controllers recover automatically (runbooks/store-fills.md)",
+    "permission denied": "the etcd user lacks permission to read and write this prefix",
+    "user name is empty": "a client certificate with a user name is required: pass --store-cert and --store-key",
+    "has been compacted": "the revision being read was compacted",
+    "future revision": "etcd went back to an earlier revision during a read",
+    "request is too large": "the request is too large; raise etcd's --max-request-bytes to allow requests of 1 MiB",
 }
 """Errors that are not retried because every etcd member would return them. Maps etcd's text to an explanation."""
 
@@ -112,14 +112,14 @@ class Client:
                 return await self._ask(number, method, request, call_s, NEEDS_LEADER)
             except grpc.aio.AioRpcError as error:
                 if final := next((why for words, why in FINAL.items() if words in str(error.details())), ""):
-                    raise StoreUnavailable(f"etcd refuses: {final}") from None
+                    raise StoreUnavailable(f"etcd rejected the request: {final}") from None
                 failures[number] = self._why(number, error)
             self._current = (number + 1) % len(self._channels)
             if loop.time() >= until and len(failures) == len(self._channels):
                 said = "; ".join(
                     f"{self.address.endpoints[one]} {why}" for one, why in sorted(failures.items())
                 )
-                raise NoQuorum(f"etcd has no quorum that this controller reaches ({said})")
+                raise NoQuorum(f"this controller cannot reach an etcd quorum ({said})")
             await asyncio.sleep(AGAIN_S)
         raise StoreUnavailable("the store is closed")
 
@@ -232,8 +232,8 @@ def _why(error: Any) -> str:
             for words in ("dns resolution", "errors resolving")
         ),
         ("connection refused", "refuses connections"),
-        ("verif", "has a certificate that --store-ca does not vouch for"),
-        ("peer name", "has a certificate for another name"),
+        ("verif", "has a certificate that cannot be verified with --store-ca"),
+        ("peer name", "has a certificate for another host name"),
         *(
             (words, HANGS_UP)
             for words in ("handshake", "socket closed", "unwrap failed", "reset by peer", "broken pipe")
