@@ -57,7 +57,7 @@ class LocalCopy:
         try:
             if not _is_copy(database):
                 raise StoreDoubt(
-                    f"{self.path} is no copy of a store on etcd: move it away, and it is made anew"
+                    f"{self.path} is not a local copy of a store on etcd: move the file away, and the controller recreates it"
                 )
             refuse_newer(database, self.path)
         except BaseException:
@@ -101,7 +101,7 @@ class LocalCopy:
         return (await self.run(sealed_end))[0]
 
     async def standing(self) -> tuple[str, int, str]:
-        """(install id, sequence, hash of the last entry); "" and 0 where there is none."""
+        """Returns the installation id and the last journal entry's number and hash, with "" or 0 for missing values."""
         return await self.run(lambda database: (install_id_of(database), *_head(database)))
 
     async def get(self, key: str) -> tuple[int, str] | None:

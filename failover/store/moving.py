@@ -76,8 +76,8 @@ async def _require_copied(state: Path, address: EtcdAddress) -> None:
         install_id, head = reader.install_id(), reader.head()
     if not await has_entry(address, install_id, head):
         raise StoreUnavailable(
-            f"{state} has a store of its own, and {address} lacks its journal up to entry {head[0]}: "
-            f"`failover store copy {state} {address}` brings it into an empty prefix"
+            f"{state} has a store of its own, and {address} lacks its journal up to entry {head[0]}: run `failover "
+            f"store copy {state} {address}` to copy the store to etcd (the prefix must be empty)"
         )
 
 
@@ -131,7 +131,7 @@ def finish_detach(state: Path) -> None:
             # The write-ahead log does not follow the new name, so it must be empty.
             if database.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0]:
                 raise StoreUnavailable(
-                    f"{file} is detached, but another process reads it: restart the controller"
+                    f"the store {file} was detached, but cannot be renamed while another process reads it: restart the controller"
                 )
         file.rename(state / FILE_NAME)
         sync_directory(state)
@@ -164,9 +164,9 @@ def back_up(state: Path, target: Path, **amended: Callable[[str], str]) -> tuple
     with open_reader(state) as reader:
         backend, install_id = backend_of(state), reader.install_id()
     if backend is None or not install_id:
-        raise UsageError(f"{state} has not got its copy from etcd yet")
+        raise UsageError(f"the store has not been copied from etcd to {state} yet")
     if backend_of(target):
-        raise UsageError(f"{target} has a store already: name a new directory")
+        raise UsageError(f"{target} has a store already: specify a new directory")
     with _new_store(state / backend.marker, target) as store:
         store.execute(FORGET_DETACH)
         store.execute("UPDATE leadership SET released = 1")

@@ -111,7 +111,8 @@ def _check(connection: sqlite3.Connection, path: Path) -> None:
     mark = connection.execute("PRAGMA application_id").fetchone()[0]
     if mark == COPY_ID:
         raise StoreDoubt(
-            f"{path} is a copy of a store on etcd, and no controller leads from it: `failover store detach` makes it a store"
+            f"{path} is a local copy of a store on etcd, and a leader cannot use it as its store: "
+            "`failover store detach` converts it to a standalone store"
         )
     if mark != APPLICATION_ID:
         raise StoreDoubt(f"{path} is a database of another program; use another state directory")
@@ -213,7 +214,9 @@ def translated(error: sqlite3.Error, path: Path) -> StoreError:
             f"{path} is locked by another process, so nothing was changed; find it with `fuser {path}`"
         )
     if name.startswith("SQLITE_FULL"):
-        return StoreUnavailable(f"the disk of {path} is full; failover changes nothing until there is room")
+        return StoreUnavailable(
+            f"the disk of {path} is full; failover cannot make changes until disk space is freed"
+        )
     if name.startswith("SQLITE_IOERR"):
         hint = f"check its disk, for example with `df {path.parent}`"
         return StoreUnavailable(f"{path} cannot be read or written ({error}): {hint}; nothing was changed")

@@ -10,7 +10,7 @@ _PROC = Path("/proc")
 
 
 def boot_id() -> str:
-    """Id of this machine's boot; the host name where the kernel does not tell."""
+    """Returns this machine's boot id, or its host name if the kernel provides no boot id."""
     try:
         return (_PROC / "sys/kernel/random/boot_id").read_text().strip()
     except OSError:

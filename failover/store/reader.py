@@ -24,5 +24,6 @@ def open_reader(directory: Path) -> "StoreReader":
     if (backend := backend_of(directory)) is not None:
         return backend.open_reader(directory)
     raise NoStore(
-        f"{directory / FILE_NAME} does not exist: no controller has run with this state directory. `failover install` starts controllers in the clusters, `failover run` one on this machine"
+        f"{directory / FILE_NAME} does not exist: no controller has run with this state directory. `failover install` "
+        "starts controllers in the clusters, and `failover run` starts a controller on this machine"
     )

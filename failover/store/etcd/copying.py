@@ -63,7 +63,8 @@ async def to_etcd(state: Path, address: EtcdAddress, clock: Clock) -> Head:
     assert backend is not None
     if lease and not lease["gone"] and lease["expires_wall"] > clock.now().wall.timestamp():
         raise UsageError(
-            f"controller {lease['holder']} acts with {state}, and two stores would have two leaders: stop it first"
+            f"controller {lease['holder']} is the leader of the store in {state}, and copying the "
+            "store would allow a second leader: stop the controller first"
         )
     keys = Keyspace(Client(address))
     try:
@@ -94,7 +95,8 @@ async def _fill(keys: Keyspace, source: sqlite3.Connection, epoch: int) -> Head:
     install, head = await keys.read(keys.install, keys.head)
     if install.decode() != install_id or head_in(head)[0] < last[0]:
         raise StoreUnavailable(
-            f"{client.address} ends at entry {head_in(head)[0]}, and the source at {last[0]}: give the command again"
+            f"the copy did not complete: the journal in {client.address} ends at entry "
+            f"{head_in(head)[0]}, and the source at {last[0]}; run the command again"
         )
     return last[0], last[1]
 
@@ -134,7 +136,7 @@ async def _claim(keys: Keyspace, install_id: str, head: Head) -> bytes:
         return b""
     used = (await client.txn([get(keys.root, end_of(keys.root), limit=1)])).responses[0].ranged.kvs
     if used and not copying.startswith(f"{install_id} ".encode()):
-        raise UsageError(f"{client.address} is not empty: name a new prefix")
+        raise UsageError(f"{client.address} is not empty: specify a new prefix")
     mark = f"{install_id} {secrets.token_hex(8)}".encode()
     emptying = [delete(keys.root, keys.copying), delete(keys.copying + b"\0", end_of(keys.root))]
     await client.txn(
@@ -157,7 +159,7 @@ async def from_etcd(address: EtcdAddress, state: Path, clock: Clock) -> Head:
                     head_in(head),
                 ):
                     return reader.head()
-            raise UsageError(f"{state} has a store already: name a new directory")
+            raise UsageError(f"{state} has a store already: specify a new directory")
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=state, prefix=".copy-") as folder:
             found = await _download(keys, LocalCopy(Path(folder)), clock, state / FILE_NAME)
@@ -168,7 +170,8 @@ async def from_etcd(address: EtcdAddress, state: Path, clock: Clock) -> Head:
         await keys.client.close()
     if found[0] < head_in(head)[0]:
         raise StoreDoubt(
-            f"the copy ends at entry {found[0]}, and etcd at {head_in(head)[0]}: etcd lacks entries"
+            f"the copied journal ends at entry {found[0]}, but etcd reports {head_in(head)[0]} "
+            "as the last entry: journal entries are missing from etcd"
         )
     return found
 

@@ -20,8 +20,8 @@ from failover.store.local_copy import LocalCopy
 from failover.store.schema import ATTACHED_KEY, ATTACHING_KEY
 
 RESTORED = (
-    "etcd's journal {}: etcd was restored or replaced. This controller keeps its copy and does not lead. "
-    "See runbooks/store-without-quorum.md"
+    "etcd's journal {}: etcd was restored or replaced. This controller keeps its local copy of the "
+    "store and will not become the leader. See runbooks/store-without-quorum.md"
 )
 
 
@@ -118,9 +118,9 @@ class EtcdFollower:
         if not install_id:
             await self._copy.begin(install.decode(), int(attached or 0))
         elif install.decode() != install_id:
-            raise StoreDoubt(RESTORED.format("is that of another installation" if install else "is gone"))
+            raise StoreDoubt(RESTORED.format("belongs to another installation" if install else "is gone"))
         if head < int(trimmed or 0):
-            self.trouble = "this controller copies the older journal from the other controllers"
+            self.trouble = "this controller is copying older journal entries from the other controllers"
             await borrow(keys, self._copy, int(trimmed))
             self.revision = 0
             return await self._sync()  # etcd may have compacted the revision meanwhile
@@ -134,16 +134,16 @@ class EtcdFollower:
         if attached > int(await self._copy.noted(ATTACHED_KEY) or 0):
             self.replaced = True
             raise StoreDoubt(
-                "`failover store attach` has replaced the store on etcd: this controller copies it anew"
+                "`failover store attach` has replaced the store on etcd: this controller rebuilds its local copy"
             )
 
     async def _copy_journal(self, ours: tuple[int, str], theirs: tuple[int, str], revision: int) -> None:
         if theirs[0] <= ours[0] and theirs != ours:
             raise StoreDoubt(
                 RESTORED.format(
-                    f"ends at entry {theirs[0]}, and the copy has {ours[0]}"
+                    f"ends at entry {theirs[0]}, but the local copy ends at entry {ours[0]}"
                     if theirs[0] < ours[0]
-                    else f"has another entry {ours[0]} than the copy"
+                    else f"differs from the local copy at entry {ours[0]}"
                 )
             )
         if theirs != ours:
@@ -151,7 +151,7 @@ class EtcdFollower:
                 try:
                     await self._copy.add_lines(lines)
                 except StoreDoubt as error:
-                    raise StoreDoubt(RESTORED.format(f"does not continue the copy ({error})")) from None
+                    raise StoreDoubt(RESTORED.format(f"has diverged from the local copy ({error})")) from None
 
     async def _copy_documents(self, revision: int, since: int) -> None:
         keys = self._keys

@@ -130,7 +130,7 @@ class Keyspace:
         return numbered(self.journal, last)
 
     async def appending(self, lines: Sequence[Line]) -> tuple[bytes, list[Any]]:
-        """(the new value of `head`, the operations that store these lines)."""
+        """Returns the new value of `head`, and the operations that store these journal lines."""
         _, operations = await self.writing(
             self._batch(lines[-1].sequence), json.dumps(list(map(astuple, lines)))
         )
@@ -140,13 +140,13 @@ class Keyspace:
     async def filling(self, mark: bytes, operations: Sequence[Any]) -> None:
         """Performs one write of a copy or attach, provided that `copying` still holds `mark`."""
         if not (await self.client.txn(operations, guards=[holds(self.copying, mark)])).succeeded:
-            raise StoreUnavailable(f"another copy has begun into {self.client.address}")
+            raise StoreUnavailable(f"another command has started to copy a store into {self.client.address}")
 
     def refuse_unfinished_copy(self, copying: bytes) -> None:
         if copying:
             command = "attach" if copying.endswith(b" attach") else "copy"
             raise StoreUnavailable(
-                f"`failover store {command}` has not finished with {self.client.address}: give it again"
+                f"`failover store {command}` has not finished writing to {self.client.address}: run the command again"
             )
 
 

@@ -1,7 +1,7 @@
-"""Transfers ("lends") journal entries trimmed from etcd between controllers' local copies. Controllers communicate only via etcd.
+"""Transfers journal entries trimmed from etcd between controllers' local copies. Controllers communicate only via etcd.
 
-The borrower writes the key `wanted/N`, where N is its last entry. Any other controller replaces that key with `segment/M`,
-which holds the next entries up to M. The borrower verifies them against its hash chain, and deletes the key.
+The requester writes the key `wanted/N`, where N is its last entry. Any other controller replaces that key with `segment/M`,
+which holds the next entries up to M. The requester verifies them against its hash chain, and deletes the key.
 """
 
 import asyncio
@@ -49,13 +49,14 @@ async def _await_segment(keys: Keyspace, head: int, until: int) -> tuple[SealedS
         await asyncio.sleep(LOOK_EVERY_S)
     await keys.client.txn([delete(wanted)])
     raise StoreUnavailable(
-        f"journal entries {head + 1} to {until} are only in the controllers' state directories, and no other controller runs that "
-        "has them: start one, or copy its state directory or a backup with `failover store copy`"
+        f"journal entries {head + 1} to {until} are only in the controllers' state directories, "
+        "and no running controller supplied them: start a controller that has them, or copy its "
+        "state directory or a backup with `failover store copy`"
     )
 
 
 async def lend(keys: Keyspace, copy: LocalCopy) -> bool:
-    """Answers every request that this copy can. Returns whether there was one. Raises StoreError."""
+    """Uploads the requested journal segments that this local copy has. Returns whether any were requested. Raises StoreError."""
     outcome = await keys.client.txn([get(keys.wanted, end_of(keys.wanted))], patience_s=0.0)
     requests = [
         one.key for one in outcome.responses[0].ranged.kvs if one.key.removeprefix(keys.wanted).isdigit()

@@ -22,7 +22,7 @@ async def replace_member(
     client = Client(address)
     try:
         if any(one.name == lost and not one.trouble for one in await client.members()):
-            raise UsageError(f"the member {lost} serves, so it is not lost")
+            raise UsageError(f"cannot replace etcd member {lost}: the member is still healthy")
         for left in reversed(range(ATTEMPTS)):
             try:
                 return await _converge(client, lost, new, peers)

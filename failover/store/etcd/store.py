@@ -157,7 +157,7 @@ class EtcdStore:
             leader = [self._acting(epoch).leader]
         elif expected_version and not (self._follower.seen.holder["released"] or self._follower.left):
             raise StaleEpoch(
-                f"only the acting controller changes documents; {_acting_in(self._follower.seen.leader)} acts"
+                f"only the leader can change documents in the store (current leader: {_acting_in(self._follower.seen.leader)})"
             )
         else:
             leader = [self._follower.seen.leader] if expected_version else []
@@ -195,7 +195,7 @@ class EtcdStore:
     async def _write_waiting(self, term: Term) -> None:
         while term.waiting:
             batch, term.waiting = [one for one in term.waiting if not one[2].done()], []
-            failure: StoreError | None = StoreUnavailable("the journal's writer has stopped")
+            failure: StoreError | None = StoreUnavailable("the task that writes the journal has stopped")
             results: list[Appended] = []
             try:
                 lines: list[Line] = []
@@ -215,7 +215,9 @@ class EtcdStore:
                         done.set_exception(failure) if failure else done.set_result(results[number])
 
     async def _commit(self, term: Term, lines: Sequence[Line]) -> None:
-        """After a lost answer the transaction is sent again. Its guard then fails, and `head` tells whether it had landed."""
+        """Writes journal lines to etcd. A retry after a lost response fails its guard, so `head` shows whether the write
+        succeeded.
+        """
         keys = self._keys
         if term.over:
             raise StaleEpoch(term.over)
@@ -243,7 +245,10 @@ class EtcdStore:
     def _acting(self, epoch: Epoch | None) -> Term:
         term = self._term
         if term is None or epoch not in (None, term.epoch):
-            raise StaleEpoch(f"epoch {epoch} no longer acts; {_acting_in(self._follower.seen.leader)} does")
+            raise StaleEpoch(
+                f"the controller with epoch {epoch} is no longer the leader (current "
+                f"leader: {_acting_in(self._follower.seen.leader)})"
+            )
         if term.over:
             raise StaleEpoch(term.over)
         return term
@@ -251,9 +256,12 @@ class EtcdStore:
     def _succeeded(self, term: Term | None, leader: bytes) -> str:
         """Ends the term after a guard has failed, and returns why."""
         if term is None:
-            return f"{_acting_in(leader)} acts now"
+            return f"{_acting_in(leader)} is the leader now"
         restored = leader == term.leader or SeenLeader(leader, b"", 0, 0).holder["epoch"] < term.epoch
-        term.over = f"epoch {term.epoch} has ended: {'etcd went back to an earlier state' if restored else f'{_acting_in(leader)} took over'}"
+        term.over = (
+            f"this controller's leadership (epoch {term.epoch}) has ended: "
+            f"{'etcd went back to an earlier state' if restored else f'{_acting_in(leader)} took over'}"
+        )
         return term.over
 
     async def acquire(
@@ -305,7 +313,7 @@ class EtcdStore:
             beat=beat,
             head=b"",
             expires_mono=now.mono + seconds,
-            over="it has not begun",
+            over="this controller has not finished taking over as leader",
         )
         await follower.sync()  # the last leader may have written until now
         install_id, sequence, digest = await self._copy.standing()
@@ -346,7 +354,7 @@ class EtcdStore:
         keys, term = self._keys, self._term
         if term is None or term.epoch != lease.epoch:
             return
-        term.over = f"epoch {term.epoch} was released; nobody acts"
+        term.over = f"this controller has stepped down as leader (epoch {term.epoch} was released)"
         released = json.dumps(json.loads(term.leader) | {"released": True}).encode()
         outcome = await self._client.txn(
             [put(keys.leader, released)], guards=[holds(keys.leader, term.leader)], patience_s=0.0

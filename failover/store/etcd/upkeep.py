@@ -25,9 +25,9 @@ async def trim(keys: Keyspace, leader: bytes, until: int) -> bool:
 
 
 async def clear_full_alarm(client: Client) -> bool:
-    """Clears the alarm NOSPACE, and no other, once each member that answers is below its quota. Raises StoreError.
+    """Clears the NOSPACE alarm once every reachable etcd member is below its quota. Raises StoreError.
 
-    A member that does not tell its quota gets a try: etcd raises the alarm again with the next write that does not fit.
+    A member that reports no quota is assumed to be below it: etcd raises the alarm again if the next write does not fit.
     """
     alarms = pb.Alarms.FromString(await client.alarm(pb.AlarmChange())).alarms
     full = [one for one in alarms if one.alarm == NOSPACE]
