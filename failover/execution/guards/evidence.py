@@ -80,7 +80,7 @@ def failing_again_and_again(plan: Plan, situation: GuardContext) -> Iterator[Ref
     for name in plan.sources:
         failure = still_failing(plan, name, situation)
         if failure is None or failure.ending:
-            yield refuse("still-serving", f"{name} does not fail again and again any more")
+            yield refuse("still-serving", f"{name} no longer fails again and again (it has stopped flapping)")
             continue
         outside = {vantage.name for vantage in fleet.outside_vantages(RegionName(situation.region_of(name)))}
         if len(outside.intersection(failure.seen_by)) < fleet.quorum:
@@ -90,7 +90,10 @@ def failing_again_and_again(plan: Plan, situation: GuardContext) -> Iterator[Ref
                 *failure.seen_by,
             )
         if len(failure.seen_since(situation.now.mono - LATELY_S)) < fleet.quorum:
-            yield refuse("stale-evidence", f"{name} failed again and again, but not in the last two minutes")
+            yield refuse(
+                "stale-evidence",
+                f"{name} failed again and again, but no quorum of vantages saw a failure in the last two minutes",
+            )
     yield from _others_alive(plan, situation, situation.now.mono - fleet.timing.evidence_max_age_s)
     regions = {situation.region_of(name) for name in plan.sources}
     if away := sorted(regions_away(situation.history, situation) - regions):

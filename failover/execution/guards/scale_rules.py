@@ -24,7 +24,9 @@ def scale_refusals(
 ) -> Iterator[Refusal]:
     """Refusals of one change of replicas."""
     if not change.resource_version or change.after < 0:
-        yield refuse("absolute", "a change of replicas needs a resourceVersion and a number of at least 0")
+        yield refuse(
+            "absolute", "a scaling change requires a resourceVersion and a replica count of at least 0"
+        )
     yield from control_plane(change.cluster, run, situation)
     yield from _share(change, run, situation)
     yield from _single_writer(change, run, situation)
@@ -34,7 +36,7 @@ def scale_refusals(
         if change.after >= change.before:
             yield refuse(
                 "shed",
-                f"{step_name(step)} removes replicas, but would go from {change.before} to {change.after}",
+                f"{step_name(step)} is meant to remove replicas, but would go from {change.before} to {change.after}",
             )
     elif isinstance(step, ScaleStep) and change.after < change.before:
         yield from _removal(step, run)
@@ -56,7 +58,10 @@ def control_plane(cluster: str, run: Run, situation: GuardContext) -> Iterator[R
         return
     if is_automatic(run.actor):
         if not (cluster in run.plan.sources and kind is VerdictKind.DATA_PLANE_DOWN):
-            yield refuse("control-plane", f"{cluster} is {kind}: nothing is changed there")
+            yield refuse(
+                "control-plane",
+                f"{cluster} is {kind}: automation makes no changes in a cluster in this state",
+            )
     elif kind in (VerdictKind.DOWN, VerdictKind.CONTROL_PLANE_DOWN):
         yield refuse("control-plane", f"{cluster} is {kind}: its control plane does not answer")
 
@@ -71,7 +76,8 @@ def _share(change: ScaleChange, run: Run, situation: GuardContext) -> Iterator[R
     if moved > movable(replicas, share):
         yield refuse(
             "share-per-step",
-            f"{moved} of {replicas} replicas of {change.workload} in one change; at most {share:.0%} may move",
+            f"one change would move {moved} of {replicas} replicas of "
+            f"{change.workload}; `sharePerStep` allows at most {share:.0%}",
         )
 
 
@@ -80,7 +86,10 @@ def _single_writer(change: ScaleChange, run: Run, situation: GuardContext) -> It
     if not _is_single(change.workload, situation):
         return
     if is_automatic(run.actor):
-        yield refuse("single-writer", f"{change.workload} has a single writer; automation does not move it")
+        yield refuse(
+            "single-writer",
+            f"{change.workload} is a single writer (it must never run in two places), so automation does not move it",
+        )
     if change.after <= change.before:
         return
     unproven = [
@@ -107,7 +116,10 @@ def _removal(step: ScaleStep, run: Run) -> Iterator[Refusal]:
     """Replicas are removed only after the replacements are ready (I10). A single writer is stopped before its start elsewhere."""
     if step.phase is not Phase.RELEASE:
         if not is_single_writer_stop(step, run):
-            yield refuse("add-before-remove", f"{step_name(step)} removes replicas before the release phase")
+            yield refuse(
+                "add-before-remove",
+                f"{step_name(step)} would remove replicas too early, before the run's release phase",
+            )
         return
     waits = [
         step_name(item)
@@ -118,7 +130,11 @@ def _removal(step: ScaleStep, run: Run) -> Iterator[Refusal]:
         and run.steps[item.id].state is not StepState.DONE
     ]
     if waits:
-        yield refuse("add-before-remove", "the replacements are not all ready and in DNS yet", *waits)
+        yield refuse(
+            "add-before-remove",
+            "cannot remove replicas yet: the replacement replicas are not all ready and in DNS",
+            *waits,
+        )
 
 
 def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> Iterator[Refusal]:

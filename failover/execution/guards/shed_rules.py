@@ -31,7 +31,7 @@ def shed_refusals(
     asking, owner = _named(situation, step.application), _named(situation, step.owner)
     mine = next((item for item in owner.workloads if item.ref == step.workload), None) if owner else None
     if mine is not None and situation.has_single_writer(mine):
-        sentence = f"{step.workload} in {step.cluster} has a single writer"
+        sentence = f"{step.workload} in {step.cluster} is a single writer, so it cannot be scaled down to free capacity"
         yield refuse("shed", sentence, application=step.application)
     reasons = _reasons(step, plan, asking, owner, automatic)
     for sentence in reasons:
@@ -49,19 +49,25 @@ def _reasons(
         yield f"{step.application if asking is None else step.owner} is not in the policy"
         return
     if not plan.run_kind.answers_loss:
-        yield f"a {plan.run_kind} is a planned run, and no application sheds replicas for it"
+        yield f"a {plan.run_kind} is a planned run; other applications are scaled down to free capacity only after an outage"
     if asking.on_shortage is not OnShortage.SHED:
-        yield f"{asking.name} has `onShortage: {asking.on_shortage}`; only `shed` takes replicas from others"
+        yield (
+            f"{asking.name} has `onShortage: {asking.on_shortage}`; scaling down "
+            "other applications requires `onShortage: shed`"
+        )
     if owner.tier <= asking.tier:
-        yield f"{owner.name} is in tier {owner.tier}; {asking.name} may take replicas only from tiers after {asking.tier}"
+        yield (
+            f"{owner.name} is in tier {owner.tier}; {asking.name} may take capacity only from "
+            f"lower-priority applications (tier numbers above {asking.tier})"
+        )
     if automatic and owner.mode is not Mode.AUTO:
-        yield f"{owner.name} has `mode: {owner.mode}`; automation takes replicas only from applications in `auto`"
+        yield f"{owner.name} has `mode: {owner.mode}`; automation frees capacity only from applications in mode `auto`"
     if all(item.ref != step.workload for item in owner.workloads):
         yield f"{step.workload} does not belong to {owner.name}"
     if not 0 <= step.after < step.before:
-        yield f"a shed step removes replicas, and this one goes from {step.before} to {step.after}"
+        yield f"a step that frees capacity must reduce the replicas, but this step goes from {step.before} to {step.after}"
     if not any(_grows_into(item, step, plan) for item in plan.steps):
-        yield f"{asking.name} gets no replicas in {step.cluster} in return"
+        yield f"the freed capacity would go unused: the plan adds no replicas of {asking.name} in {step.cluster} after this step"
 
 
 def _grows_into(item: object, step: ScaleStep, plan: Plan) -> bool:

@@ -133,7 +133,7 @@ def to_recover(
                 at_baseline.append(ref)
     if not taken and not at_baseline:
         return None
-    source = f"the copy in {cluster} of {copy.written_at:%Y-%m-%d %H:%M:%S} UTC"
+    source = f"the backup copy that was saved in cluster {cluster} at {copy.written_at:%Y-%m-%d %H:%M:%S} UTC"
     return BaselinesRecovered(
         cluster=cluster,
         written_at=copy.written_at,
@@ -146,13 +146,13 @@ def to_recover(
 
 
 def with_recovered(records: RestingRecords, event: BaselinesRecovered) -> RestingRecords:
-    """The records once the journal has taken these baselines."""
+    """The records with the recovered baselines applied."""
     kept = {ref: rows for ref, rows in records.items() if ref not in event.at_baseline}
     return kept | {one.workload: records_in(one, event.written_at) for one in event.workloads}
 
 
 def recovered_by(event: BaselinesRecovered, open_runs: Sequence[Run]) -> list[Recovered]:
-    """One note for each workload of the entry."""
+    """One recovery record for each workload in the journal entry."""
 
     def changed(run: Run, ref: WorkloadRef) -> tuple[StepId, ...]:
         steps = (step.id for step in run.plan.scales if step.workload == ref)

@@ -77,12 +77,12 @@ class ScaleChanges:
                     self.unsettled.add((step.cluster, step.workload))
 
     def last(self) -> Iterator[LandedScale]:
-        """The last change of each number."""
+        """The last change of each replica count or autoscaler minimum."""
         for changes in self._landed.values():
             yield changes[-1]
 
     def latest(self, wall: datetime) -> Iterator[LandedScale]:
-        """The last change of each number within the last hour."""
+        """Like `last`, but only for changes within the last hour."""
         oldest = wall - WATCHED
         for changes in self._landed.values():
             for change in reversed(changes):
@@ -223,7 +223,7 @@ def set_back(
 def other_manager(managers: Collection[str]) -> str:
     """The last field manager that is not failover. The API server may not name one."""
     others = [name for name in managers if not name.startswith(OUR_MANAGER)]
-    return others[-1] if others else "another manager"
+    return others[-1] if others else "another field manager"
 
 
 def _against(step: ScaleStep, now: int) -> bool:

@@ -99,7 +99,8 @@ def verify(lines: Iterable[Line], *, first_previous: str, first_sequence: int = 
             )
         if line.previous_hash != previous:
             return ChainFault(
-                sequence=line.sequence, sentence=f"entry {line.sequence} does not follow the entry before it"
+                sequence=line.sequence,
+                sentence=f"entry {line.sequence} does not follow the entry before it: the hash chain is broken",
             )
         if line.hash != hash_of(line):
             return ChainFault(
@@ -120,12 +121,14 @@ def _missing(wanted: dict[int, str], found: dict[int, str]) -> Iterator[ChainFau
     for sequence in sorted(wanted):
         if sequence not in found:
             sentence = (
-                f"entry {sequence} was noted elsewhere and is not here: the journal was cut off or restored"
+                f"entry {sequence} is missing, although its hash was recorded outside the "
+                "journal: the journal was cut off or restored"
             )
             yield ChainFault(sequence=sequence, sentence=sentence)
         elif found[sequence] != wanted[sequence]:
             sentence = (
-                f"entry {sequence} was noted elsewhere as {wanted[sequence][:12]}: the journal was rewritten"
+                f"entry {sequence} does not match the hash {wanted[sequence][:12]} that was "
+                "recorded outside the journal: the journal was rewritten"
             )
             yield ChainFault(sequence=sequence, sentence=sentence)
 
@@ -148,7 +151,8 @@ class ChainCheck:
             self.head, self.hash = lines[-1].sequence, lines[-1].hash
             excused = max([excused, *map(_deleted_by, lines if self.deleted else ())])
         return (
-            f"entries {excused + 1} to {self.deleted} are missing, and no retention has deleted them"
+            f"entries {excused + 1} to {self.deleted} are missing, and the journal has "
+            "no record that a retention cleanup deleted them"
             if self.deleted > excused
             else ""
         )

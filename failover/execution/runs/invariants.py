@@ -39,7 +39,7 @@ class _Checker:
     def check(self, entry: JournalEntry) -> Iterator[str]:
         event, run = entry.entry, self._run
         if entry.epoch < self._epoch:
-            yield f"I22: entry {entry.sequence} has epoch {entry.epoch} after {self._epoch}"
+            yield f"I22: the leader epoch went backwards: journal entry {entry.sequence} has epoch {entry.epoch} after {self._epoch}"
         self._epoch = max(self._epoch, int(entry.epoch))
         if isinstance(event, IntentRecorded):
             yield from self._intent(event.intent, entry, run)
@@ -53,35 +53,35 @@ class _Checker:
 
     def _intent(self, intent: Intent, entry: JournalEntry, run: Run | None) -> Iterator[str]:
         if intent.id in self._intents:
-            yield f"I30: intent {intent.id} was written twice"
+            yield f"I30: change {intent.id} was written twice to the journal"
         self._intents[intent.id] = intent
         if intent.epoch != entry.epoch:
-            yield f"I22: intent {intent.id} carries epoch {intent.epoch}, its entry {entry.epoch}"
+            yield f"I22: change {intent.id} carries epoch {intent.epoch}, but its journal entry has epoch {entry.epoch}"
         if not intent.evidence:
-            yield f"I2: intent {intent.id} cites nothing"
+            yield f"I2: change {intent.id} cites neither a probe result nor an operator's request"
         if self._closed:
-            yield f"I16: intent {intent.id} came after the run was closed"
+            yield f"I16: change {intent.id} was journaled after the run was closed"
         change = intent.change
         if isinstance(change, ScaleChange):
             if not change.resource_version:
-                yield f"I18: intent {intent.id} has no precondition"
+                yield f"I18: change {intent.id} has no precondition (resourceVersion)"
         elif isinstance(change, ObjectChange):
             if bool(change.uid) != bool(change.resource_version):
-                yield f"I18: intent {intent.id} has no precondition"
+                yield f"I18: change {intent.id} has an incomplete precondition (UID and resourceVersion)"
         elif isinstance(change, RecordsChange):
             for item in change.change.changes:
                 if not item.after.values:
-                    yield f"I13: intent {intent.id} empties {item.after.name}"
+                    yield f"I13: change {intent.id} empties the DNS record set {item.after.name}"
         yield from _in_order(intent, run)
 
     def _effect(self, event: EffectRecorded) -> Iterator[str]:
         if event.result is EffectResult.UNCHANGED:
             return
         if event.intent not in self._intents:
-            yield f"I16: the effect of {event.intent} has no intent before it"
+            yield f"I16: the journal has a result for change {event.intent}, but no earlier entry that announces the change"
         if event.result is EffectResult.APPLIED:
             if event.intent in self._landed:
-                yield f"I30: intent {event.intent} was applied twice"
+                yield f"I30: change {event.intent} was applied twice"
             self._landed.add(event.intent)
 
     def _close(self, event: RunClosed, run: Run | None) -> Iterator[str]:
@@ -90,21 +90,21 @@ class _Checker:
             return
         for step, progress in run.steps.items():
             if progress.state is not StepState.DONE:
-                yield f"I19: the run was closed as done with {step} {progress.state}"
+                yield f"I19: the run was closed as done while step {step} was {progress.state}"
 
 
 def _in_order(intent: Intent, run: Run | None) -> Iterator[str]:
     if run is None:
-        yield f"I16: intent {intent.id} has no run"
+        yield f"I16: change {intent.id} belongs to no run"
         return
     if run.state is not RunState.RUNNING:
-        yield f"I23: intent {intent.id} was written while the run was {run.state}"
+        yield f"I23: change {intent.id} was journaled while the run was {run.state}"
     step = next((item for item in run.plan.steps if item.id == intent.step), None)
     if step is not None and run.steps[step.id].state is StepState.INTENDED:
-        yield f"I19: intent {intent.id} was written before it was known what became of the one before it"
+        yield f"I19: change {intent.id} was journaled while the outcome of the previous attempt was still unknown"
     for needed in step.needs if step is not None else ():
         if run.steps[needed].state is not StepState.DONE:
-            yield f"I10: intent {intent.id} came before {needed} was done"
+            yield f"I10: change {intent.id} was journaled before its prerequisite step {needed} was done"
 
 
 def _verified(event: StepDone, run: Run | None) -> Iterator[str]:
@@ -113,4 +113,4 @@ def _verified(event: StepDone, run: Run | None) -> Iterator[str]:
     if isinstance(step, ChangeRecordsStep) and (
         event.verification is None or not event.verification.effective
     ):
-        yield f"I15: {event.step} was recorded as done before it was served"
+        yield f"I15: step {event.step} was recorded as done before the name servers were seen to serve its DNS change"

@@ -80,7 +80,7 @@ class ObjectLedger:
             self.changed.add(step.cluster)
 
     def note_failed(self, run: Run, failed: StepFailed) -> None:
-        """Take in a Job that failed or vanished, and one that may have been created in a cluster which then fell silent."""
+        """Record a Job that failed or disappeared, or that may have been created in a cluster that then became unreachable."""
         step, code = run.plan.by_id.get(failed.step), failed.refusal.code
         if isinstance(step, WaitObjectStep) and code in OUTCOMES:
             self._note_outcome(step, OUTCOMES[code])

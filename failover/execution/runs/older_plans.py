@@ -44,7 +44,7 @@ def resting_in_older_plan(run: Run, records: RestingRecords) -> list[RestingRepl
 
 
 def _rows(run: Run) -> Iterator[tuple[ApplicationName, Placement]]:
-    """With a row for each workload that only gives up replicas for another application, or gets them back."""
+    """The plan's placements, plus a row for each workload that only sheds replicas for another application or gets them back."""
     named = set()
     for part in run.plan.applications:
         for row in part.placements if part.left_out is None else ():

@@ -40,9 +40,9 @@ SENTENCE_MAX = 400
 
 NOT_APPLIED = {
     ObjectStanding.MISSING: "is not created in",
-    ObjectStanding.DIFFERS: "differs in",
-    ObjectStanding.CONFLICT: "has fields of another manager in",
-    ObjectStanding.NOT_OURS: "is not ours in",
+    ObjectStanding.DIFFERS: "differs from its manifest in",
+    ObjectStanding.CONFLICT: "has fields owned by another field manager in",
+    ObjectStanding.NOT_OURS: "is not managed by failover in",
     ObjectStanding.REFUSED: "is refused by",
     ObjectStanding.FAILED: "has failed in",
 }
@@ -53,21 +53,21 @@ CAUSES = (ObjectStanding.CONFLICT, ObjectStanding.NOT_OURS, ObjectStanding.REFUS
 REMEDIES = {
     "refused": "correct the manifests or the cluster",
     "target-rejects": "correct the manifests or the cluster",
-    "conflict": "decide that the manifests win",
-    "not-ours": "decide that failover adopts it",
+    "conflict": "confirm that the manifests should overwrite the conflicting fields",
+    "not-ours": "confirm that failover should adopt the existing object",
     "single-writer": "make sure that the old writer has stopped",
-    STARTS_EMPTY: "bring its data there",
-    "workload-deleted": "create the workload there",
+    STARTS_EMPTY: "copy the workload's data to the target cluster",
+    "workload-deleted": "create the workload again in that cluster",
     "no-writer": "",
     "manual": "",
     "missing-rights": "",
-    "terminating": "wait until it is gone",
-    "busy": "let the other run end",
+    "terminating": "wait until the terminating object is gone",
+    "busy": "wait for the other run to end",
     FAILING_CHECK: "repair the cluster that fails the check",
-    "no-target": "make room",
-    "capacity-floor": "make room",
-    UNPLACED: "make room",
-    OWED: "wait until the cluster answers",
+    "no-target": "add or free up capacity",
+    "capacity-floor": "add or free up capacity",
+    UNPLACED: "add or free up capacity",
+    OWED: "wait until the cluster is reachable",
 }
 """The step that a person takes before the next command, by the code of a shortfall."""
 TO_OVERRIDE = ("conflict", "not-ours", "single-writer", STARTS_EMPTY)
@@ -141,9 +141,9 @@ def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> R
 
 
 def differs(plan: Plan, unread: Collection[str] = ()) -> bool:
-    """Whether a cluster differs from the manifests of a deploy plan, also where the plan cannot change that.
+    """Whether a cluster differs from the manifests of a deploy plan, even where the plan cannot change that.
 
-    `unread`: clusters that lack rights. Their refusal of an object says nothing about that object.
+    `unread`: clusters in which failover lacks permissions. Their refusal of an object says nothing about that object.
     """
     rows = (row for part in plan.applications for row in part.objects)
     return (
@@ -234,7 +234,9 @@ def _not_moved(part: ApplicationPlan) -> Iterator[Shortfall]:
         else:
             yield _refused(refusal, part, "is held back")
     if part.unplaced:
-        sentence = f"{part.application} has no place for {part.unplaced} of {counted(part.lost, 'replica')}"
+        sentence = (
+            f"{part.application}: no cluster can take {part.unplaced} of {counted(part.lost, 'replica')}"
+        )
         yield _shortfall(part.application, UNPLACED, sentence)
 
 
@@ -292,8 +294,8 @@ def _unanswered(part: ApplicationPlan) -> Iterator[Shortfall]:
 def _owed(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
     if clusters := sorted({row.cluster for row in part.objects if row.standing is ObjectStanding.OWED}):
         what = "the removal" if plan.run_kind.removes_objects else f"version {part.release}"
-        verb = "does not answer and is" if len(clusters) == 1 else "do not answer and are"
-        sentence = f"{some(clusters)} {verb} owed {what} of {part.application}"
+        verb = "is unreachable" if len(clusters) == 1 else "are unreachable"
+        sentence = f"{some(clusters)} {verb}, so {what} of {part.application} is pending there"
         yield _shortfall(part.application, OWED, sentence)
 
 
@@ -311,7 +313,7 @@ def _staying(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
         rows = (row for row in part.objects if not row.applied and row.standing is not ObjectStanding.OWED)
         verb = "stays in"
     else:
-        rows, verb = (row for row in part.objects if _is_only_used(row)), "is left as it is in"
+        rows, verb = (row for row in part.objects if _is_only_used(row)), "is left unchanged in"
     for row, clusters in _by_object(rows):
         detail = f": {row.detail}" if row.detail else ""
         sentence = f"{row.object} {verb} {some(clusters, 3)}"
@@ -348,7 +350,7 @@ def _for_database(plan: Plan, first: Shortfall) -> str | None:
 
 
 def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tuple[str, str]:
-    """The remedy for the first shortfall, and the command that brings the rest once the causes are gone."""
+    """The remedy for the first shortfall, and the command that makes the remaining changes once the causes are fixed."""
     if run is not None and not run.state.final:
         return "", ""
     first = missing[0]
@@ -363,7 +365,7 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     if (
         plan.run_kind is RunKind.FAILBACK and first.code == "single-writer"
     ):  # its refusal says where the writer has to stop
-        remedy, named = "settle where the single writer runs", []
+        remedy, named = "decide in which cluster the single writer should run", []
     concerned = [one.application for one in missing if not named or one.code == first.code]
     names = dict.fromkeys(concerned if all(concerned) else (part.application for part in plan.applications))
     rules = dict.fromkeys((*(rule for rule in plan.overrides if rule not in ONE_TIME), *named))
@@ -374,7 +376,9 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     if objects := dict.fromkeys(name for one in missing for name in _TO_REPLACE.findall(one.sentence)):
         options += (word for name in objects for word in ("--replace", name))
         remedy = (
-            "accept that it is deleted and created again" if _TO_REPLACE.search(first.sentence) else remedy
+            "accept that the object is deleted and created again"
+            if _TO_REPLACE.search(first.sentence)
+            else remedy
         )
     if plan.previous and run is not None:  # this run has changed which version is the one before the last
         remedy = f"{remedy + ', ' if remedy else ''}put the earlier manifests back into the folder"
