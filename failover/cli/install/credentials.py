@@ -56,8 +56,11 @@ class InstallKeys:
         if foreign and not wanted.new_ca and (needing := self._needing()):
             raise Stop(
                 exit_codes.ERROR,
-                f"{needing[0][0].name} needs a new certificate, and the key of the fleet's CA is not in {folder / ca_file.FILE}. Nothing was changed.\n"
-                "  Copy it from the machine that has installed the fleet. If it is lost, add --new-ca: other people's client files, and vantages outside the clusters, then need the new CA.",
+                f"{needing[0][0].name} needs a new certificate, but the key of the fleet's CA is not in "
+                f"{folder / ca_file.FILE}. Nothing was changed.\n"
+                "  Copy the key from the machine that installed the fleet. If the key is lost, add "
+                "--new-ca: other people's client files, and vantages outside the clusters, then need the "
+                "new CA.",
             )
         if self._renew:
             self._trusted = [

@@ -60,7 +60,7 @@ def event_lines(site: Site, kind: str, item: Data) -> Iterator[str]:
     if isinstance(events, str):
         yield f"The events of {name} cannot be read: {events}."
     elif not events:
-        yield f"Kubernetes has no events of {name}."
+        yield f"Kubernetes has no events for {name}."
     else:
         yield f"Events of {name}:"
         lines = dict.fromkeys(f"  {one.type} {one.reason}: {one.message}" for one in reversed(events))

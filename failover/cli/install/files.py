@@ -33,7 +33,8 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
     if inside := [one.name for one in policy.fleet.clusters if one.access.in_cluster]:
         raise Stop(
             exit_codes.USAGE,
-            f"{inside[0]} has `inCluster: true`, and the pods have no account with rights: remove its `access`, and `failover join` it",
+            f"{inside[0]} has `inCluster: true`, but the installed pods have no service account with "
+            "permissions: remove the cluster's `access`, and run `failover join` for it",
         )
     held = {name: data for site in controllers for name, data in site.secret("files").items()}
     kubeconfigs = {file for one in policy.fleet.clusters for file in files_of(one.access.kubeconfig)}
@@ -43,12 +44,14 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
         if (other := origins.setdefault(name, path)).resolve() != path.resolve():
             raise Stop(
                 exit_codes.USAGE,
-                f"the policy names {other} and {path}, and the controllers find a file by its name alone: rename one",
+                f"the policy refers to {other} and {path}, which have the same file name, and the "
+                "controllers find a file by its name alone: rename one",
             )
         if not re.fullmatch(r"[\w-][\w.-]*", name, re.ASCII):
             raise Stop(
                 exit_codes.USAGE,
-                f"the policy names {path}: a Secret takes only letters, digits, `-`, `_` and `.` in a name, so rename it",
+                f"the policy refers to {path}, but a Secret allows only letters, digits, "
+                "`-`, `_` and `.` in a file name, so rename it",
             )
         try:
             data = path.read_bytes()
@@ -63,7 +66,7 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
     if sum(map(len, (held | found).values())) > BYTES_MAX:
         raise Stop(
             exit_codes.USAGE,
-            "the files that the policy names have more than 1 MiB together, which no Secret holds",
+            "the files that the policy refers to total more than 1 MiB, the size limit of a Secret",
         )
     return found
 
@@ -88,8 +91,8 @@ def keep_newer(files: dict[str, bytes], controllers: Sequence[Site], insisted: C
         if (data := next(newer, None)) is not None:
             files[name] = data
             sentences.append(
-                f"The {name} of this machine is one that the controllers have replaced, so they keep theirs. "
-                f"`--older-file {name}` goes back to it."
+                f"This machine has an outdated version of {name}, so the controllers keep their newer version. "
+                f"To send this machine's version anyway, add `--older-file {name}`."
             )
     return sentences
 

@@ -43,7 +43,8 @@ def local_entries(place: Place, fleet: str) -> int | None:
     if lease and not lease["released"] and not lease["gone"] and lease["expires_wall"] > time.time():
         raise Stop(
             exit_codes.REFUSED,
-            f"controller {lease['holder']} acts with {place.state}, and two stores would have two leaders: stop it first",
+            f"controller {lease['holder']} is running as leader on the store in {place.state}, and "
+            "installing would create a second store with its own leader: stop it first",
         )
     return head
 
@@ -72,7 +73,8 @@ def send(
     if answer.get("waiting") is not False:
         raise Stop(
             exit_codes.ERROR,
-            f"{site.name} does not take the store: {one_line(answer.get('error', 'it gives no reason'))}",
+            f"the controller in {site.name} did not accept the initial store: "
+            f"{one_line(answer.get('error', 'it gives no reason'))}",
         )
     if own:
         set_aside(place.state / FILE_NAME)

@@ -12,7 +12,7 @@ OUTAGE, OPEN_RUN = "outage", "open-run"
 
 
 def check_overrides(names: Collection[str]) -> None:
-    """Raises Stop."""
+    """Raise Stop if `--override` names an unknown rule."""
     if unknown := [one for one in names if one not in (OUTAGE, OPEN_RUN)]:
         raise Stop(
             exit_codes.USAGE,
@@ -27,13 +27,20 @@ def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
     """
     if not is_current(status):
         if any(one["name"] == replaced and one["serves"] for one in status["clusters"]):
-            yield OUTAGE, f"no controller has answered the loss of {replaced} yet: wait until one acts"
+            yield (
+                OUTAGE,
+                f"no controller has handled the loss of {replaced} yet: wait until one becomes the leader",
+            )
         return
     for one in outages(status):
         if not one.over and not one.idle:
             moves = one.run is not None and one.run["state"] == "running"
-            remedy = "wait for its run" if moves else f"`failover status` says how to move off {one.domain}"
-            yield OUTAGE, f"{one.name} is {one.verdict}, and that loss is not answered yet: {remedy}"
+            remedy = (
+                "wait for the failover run to finish"
+                if moves
+                else f"`failover status` says how to move off {one.domain}"
+            )
+            yield OUTAGE, f"{one.name} is {one.verdict}, and that outage is not handled yet: {remedy}"
     for run in status["runs"]:
         if run["state"] == "running":
             yield OPEN_RUN, f"the {run['run_kind']} of {run['domain']} is under way: wait for run {run['id']}"
@@ -41,19 +48,21 @@ def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
 
 def without_cluster(status: Status | None, cluster: str) -> str:
     """Returns the advice for a controller's cluster that does not answer. `status`: None if no controller has answered."""
-    replace = f"lost for good, name another cluster instead, and add `--replace {cluster}`."
+    replace = f"lost for good, pass the context of another cluster instead, and add `--replace {cluster}`."
     lost = (
         (one for one in outages(status) if cluster in one.clusters and not one.application) if status else ()
     )
     if (outage := next(iter(lost), None)) is None:
-        return f"If it had a controller and is {replace}"
+        return f"If that cluster had a controller and is {replace}"
     return (
-        f"This is an incident: {outage.name} is {outage.verdict}. `failover status` says what to do about it.\n"
-        f"  `install` needs the cluster of every controller, so type it again once {cluster} is back. Only if that is {replace}"
+        f"This is an incident: {outage.name} is {outage.verdict}. `failover status` says what to "
+        "do about it.\n"
+        f"  `install` needs the cluster of every controller, so run it again once {cluster} is "
+        f"back. Only if that cluster is {replace}"
     )
 
 
 def refusal(found: Collection[tuple[str, str]], effect: str = "This would restart a controller") -> Stop:
     flags = " ".join(f"--override {rule}" for rule in dict.fromkeys(rule for rule, _ in found))
-    last = f"{effect}, which delays a failover. Nothing was changed. `{flags}` goes ahead."
+    last = f"{effect}, which delays a failover. Nothing was changed. To proceed anyway, add `{flags}`."
     return Stop(exit_codes.REFUSED, "\n".join((*(f"{rule}: {sentence}" for rule, sentence in found), last)))

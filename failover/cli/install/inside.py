@@ -19,7 +19,9 @@ WITHIN_S = 8.0
 
 def how_to_open(host: str, for_whom: str = "") -> str:
     """Return advice on opening a port. An AWS load balancer is internal unless its Service says otherwise."""
-    scheme = ", and see that its Service has `aws-load-balancer-scheme: internet-facing` (docs/guides/eks.md)"
+    scheme = (
+        ", and check that the Service has `aws-load-balancer-scheme: internet-facing` (docs/guides/eks.md)"
+    )
     return f"open that port{for_whom}{scheme if '.elb.' in host else ''}"
 
 
@@ -32,7 +34,10 @@ async def _reach(what: str, host: str, port: int) -> str:
             (await asyncio.open_connection(host, port, ssl=tls))[1].close()
     except (OSError, TimeoutError) as error:
         why = "no answer" if isinstance(error, TimeoutError) else why_it_broke(error)
-        return f"it does not reach {what} at {host}, port {port} ({why}): {how_to_open(host, ' for this cluster')}"
+        return (
+            f"a pod in this cluster cannot reach {what} at {host}, port {port} "
+            f"({why}): {how_to_open(host, ' for this cluster')}"
+        )
     return ""
 
 
@@ -51,9 +56,9 @@ async def _read(name: str, access: dict[str, Any]) -> str:
             await cluster.close()
     except FailoverError as error:
         remedy = (
-            "`failover join` with its context makes a new token"
+            "run `failover join` with that cluster's context to create a new token"
             if "401 Unauthorized" in str(error)
-            else "let this cluster reach it at the address in its kubeconfig"
+            else "allow this cluster to reach that API server at the address in its kubeconfig"
         )
         return f"its controller cannot read the API server of {name} ({error}): {remedy}"
     return ""

@@ -65,17 +65,17 @@ from failover.policy.bundle import bundle_of
 from failover.policy.confinement import load_bundle
 from failover.rendering import load_rendered
 
-AGAIN = "What ran before still runs. The same command goes on from here."
+AGAIN = "Components that were running before are still running. Run the same command again to continue."
 
 
 def install(place: Place, wanted: Installing) -> int:
-    """Returns the exit code. Raises Stop, PolicyError."""
+    """Install or upgrade failover. Returns the exit code. Raises Stop, PolicyError."""
     incidents.check_overrides(wanted.overrides)
     check_image_names(wanted.images)
     if not place.policies.is_dir():
         raise Stop(
             exit_codes.USAGE,
-            f"there are no policies in {place.policies}: `failover init CONTEXT...` begins a fleet",
+            f"there are no policies in {place.policies}: create a fleet with `failover init CONTEXT...`",
         )
     layout, result = Layout(), load_rendered(place.policies, elsewhere=True, vantages_follow=True)
     policy = result.policy
@@ -87,7 +87,8 @@ def install(place: Place, wanted: Installing) -> int:
         )
     if not wanted.contexts:
         raise Stop(
-            exit_codes.USAGE, "name the contexts that get a controller: one, or three in three regions"
+            exit_codes.USAGE,
+            "name the kubeconfig contexts that should run a controller: one, or three in three regions",
         )
     restore.check_options(wanted)
     try:
@@ -151,7 +152,8 @@ class Installer:
         ):
             raise Stop(
                 exit_codes.REFUSED,
-                f"the member {lost} serves, so it is not lost. Nothing was changed. To move it, first `{uninstalling(context_of(self._place, lost))}`",
+                f"cannot replace the etcd member {lost}: it is healthy, not lost. Nothing was changed. To "
+                f"move it, first run `{uninstalling(context_of(self._place, lost))}`",
             )
         if self._restarts_a_controller() and (found := self._incidents()):
             raise incidents.refusal(found)
@@ -179,8 +181,8 @@ class Installer:
         if unusable:
             raise Stop(
                 exit_codes.UNHEALTHY,
-                f"failover is installed, but not every controller can use {some(unusable)}: the reasons stand above. "
-                "`failover validate --live` checks again.",
+                f"failover is installed, but not every controller can use {some(unusable)}: see the "
+                "reasons above. `failover validate --live` checks again.",
             )
         return exit_codes.PARTIAL if self._layout.skipped else code
 
@@ -210,7 +212,7 @@ class Installer:
     # -- the plan ------------------------------------------------------------------------------------------------------
 
     def _show_plan(self) -> bool:
-        """Returns whether anything would change."""
+        """Print the plan, and return whether anything would change."""
         news = {one: self._news(one) for one in self._layout.sites}
         own = [f"{image} in {name}" for name, image in self._own_images().items()]
         render.line(f"Fleet {self._fleet}, image {', '.join(filter(None, (self._common_image(), *own)))}")
@@ -221,7 +223,7 @@ class Installer:
             for one, found in news.items()
         ]
         render.table(["CLUSTER", "REGION", "PARTS", "CHANGES"], rows)
-        more = [f"Vantages and digests of tokens are written into {', '.join(self._texts)}."] * bool(
+        more = [f"Vantages and token digests will be written into {', '.join(self._texts)}."] * bool(
             self._texts
         )
         if ranges := policy_edits.ranges_to_allow(self._policy, self._wanted.references):
@@ -241,18 +243,20 @@ class Installer:
             more += restore.plan_sentences(self._restored, self._layout, self._place.policies, self._policy)
         elif self._entries is not None:
             more.append(
-                f"The store in {self._place.state} is taken along, with its journal up to entry {self._entries}. The folder {self._place.policies} becomes its policy."
+                f"The store in {self._place.state} will be moved to the controllers, with its journal up to entry "
+                f"{self._entries}. The folder {self._place.policies} becomes the active policy."
             )
         elif not self._is_led():
             more.append(
-                "No acting controller answers. Only if none has a store, they get a new one; if an earlier installation has changed the fleet, this command then offers to adopt its DNS records."
+                "No leader answers. A new store is created only if no controller has one. In that case, if an earlier "
+                "installation has changed the fleet, this command offers to adopt its DNS records."
             )
         for sentence in (*more, *self._warnings()):
             render.paragraph(sentence)
         pushes = not self._restored and self._is_led() and (bool(self._texts) or self._needs_push())
         if pushes:
             held, bundle = both_policies(self._remote(), self._texts)
-            render.line(f"{self._place.policies} is pushed as a whole.")
+            render.line(f"The whole policy folder {self._place.policies} will be pushed.")
             if changes := foreseen_changes(self._remote(), held.bundle, bundle):
                 show_changes(changes, render.Format.TABLE)
         return bool(more or pushes or any(news.values()))
@@ -309,18 +313,25 @@ class Installer:
     def _warnings(self) -> Iterator[str]:
         if len(controllers := self._layout.controllers) == 1:
             only = controllers[0]
-            yield f"One controller on SQLite does not survive the loss of {only.name}, or of region {only.region}: then nothing fails over. Three contexts in three regions do."
+            yield (
+                f"One controller on SQLite does not survive the loss of {only.name}, or of region {only.region}: then nothing "
+                "fails over. For high availability, install into three contexts in three regions."
+            )
         for one in self._policy.fleet.clusters:
             if not is_reachable(one) and one.name not in self._policy.fleet.witnesses:
-                yield f"{one.name} has no endpoint, so its loss is not noticed and automation gives it nothing: `failover join {one.name} --endpoint service/NAMESPACE/NAME`"
+                yield (
+                    f"{one.name} has no endpoint, so its loss is not noticed and automation moves nothing to it. Add an "
+                    f"endpoint: `failover join {one.name} --endpoint service/NAMESPACE/NAME`"
+                )
         if self._wanted.overrides and self._restarts_a_controller():
             yield from (
-                f"Overridden, {rule}: {sentence}." for rule, sentence in self._incidents(overridden=True)
+                f"Overriding the rule {rule}: {sentence}."
+                for rule, sentence in self._incidents(overridden=True)
             )
         for site in controllers:
             yield from (*clouds.proposals(site), *clouds.new_ports(site))
             if site.name == self._wanted.replace and site.runs("etcd"):
-                yield f"{site.name} is not replaced: its member of etcd is ready."
+                yield f"{site.name} is not replaced: its etcd member is ready."
         yield from (*self._kept_files, *self._layout.skipped)
 
     # -- the controllers -----------------------------------------------------------------------------------------------
@@ -353,7 +364,9 @@ class Installer:
         return any(one["acting"] for one in self._hellos().values())
 
     def _needs_push(self) -> bool:
-        """Whether the policy's installation settings changed. Ignores the rest, lest an old folder undo other people's pushes."""
+        """Whether the policy's installation settings changed. Ignores other changes, so that an old folder does not undo others'
+        pushes.
+        """
         fetch_policy.cache_clear()
         return _installed_part(load_bundle(fetch_policy(self._remote()).bundle).policy) != _installed_part(
             load(self._place.policies, elsewhere=True).policy
@@ -372,7 +385,7 @@ class Installer:
             except Stop as stop:
                 if "missing-file" not in stop.sentence:
                     raise
-                yield "the kubelet has not brought the new files to the acting controller"
+                yield "the kubelet has not yet delivered the new files to the leader's pod"
             else:
                 render.line(f"revision {answer['revision']} of the policy is in force")
 
@@ -461,9 +474,9 @@ class Installer:
                     backup = self._restored.directory if self._restored else None
                     first_store.send(self._place, self._fleet, site, ca, token, backup, self._revoked)
                     self._has_sent = True
-                    render.line("the controllers have their store")
+                    render.line("the controllers have received their initial store")
             except (OSError, http.client.HTTPException) as error:
-                yield f"{site.name}: this machine does not reach its controller at {url} ({why_it_broke(error)}): {how_to_open(url)}"
+                yield f"{site.name}: this machine cannot reach the controller at {url} ({why_it_broke(error)}): {how_to_open(url)}"
                 return
         try:
             hello = (
@@ -474,10 +487,10 @@ class Installer:
         except Stop as stop:
             yield stop.sentence
         else:
-            yield f"no controller acts{': ' + hello['no_store'] if hello and hello.get('no_store') else ''}"
+            yield f"no controller is the leader{': ' + hello['no_store'] if hello and hello.get('no_store') else ''}"
 
     def _check(self) -> set[str]:
-        """Returns the clusters that were left out."""
+        """Wait until the network paths and components work. Returns the lost clusters, which were not checked."""
         timeout_s, lost = self._wanted.timeout_s, set[str]()
 
         def blocked() -> list[str]:
@@ -486,7 +499,7 @@ class Installer:
             )
             return checks.blocked_paths(self._layout, self._policy, lost, timeout_s)
 
-        render.line("checking every path")
+        render.line("checking every network path")
         until(blocked, timeout_s)
         until(lambda: checks.unseen(self._layout, self._remote()), timeout_s)
         return lost & {one.name for one in self._policy.fleet.clusters}

@@ -36,7 +36,8 @@ def _lease(site: Site) -> Iterator[None]:
     other = (held.get("spec") or {}).get("holderIdentity", "somebody")
     busy = Stop(
         exit_codes.REFUSED,
-        f"{site.context}: {other} installs there at this moment. Nothing was changed; type the command again when that has ended.",
+        f"{site.context}: {other} is running an installation command in this cluster. "
+        "Nothing was changed; retry when that command has ended.",
     )
     began = time.monotonic()
     while held and time.monotonic() - began < ABANDONED_S:

@@ -64,19 +64,19 @@ def check_exit_codes(site: Site, pod: Data) -> None:
     """Raises Unrunnable if a container of a check has ended with an error."""
     for one in _containers(pod):
         if (end := one.get("state", {}).get("terminated")) and end["exitCode"]:
-            needs = "an image of etcd" if one["name"] == "etcd" else "of this release"
+            needs = "an etcd image" if one["name"] == "etcd" else "from this release of failover"
             raise Unrunnable(
                 site,
                 pod,
                 f"{site.name}: the image {_image(pod, one['name'])} does not run there: {_last_words(end)}",
-                f"It has to be {needs}, and built for that cluster's processors.",
+                f"The image has to be {needs}, and built for that cluster's CPU architecture.",
             )
 
 
 def _failure(site: Site, pod: Data) -> str:
     """Describes the failure that the status of the pod shows, or returns "". Raises Unrunnable."""
     if has_lost_its_volume(pod):
-        return f"its member of etcd has lost its volume: add `--replace {site.name}`"
+        return f"its etcd member has lost its volume: add `--replace {site.name}`"
     for one in _containers(pod):
         waiting, image = one.get("state", {}).get("waiting") or {}, _image(pod, one["name"])
         why = one_line(waiting.get("message") or waiting.get("reason", ""), 300)
@@ -85,9 +85,9 @@ def _failure(site: Site, pod: Data) -> str:
                 site, pod, f"{site.name} cannot pull the image {image}: {why}", _pull_remedy(one["name"])
             )
         if waiting.get("reason") == PULL_FAILED:
-            return f"its node cannot pull the image {image} yet, and tries again: {why}"
+            return f"the node cannot pull the image {image} yet, and is retrying: {why}"
         if (ended := one.get("lastState", {}).get("terminated")) and not one.get("ready"):
-            return f"{_name(pod)} ends with {ended.get('exitCode')}: {_last_words(ended)}"
+            return f"{_name(pod)} exited with code {ended.get('exitCode')}: {_last_words(ended)}"
         if waiting.get("message"):
             return f"{_name(pod)} does not start: {why}"
     if (status := pod.get("status", {})).get("phase") == "Failed":
@@ -96,7 +96,7 @@ def _failure(site: Site, pod: Data) -> str:
 
 
 def _wait_for_node(site: Site, pod: Data) -> str:
-    """The scheduler holds a pod back while its volume is provisioned. That is part of every first start."""
+    """Describe why the pod has no node yet, or return "". On a first start, every pod waits while its volume is provisioned."""
     if pod["spec"].get("nodeName"):
         return ""
     conditions = pod.get("status", {}).get("conditions", ())
@@ -109,7 +109,7 @@ def _wait_for_node(site: Site, pod: Data) -> str:
 
 
 def _wait_on_node(site: Site, pod: Data) -> str:
-    """The status says `ContainerCreating` for a pull, a mount and a sandbox alike. Only the latest event tells them apart."""
+    """Describe what a scheduled pod waits for, from its latest event: the status says only `ContainerCreating`."""
     containers = _containers(pod)
     if containers and not any("waiting" in one.get("state", {}) for one in containers):
         return ""
@@ -124,7 +124,7 @@ def _wait_on_node(site: Site, pod: Data) -> str:
 
 
 def _details(site: Site, pod: Data) -> Iterator[str]:
-    """The lines below the sentence after a timeout. The pod of a check is about to be deleted, so nobody can describe it."""
+    """Yield the details shown after a timeout. A check pod is about to be deleted, so `kubectl describe` is not suggested for it."""
     for one in _containers(pod):
         if one.get("state", {}).get("waiting", {}).get("reason") == PULL_FAILED:
             yield _pull_remedy(one["name"])
@@ -147,7 +147,11 @@ def _unbound_claims(site: Site, pod: Data) -> list[Data]:
 
 
 def _pull_remedy(container: str) -> str:
-    remedy = MIRROR_ETCD if container == "etcd" else "Push it there, or name another by --image."
+    remedy = (
+        MIRROR_ETCD
+        if container == "etcd"
+        else "Push the image to that registry, or choose another with --image."
+    )
     return f"{remedy} A private registry needs `imagePullSecrets` in --values."
 
 

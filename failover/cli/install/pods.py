@@ -71,7 +71,10 @@ def refused_pods(site: Site) -> Iterator[str]:
         except (Rejected, Forbidden) as error:
             # A quota counts the running pods too, and the new ones replace those.
             if "exceeded quota" not in str(error) or not site.pods():
-                yield f"{site.name} refuses the pod of failover-{part} ({error}). Change what it names by --values, or the rule of the namespace."
+                yield (
+                    f"{site.name} refuses the pod of failover-{part} ({error}). Change the rejected setting "
+                    "with --values, or change the namespace's rule that rejects it."
+                )
 
 
 def try_images(sites: Sequence[Site], timeout_s: float) -> None:

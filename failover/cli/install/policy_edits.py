@@ -48,7 +48,7 @@ def edited_texts(
         if known is None:
             raise Stop(
                 exit_codes.USAGE,
-                f"heartbeats of {site.name} need a Cluster document of its own, as `failover join` writes it",
+                f"heartbeats require a separate Cluster document for {site.name} in the policy, such as `failover join` writes",
             )
         if digest not in str(known["spec"].get("heartbeatSHA256")):
             set_field(texts, "Cluster", site.name, "heartbeatSHA256", digest)
@@ -81,7 +81,8 @@ def _vantages(
         if name in ours or known.get(name, {}).get("controller") or not re.fullmatch(NAME_PATTERN, name):
             raise Stop(
                 exit_codes.USAGE,
-                f"--vantage: {name!r} is a cluster's vantage, or no name: lower-case letters, digits, - and .",
+                f"--vantage: {name!r} is already a cluster's vantage, or is not a valid "
+                "name (use lower-case letters, digits, - and .)",
             )
         ours[name] = {"tokenSHA256": token_digest(outside[name])} if name in outside else known[name]
     fallback: list[Data] = next((one["references"] for one in before if one.get("references")), [])
@@ -132,6 +133,6 @@ def _reference(text: str) -> Data:
     except ValueError:
         raise Stop(
             exit_codes.USAGE,
-            f"--reference {text}: write ADDRESS or ADDRESS:PORT, with an IP address: a name would depend on DNS",
+            f"--reference {text}: write ADDRESS or ADDRESS:PORT, with an IP address: a host name would depend on DNS",
         ) from None
     return {"name": re.sub("[^a-z0-9.]+", "-", f"at-{address}-{port}"), "address": address, "port": port}

@@ -12,7 +12,7 @@ from failover.rendering import releases
 
 
 def print_values(layout: Layout, folder: Path) -> int:
-    """Returns the exit code. Raises Stop."""
+    """Write each cluster's values and manifests into `folder`. Returns the exit code. Raises Stop."""
     try:
         for site in layout.sites:
             (folder / site.name).mkdir(parents=True, exist_ok=True)
@@ -26,10 +26,12 @@ def print_values(layout: Layout, folder: Path) -> int:
     )
     if layout.sites[0].values["servicesOnly"]:
         render.paragraph(
-            "They hold only the Services so far. Once those have their addresses, print them again."
+            "The files contain only the Services so far. Apply them, and repeat this "
+            "command once the Services have their addresses."
         )
     else:
         render.paragraph(
-            "Once they are applied, the same command without --print makes the Secrets and the store, and checks."
+            "Once the files are applied, run the same command without --print to create the "
+            "Secrets and the store, and to check the installation."
         )
     return exit_codes.DONE

@@ -10,9 +10,10 @@ from failover.cli.membership.files import write_private
 
 
 class Record(msgspec.Struct):
-    """`controllers`: contexts. `contexts`: all that may have a release. `has_store`: a controller has acted.
+    """Where a fleet was installed.
 
-    `own_images`: by cluster, where one differs from `image`.
+    `controllers`: the controllers' contexts. `contexts`: all that may have a Helm release. `has_store`: a controller has been
+    the leader. `own_images`: by cluster, where one differs from `image`.
     """
 
     controllers: list[str]

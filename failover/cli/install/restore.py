@@ -24,14 +24,17 @@ from failover.store.schema import FILE_NAME
 
 MARK = "restore"
 """The Secret failover-restore exists in each controller's cluster from the first deletion until the backup is in place."""
-UNFINISHED = "The restore has not ended, and the earlier store may be deleted: do not count on a failover. The same command goes on from here."
+UNFINISHED = (
+    "The restore is incomplete, and the earlier store may already be deleted: do not "
+    "count on a failover. Run the same command again to continue."
+)
 RESTORED = "The backup is in place. `failover install` without --restore finishes the checks."
 """The last sentence of a command that stops before, or after, the controllers have the backup."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Backup:
-    """`at`: the time of its last journal entry."""
+    """A verified backup. `head`, `at`: the number and time of its last journal entry."""
 
     directory: Path
     head: int
@@ -42,7 +45,8 @@ def check_options(wanted: Installing) -> None:
     """Raises Stop for options that do not go with --restore."""
     if wanted.restore and wanted.replace:
         raise Stop(
-            exit_codes.USAGE, "--restore needs no --replace: name the contexts that shall have a controller"
+            exit_codes.USAGE,
+            "--restore cannot be combined with --replace: just name the contexts that should run a controller",
         )
     if wanted.restore and wanted.adopt:
         raise Stop(
@@ -73,7 +77,7 @@ def chosen_backup(layout: Layout, wanted: Installing, fleet: str, folder: Path) 
     if owner != fleet:
         raise Stop(
             exit_codes.REFUSED,
-            f"{directory} is a backup of fleet {owner}, and this is {fleet}. Nothing was changed.",
+            f"{directory} is a backup of fleet {owner}, but this fleet is {fleet}. Nothing was changed.",
         )
     return Backup(directory=directory, head=head, at=last[0]["at"][:16].replace("T", " ") if last else "")
 
@@ -119,8 +123,9 @@ def refuse_after_interruption(sites: Sequence[Site]) -> None:
     for about in filter(None, (one.secret(MARK).get("about") for one in sites)):
         raise Stop(
             exit_codes.REFUSED,
-            f"{one_line(about.decode(errors='replace'), 400)}, and that has not ended. The store's volumes are deleted, or go with their pods. "
-            "Nothing was changed.\n  Finish it: `failover install --restore BACKUP`, with that backup or another one.",
+            f"{one_line(about.decode(errors='replace'), 400)}, and that restore has not finished. The store's "
+            "volumes are deleted, or will be when their pods stop. Nothing was changed.\n"
+            "  Finish it: `failover install --restore BACKUP`, with that backup or another one.",
         )
 
 
@@ -128,7 +133,7 @@ def _users_sentences(backup: Backup, policy: Policy) -> Iterator[str]:
     with open_reader(backup.directory) as reader:
         before = {one["name"] for one in reader.document(USERS_KEY) or ()}
     names = sorted(one.name for one in policy.users)
-    yield f"Its users will be: {', '.join(names) or 'only the new admin'}."
+    yield f"After the restore, the users will be: {', '.join(names) or 'only the new admin'}."
     if gone := sorted(before.difference(names)):
         yield f"These users of the backup lose their access: {', '.join(gone)}."
 
@@ -137,13 +142,14 @@ def plan_sentences(backup: Backup, layout: Layout, policies: Path, policy: Polic
     if stores := [one.name for one in layout.controllers if one.volumes()]:
         yield f"The store and its volumes in {', '.join(stores)} are DELETED."
     yield (
-        f"The controllers get the backup {backup.directory}, whose journal is verified and ends at entry {backup.head}"
-        f"{f', of {backup.at} UTC' if backup.at else ''}. The folder {policies} becomes its policy."
+        f"The controllers get the backup {backup.directory}, whose journal is verified and "
+        f"ends at entry {backup.head}{f', written at {backup.at} UTC' if backup.at else ''}. "
+        f"The folder {policies} becomes the active policy."
     )
     yield " ".join(_users_sentences(backup, policy))
     yield "Nothing fails over from now until you have checked `failover status` and typed `failover resume`."
     if layout.lost:
         yield (
-            f"The controller in {some(layout.lost)} cannot be asked, and keeps the old store. "
-            "If that cluster returns, type `failover uninstall CONTEXT --with-data` for it at once."
+            f"The controller in {some(layout.lost)} is unreachable, and keeps the old store. If that cluster "
+            "returns, type `failover uninstall CONTEXT --with-data` for it at once."
         )
