@@ -148,7 +148,7 @@ class StandaloneCommand:
             await ports.close()
 
     async def _probe_fleet(self, controller: Controller, slow: SlowReadings) -> None:
-        """Read and judge the fleet. Runs of automation need verdicts of a quorum, which one probe from here cannot give."""
+        """Read and probe the fleet. For an automatic run, only read it: such a run needs a quorum's verdicts, not one local probe."""
         context = controller.context
         if self._of_automation(controller):
             await context.observed.refresh_all(context.policy)
@@ -163,7 +163,8 @@ class StandaloneCommand:
         if self._verb not in POLICY_VERBS:
             return PolicySource(self._place.policies)
         raise UsageError(
-            f"the policy of {self._place.state} is a folder. To keep it in the store, start `failover run --policies store:` there first"
+            f"the controller of {self._place.state} reads its policy from a folder. To keep the policy in the "
+            "store, start `failover run --policies store:` with that state directory first"
         )
 
     def _policy(self) -> tuple[Policy, LoadResult | None]:
@@ -222,13 +223,15 @@ class StandaloneCommand:
         while not await controller.election.lead_once(take_over=self._place.take_over):
             if context.now().mono >= until:
                 remedy = (
-                    "It acts on another machine: use a client file"
+                    "The leader runs on another machine: use a client file to send it the command"
                     if shared
-                    else "It began a moment ago: give the command again"
+                    else "The lease was taken a moment ago: run the command again"
                 )
                 raise Stop(exit_codes.REFUSED, f"nothing was changed: {context.leadership.standby}. {remedy}")
             if not told:
-                print_message(f"{context.leadership.standby}; waiting to see whether it still acts")
+                print_message(
+                    f"{context.leadership.standby}; waiting to see whether that controller is still the leader"
+                )
             told = True
             await asyncio.sleep(0.5)
 
@@ -276,7 +279,7 @@ class StandaloneCommand:
                         print_message(how_to_go_on(run_id, run.halted.sentence))
                         if is_automatic(run.actor):
                             print_message(
-                                "  (a run of automation needs a running controller; one that you start does not)"
+                                "  (a run started by automation needs a running controller; a run that you start does not)"
                             )
                     return run.state.value
                 if not context.leadership.acting(context.now()):
@@ -326,7 +329,7 @@ async def update_status(controller: Controller) -> None:
 
 
 async def _write_into_status(store: Store, seen: Status, epoch: Epoch) -> None:
-    """Raises StoreError, Conflict."""
+    """Merge the newly read fleet state into the stored status, keeping its verdicts. Raises StoreError, Conflict."""
     found = await store.get(STATUS_KEY)
     if found is None:
         return

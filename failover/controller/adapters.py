@@ -48,7 +48,7 @@ class OpenPorts:
     databases: OpenDrivers
 
     async def follow(self, policy: Policy) -> bool:
-        """Open what a changed policy or kubeconfig names, and close what is gone. True if anything changed.
+        """Open and close adapters to match a changed policy or kubeconfig. Returns True if anything changed.
 
         Each problem is reported once, when it begins; `BlindnessWatch` pages for those that last.
         """

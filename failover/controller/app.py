@@ -107,7 +107,7 @@ class Controller:
     _tasks: list[asyncio.Task[None]] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        """The watches need only the context, and no other part needs them."""
+        """Create the watches here, since they depend only on the context and no other part uses them."""
         context = self.context
         self.journal_heads, self._resolvers = JournalHeadWatch(context), ResolverWatch(context)
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
@@ -164,11 +164,11 @@ class Controller:
         self.inbox.leader_seen[vantage] = self.context.now().mono
 
     def beat(self, cluster: ClusterName, boot_id: str, sequence: int) -> bool:
-        """Accept a heartbeat that a cluster sent (H)."""
+        """Accept a heartbeat that a cluster sent."""
         return self.inbox.beat(cluster, boot_id, sequence, self.context.now())
 
     async def command(self, message: api.Data) -> api.Data:
-        """Carry out a message of the local socket."""
+        """Execute a command received on the local socket."""
         return await self.execute(*read_message(message))
 
     async def execute(self, route: api.Route[api.Q], request: api.Q, caller: Caller) -> api.Data:

@@ -85,7 +85,7 @@ class Host:
 
 
 def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
-    """A complete controller with `policy` in force. Nothing runs yet."""
+    """Build a controller with the given policy, without starting it."""
     context, pace, alone = _new_context(ports, policy), host.pace, host.alone
     inbox, service = Inbox(CheckIntake(context).take), ServiceRows(context)
     fitness = Fitness(context, host.listener_causes)
@@ -196,7 +196,9 @@ def _connect(context: Context, in_force: ActivePolicy, *, alone: bool) -> None:
     """Connect the readers of the fleet and of the policy to the context."""
 
     def server_turned(zone: ZoneName, answer: ServerAnswer) -> None:
-        word = "serves what the primary holds" if answer.matches else answer.detail or "does not answer"
+        word = (
+            "serves the same records as the primary" if answer.matches else answer.detail or "does not answer"
+        )
         context.emit_event("dns.server", f"zone {zone}: {answer.server}: {word}", zone=zone)
 
     observed, renderings = context.observed, in_force.source.renderings

@@ -82,7 +82,7 @@ def write_promises(promises: "Sequence[Promise]", *, last: bool) -> None:
         ]
         for one in promises
     ]
-    render.table(["OBJECTIVE", "TARGET", "MEASURED", *["LAST TIME"] * last, "RESULT"], rows, wide=True)
+    render.table(["OBJECTIVE", "TARGET", "FOUND", *["LAST TIME"] * last, "RESULT"], rows, wide=True)
     for one in promises:
         if text := wording.parts(one):
             render.paragraph(f"{one.subject}: {text}", indent="  ")

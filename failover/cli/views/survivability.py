@@ -39,7 +39,7 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
         "LOST",
         "REPLACED",
         "BY OPERATOR",
-        "NO PLACE",
+        "UNPLACED",
         "SHED",
         "HEADROOM",
         "MISSING REPLICAS",
@@ -50,11 +50,13 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
     for sentence in (*(f"uncertain: {one}" for one in doubts), *found.get("notes", ())):
         render.paragraph(f"! {sentence}")
     for sentence in found["unknown"]:
-        render.paragraph(f"! gets no replicas: {sentence}")
+        render.paragraph(f"! cannot receive replicas: {sentence}")
     if unseen := sorted({name for item in found["outcomes"] for name in item["unseen"]}):
-        render.paragraph(f"! could not be read lately, so the figures may be too low: {', '.join(unseen)}")
+        render.paragraph(
+            f"! these clusters could not be read recently, so the figures may be too low: {', '.join(unseen)}"
+        )
     if waits := sorted({name for item in found["outcomes"] for name in item["waits"]}):
-        render.paragraph(f"! single writers, which only an operator moves: {', '.join(waits)}")
+        render.paragraph(f"! single writers, which must be moved manually: {', '.join(waits)}")
     losses: dict[str, list[str]] = {}
     for item in found["outcomes"]:
         for sentence in item.get("names", ()):
@@ -70,16 +72,16 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
     render.line()
     for item in found["broken"]:
         render.paragraph(
-            f"! {item['application']} would not survive the loss of {item['domain']}, as the policy promises "
-            f"(why: `failover plan --assume-down {item['domain']}`)"
+            f"! {item['application']} would not survive the loss of {item['domain']}, although the policy "
+            f"requires it (why: `failover plan --assume-down {item['domain']}`)"
         )
     for item in found["unshown"]:
         render.paragraph(
-            f"! {item['application']} may not survive the loss of {item['domain']}, as the policy promises"
-            + ("" if names else ": a cluster could not be read lately")
+            f"! {item['application']} may not survive the loss of {item['domain']}, although the policy requires it"
+            + ("" if names else ": a cluster could not be read recently")
         )
     for item in found.get("idle", ()):
-        promise = ", so its promise to survive a loss means nothing" if item["promised"] else ""
+        promise = ", so its `survives` objective is meaningless" if item["promised"] else ""
         render.paragraph(f"! {item['application']}: {workload(item['workload'])} runs in no cluster{promise}")
     for item in found.get("rto", ()):
         if wide or not item["holds"] or item["pods_s"] is None:
@@ -87,9 +89,9 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
     if found["holds"]:
         all_well = all(item["survives"] for item in found["outcomes"])
         render.line(
-            "every promise of the policy holds"
-            + (", as far as it can be counted" if doubts else "")
-            + ("" if all_well else "; it makes none (`survives`) for the other losses")
+            "every objective of the policy is met"
+            + (", subject to the uncertainties above" if doubts else "")
+            + ("" if all_well else "; no `survives` objective covers the losses marked NO or unknown")
         )
 
 
@@ -124,7 +126,10 @@ def _capacity(outcomes: list[dict[str, Any]]) -> Iterator[str]:
         for name in item.get("need_new_nodes", ()):
             growing.setdefault(name, []).append(domains)
     for replicas, where in sorted(lost.items(), reverse=True)[:SHOWN]:
-        yield f"capacity of {counted(replicas, 'replica')} with `replicas: each` is lost, and not replaced, with {some(where, SHOWN)}"
+        yield (
+            f"losing {some(where, SHOWN)} would remove {counted(replicas, 'replica')} "
+            "with `replicas: each`; that capacity is not replaced"
+        )
     for name, where in sorted(growing.items()):
         yield f"{name} survives only if clusters add nodes (assumedFree), after the loss of {some(where, SHOWN)}"
 

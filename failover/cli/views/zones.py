@@ -16,7 +16,7 @@ def _tell_unknown(rows: Sequence[dict[str, Any]]) -> None:
 
 
 def write_zones(rows: list[dict[str, Any]], output: render.Format) -> int:
-    """Returns the exit code."""
+    """Print the zones for `dns status`, and return the exit code."""
     if not render.data(rows, output):
         render.table(
             ["ZONE", "PROVIDER", "APEX", "NAMES", "FENCES", "CAN", "QUOTA LEFT", "STATE"],
@@ -80,7 +80,7 @@ def _quota_left(quotas: Sequence[dict[str, Any]] | None) -> str:
 
 
 def write_servers(found: list[dict[str, Any]], output: render.Format) -> int:
-    """Returns the exit code."""
+    """Print each name server's result for `dns verify`, and return the exit code."""
     if not render.data(found, output):
         rows = [
             (
@@ -107,7 +107,7 @@ def write_servers(found: list[dict[str, Any]], output: render.Format) -> int:
 def _answer_word(item: dict[str, Any]) -> str:
     if not item["answered"]:
         return "silent"
-    return "as the primary" if item["matches"] else "differs"
+    return "same as the primary" if item["matches"] else "differs"
 
 
 def _or_dash(value: object) -> str:

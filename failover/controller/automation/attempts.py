@@ -21,7 +21,11 @@ class _AttemptCount:
 
 
 class Attempts:
-    """`after_attempt`: the pauses after any attempt. `after_run`: those after an attempt that opened a run. Both must be over."""
+    """Tracks the backoff of each piece of work.
+
+    `after_attempt`: the delays after any attempt. `after_run`: the delays after an attempt that opened a run. A retry waits for
+    both.
+    """
 
     def __init__(self, *, after_attempt: Pauses = NO_PAUSE, after_run: Pauses = NO_PAUSE) -> None:
         self._after_attempt, self._after_run = after_attempt, after_run
@@ -40,7 +44,7 @@ class Attempts:
             count.attempts, count.last_attempt_mono = count.attempts + 1, now_mono
 
     def note_run(self, keys: Iterable[Hashable]) -> None:
-        """The last attempt has opened a run."""
+        """Record that the last attempt opened a run."""
         for count in (self._counts[key] for key in keys):
             count.runs, count.last_run_mono = count.runs + 1, count.last_attempt_mono
 

@@ -12,7 +12,7 @@ LEFT_TO_PEOPLE = ("frozen", "regions-at-once", "rate", "overloaded")
 
 
 def with_command(refusals: Iterable[Refusal], plan: Plan) -> tuple[Refusal, ...]:
-    """Return the refusals, adding the manual command and its effect to the first refusal in `LEFT_TO_PEOPLE`."""
+    """Return the refusals, adding the manual command and its effect to the first one that leaves the decision to a person."""
     found = list(dict.fromkeys(refusals))
     codes = [item.code for item in found]
     first = next((number for number, code in enumerate(codes) if code in LEFT_TO_PEOPLE), None)
@@ -24,7 +24,7 @@ def with_command(refusals: Iterable[Refusal], plan: Plan) -> tuple[Refusal, ...]
 
 
 def _effect(plan: Plan) -> str:
-    """`replaces 12 of 20 lost replicas and changes 3 DNS records`, or "" for a plan that would change nothing."""
+    """Summarise a plan, such as `replaces 12 of 20 lost replicas and changes 3 DNS records`. Empty if it changes nothing."""
     parts = [
         part
         for part in plan.applications

@@ -60,13 +60,13 @@ class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
         return [] if isinstance(work, MemberRejoined) else [(work[0].name, work[1])]
 
     async def plan(self, work: OldWriter | MemberRejoined) -> Proposal | None:
-        """An old writer that has rejoined needs no run, only a journal entry."""
+        """Plan the fencing of an old writer. If it has rejoined as a standby database, only write a journal entry."""
         if isinstance(work, MemberRejoined):
             await self.context.append([("", work)])
             self.context.emit_event("database.rejoined", work.sentence, database=work.database)
             return None
         found, cluster = work
-        reason = f"{found.state.writer} has replaced the writer of {found.name} at {cluster}"
+        reason = f"{found.state.writer} has replaced {cluster} as the writer of {found.name}"
         return Proposal(
             plan=plan_fence(found, cluster), snapshot=None, reason=reason, cited=(f"{cluster} answers",)
         )
@@ -85,7 +85,7 @@ class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
                 and found.writes(found.state.writer)
             ):
                 return event(
-                    sentence=f"{deposed.cluster} follows the writer of {found.name} at {found.state.writer}"
+                    sentence=f"{deposed.cluster} now replicates from the writer of {found.name} at {found.state.writer}"
                 )
             if is_still_the_writer(found, deposed.cluster):
                 return event(

@@ -66,7 +66,7 @@ class _Repair(AutomationJob[ZoneName]):
 class DriftRepair(_Repair):
     """Checks the zones with `repair: true` in turn, while no cluster fails and no run is under way."""
 
-    members_only, reason = False, "the zone says repair: true"
+    members_only, reason = False, "the zone's policy has `repair: true`"
 
     def __init__(self, context: Context) -> None:
         super().__init__(context, Attempts(after_attempt=(MEND_EVERY_S, MEND_EVERY_S)))
@@ -88,7 +88,7 @@ class DriftRepair(_Repair):
 class RoutingRecordRepair(_Repair):
     """Switches off the routing record of a cluster that awaits its failback, after somebody has switched it on."""
 
-    members_only, reason = True, "somebody switched a member on during an open move"
+    members_only, reason = True, "somebody enabled the routing record of a cluster that is awaiting failback"
 
     def __init__(self, context: Context) -> None:
         super().__init__(context, Attempts(after_attempt=(SWITCHED_ON_S, SWITCHED_ON_S)))

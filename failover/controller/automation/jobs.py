@@ -46,11 +46,11 @@ class AutomationJob(ABC, Generic[Work]):
 
     @abstractmethod
     def due(self) -> Work | None:
-        """The next work that `attempts` allows. Called on every tick, so it reads nothing from outside."""
+        """Return the next work that `attempts` allows. Called on every tick, so it must do no I/O."""
 
     @abstractmethod
     async def plan(self, work: Work) -> Proposal | None:
-        """None if no run is needed after all."""
+        """Plan the work, or return None if no run is needed after all."""
 
     def keys(self, work: Work) -> Iterable[Hashable]:
         """The keys under which `attempts` counts this work."""
@@ -61,7 +61,7 @@ class AutomationJob(ABC, Generic[Work]):
         return None if allowed.is_empty else allowed
 
     def refused(self, work: Work, refusals: Sequence[Refusal]) -> None:
-        """The guards refused the whole run. Most jobs have a condition in `status` that shows the pending work, and add nothing."""
+        """Called when the guards refuse the whole run. Does nothing by default, since `status` shows most jobs' pending work."""
 
 
 class JobRunner:

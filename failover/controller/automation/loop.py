@@ -193,7 +193,7 @@ class AutomationLoop:
                 self._on_opened()
 
     async def _replicas_still_pending(self, plan: Plan) -> bool:
-        """Whether the replicas that the plan releases are still pending, by a new inventory. If not, the plan is made anew."""
+        """Check with a fresh inventory that the replicas the plan releases are still pending. If not, a new plan is needed."""
         observed = self.context.observed
         given_up = {
             (step.cluster, step.workload): step.after
@@ -216,8 +216,10 @@ class AutomationLoop:
         found = []
         for names, approved in ((at_once, True), (others, False)):
             if names:
-                which = "may go at once" if approved else "wait for approval"
-                why = refuse("mode", f"belongs to a run of its own (this one holds those that {which})")
+                which = "need no approval" if approved else "wait for approval"
+                why = refuse(
+                    "mode", f"belongs to a separate run (this run covers the applications that {which})"
+                )
                 chosen = select_applications(plan, names, why)
                 if not chosen.is_empty:
                     found.append((chosen, approved))
@@ -283,13 +285,17 @@ class AutomationLoop:
         others = tuple(item for item in snapshot.busy if item[1] != run.id)
         plan = check_applications(plan, situation, actor=AUTOMATION, busy=others)
         plan = select_applications(
-            plan, frozenset(run.applications), refuse("mode", "not part of the run that is widened")
+            plan, frozenset(run.applications), refuse("mode", "not part of the run that is being extended")
         )
         begun = frozenset(
             step for step, item in run.steps.items() if item.attempts and item.state is not StepState.FAILED
         )
         plan = widen(run.plan, begun, plan, share=self.context.policy.guards.share_per_step)
-        reason = f"now also {', '.join(sorted(wider))}" if wider else "steering becomes evacuation"
+        reason = (
+            f"now also covers {', '.join(sorted(wider))}"
+            if wider
+            else "the run now evacuates the clusters instead of only moving their traffic"
+        )
         await self.context.append([(run.id, RunWidened(plan=plan, reason=reason))])
         self.context.emit_event("run.widened", f"run {run.id}: {reason}", run=run.id)
         return ()
@@ -317,7 +323,9 @@ def withdrawals(context: Context) -> Iterator[tuple[str, Entry]]:
     for run in context.open_runs():
         waits = run.state is RunState.AWAITING_APPROVAL and run.actor == AUTOMATION
         if waits and run.plan.run_kind.answers_loss and _serves_again(context, run):
-            reason = f"it was not approved, and clients are served in {', '.join(run.plan.sources)} again"
+            reason = (
+                f"the run was not approved, and clients are served in {', '.join(run.plan.sources)} again"
+            )
             yield run.id, AbortRequested(actor=AUTOMATION, reason=reason)
 
 
