@@ -28,11 +28,12 @@ def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetE
     )
     unexpected = sorted(f"{name} {kind}" for name, kind in actual if (name, kind) not in expected)
     if fence_text(fence) != fence_text(change.fence_before):
-        different.append(f"the fence ({fence_text(fence) or 'absent'})")
-    different += [f"{item} is in the way" for item in unexpected]
+        different.append(f"the fence record ({fence_text(fence) or 'absent'})")
+    different += [f"{item} conflicts with the change" for item in unexpected]
     if not different:
         return Unexplained(
-            f"{where}: the change was refused ({said}), and the records are as they were read; nothing was written",
+            f"{where}: the change was refused ({said}), although the records have not "
+            "changed since they were read; nothing was written",
             target=change.zone,
         )
     return Conflict(

@@ -59,9 +59,7 @@ def translate(
 def _auth(error: Exception, name: str, status: int, *, where: str, target: str) -> TargetError:
     """The error of a failed login. The client gets its token before it sends a request, so nothing was changed."""
     if status >= 500 or status in (408, 429) or getattr(error, "retryable", False):
-        sentence = (
-            f"Google's token service fails for now, and will be asked again ({status}: {first_line(error)})"
-        )
+        sentence = f"Google's token service is temporarily failing, and the request will be retried ({status}: {first_line(error)})"
         return Unavailable(f"{where}: {sentence}", target=target)
     if name == "TransportError" or (not status and type(error.__cause__).__name__ == "TransportError"):
         return Unavailable(
@@ -70,8 +68,9 @@ def _auth(error: Exception, name: str, status: int, *, where: str, target: str) 
     if name == "DefaultCredentialsError":
         return no_credentials(error, where=where, target=target)
     return LocalFault(
-        f"{where}: the Google credentials have expired or were revoked, or this machine's clock is wrong. Set the clock by NTP, or "
-        f"make a new key of the service account and name its file under `credentialsFile` (Google says: {first_line(error)})",
+        f"{where}: the Google credentials have expired or were revoked, or this machine's clock is "
+        "wrong. Set the clock by NTP, or create a new service account key and set "
+        f"`credentialsFile` to its path (Google says: {first_line(error)})",
         target=target,
     )
 
@@ -80,13 +79,13 @@ def no_credentials(error: Exception, *, where: str, target: str) -> LocalFault:
     """The error for missing credentials, or for a file that holds no key."""
     if type(error).__name__ == "DefaultCredentialsError":
         sentence = (
-            f"{where}: no usable Google credentials: found none; name a service account's key file under "
-            "`credentialsFile`, or set GOOGLE_APPLICATION_CREDENTIALS for the process that runs failover"
+            f"{where}: no usable Google credentials: found none; set `credentialsFile` to a service account's key "
+            "file, or set GOOGLE_APPLICATION_CREDENTIALS for the process that runs failover"
         )
         return LocalFault(sentence, target=target)
     sentence = (
-        f"{where}: no usable Google credentials: the file under `credentialsFile` is no service account's key; make one with "
-        f"`gcloud iam service-accounts keys create` (the client says: {first_line(error)})"
+        f"{where}: no usable Google credentials: the file under `credentialsFile` is not a service account key; create one "
+        f"with `gcloud iam service-accounts keys create` (the client says: {first_line(error)})"
     )
     return LocalFault(sentence, target=target)
 
@@ -109,7 +108,7 @@ def _answered(error: Exception, code: int, *, where: str, target: str, sent_chan
         return LocalFault(f"{where}: Cloud DNS refuses the token; check the credentials", target=target)
     if code == 403:
         return LocalFault(
-            f"{where}: the credentials lack a right ({said}); grant them roles/dns.admin on the managed zone",
+            f"{where}: the credentials lack a permission ({said}); grant them roles/dns.admin on the managed zone",
             target=target,
         )
     if code == 404:
@@ -117,7 +116,8 @@ def _answered(error: Exception, code: int, *, where: str, target: str, sent_chan
     if code >= 500:
         if sent_changes:
             return OutcomeUnknown(
-                f"{where}: Cloud DNS answers {code} to a change, so it may have been made", target=target
+                f"{where}: Cloud DNS answers {code} to a change, so the outcome is unknown: the change may have been made",
+                target=target,
             )
         return Unavailable(f"{where}: Cloud DNS answers {code}", target=target)
     return Rejected(f"{where}: Cloud DNS answers {code}: {said}", target=target)

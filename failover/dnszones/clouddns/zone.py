@@ -33,7 +33,7 @@ ADDITIONS_MAX, DELETIONS_MAX, SIZE_MAX = 1_000, 1_000, 100_000
 
 PAGE = 1_000
 PAGES_MAX = 200
-BY_PLACE = "routed by geography, where Cloud DNS cannot switch a member off"
+BY_PLACE = "routed by geography, where Cloud DNS cannot disable a single routing record"
 
 
 class CloudDNSZone(ProviderZone):
@@ -144,7 +144,7 @@ class CloudDNSZone(ProviderZone):
     # -- changing ------------------------------------------------------------------------------------------------------
 
     def objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
-        """Weighted items that exist keep their order."""
+        """Builds the API object of a record set. Existing weighted items keep their order."""
         plain = {"name": record_set.name, "type": record_set.record_type.value, "ttl": record_set.ttl}
         if not record_set.weights:
             return ({**plain, "rrdatas": list(record_set.values)},)
@@ -190,8 +190,8 @@ class CloudDNSZone(ProviderZone):
         for count, most, what in limits:
             if count > most:
                 raise Rejected(
-                    f"{self.where}, application {change.application}: {len(change.changes)} names do not fit one "
-                    f"change: {count} {what}, and at most {most} are allowed",
+                    f"{self.where}, application {change.application}: {len(change.changes)} DNS names do not fit in one "
+                    f"atomic change: it would have {count} {what}, and at most {most} are allowed",
                     target=self.name,
                 )
 
@@ -301,7 +301,7 @@ def _routed(item: Mapping[str, Any], kind: str, ttl: int) -> Iterator[RoutingRec
         other = (
             BY_PLACE
             if "geo" in policy
-            else "a primary-backup policy, whose members cannot be switched one by one"
+            else "a primary-backup policy, whose targets cannot be enabled or disabled individually"
         )
         for one in places or [{}]:
             yield record(identifier=",".join(_targets(one)), targets=_targets(one), other=other)

@@ -114,7 +114,7 @@ class CloudflareClient(VendorClient):
             return self._pause(said, min(float(after), LOCKED_OUT_S) if after.isdecimal() else LOCKED_OUT_S)
         if status in (401, 403) or codes & BAD_TOKENS:
             self._sdk = None  # read the token again: somebody may correct the file
-            return LocalFault(f"{said}. The token has expired, or lacks a right", target=target)
+            return LocalFault(f"{said}. The token has expired, or lacks a permission", target=target)
         if status >= 500 or status == 408 or not codes:
             return self._server_fault(said, changes=changes)
         return (NotFound if status == 404 else Rejected)(said, target=target)

@@ -32,8 +32,8 @@ BALANCERS_FRESH_S = 5.0
 """How long changes reuse a list of load balancers, so that many applications share one request."""
 
 BALANCED = (
-    "a Cloudflare load balancer of this name takes precedence over its records, so a change would move no client: "
-    "steer it in a zone with `provider: cloudflare-lb`, or disable it"
+    "a Cloudflare load balancer with this DNS name takes precedence over the records, so changing them would move no "
+    "traffic: steer the load balancer in a zone with `provider: cloudflare-lb`, or disable it"
 )
 
 
@@ -72,7 +72,9 @@ class CloudflareZone(RereadingZone):
             self._balancers_unknown = ""
         except LocalFault:
             self._balanced, pause_s = set(), BALANCERS_DENIED_S
-            self._balancers_unknown = "the token may not list them. Give it Zone, Load Balancers, Read"
+            self._balancers_unknown = (
+                "the token may not list load balancers. Give it the permission Zone, Load Balancers, Read"
+            )
         except (TargetError, *MALFORMED) as error:
             self._balancers_unknown = without_name(str(error), self.name)
         self._balancers_due = self._mono() + pause_s
@@ -99,7 +101,7 @@ class CloudflareZone(RereadingZone):
                 break
         if counts != {len(found)}:
             raise Unavailable(
-                f"{self.where}: a list is incomplete, or changed while it was read",
+                f"{self.where}: a list from Cloudflare's API is incomplete, or changed while it was read",
                 target=self.name,
             )
         return list(found.values())
@@ -152,7 +154,7 @@ class CloudflareZone(RereadingZone):
     async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
         """Also warns if the zone's load balancers are unknown. A name that has one is unwritable, which the caller reports."""
         problems, why = await super().check(names), self._balancers_unknown
-        sentence = f"a load balancer would take precedence over records of its name, and the zone's balancers are unknown: {why}"
+        sentence = f"cannot check for Cloudflare load balancers, which would take precedence over DNS records of the same name: {why}"
         return (*problems, *right_problems(self.entry, (), [sentence] if why else []))
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
@@ -163,12 +165,13 @@ class CloudflareZone(RereadingZone):
             unsure = [one for one in wanted if self._proxied.get(one.name, True) or self._is_hidden(one)]
             found = {one.key: one.values for one in await self._read_again(unsure)} if unsure else {}
         except TargetError as error:  # unknown counts as wrong: no name server can tell
-            detail = f"the records are unknown: {error}"
+            detail = f"the records could not be read from Cloudflare's API: {error}"
             return (ServerAnswer(server=PROXIED, answered=True, matches=False, detail=detail),)
         hidden = [one for one in unsure if self._is_hidden(one)]
         answers = await super().verify([one for one in wanted if one not in hidden])
         wrong = "; ".join(
-            f"{one.label} has {'a load balancer' if one.name in self._balanced else 'other records'}"
+            f"{one.label} has "
+            f"{'a load balancer that overrides its records' if one.name in self._balanced else 'other records than expected'}"
             for one in hidden
             if found.get(one.key) != one.values or one.name in self._balanced
         )
@@ -225,15 +228,18 @@ class CloudflareZone(RereadingZone):
                 target=self.name,
             )
         if not servers:
-            sentence = "is a partial (CNAME setup) zone, so Cloudflare is not its name server: publish the name at its authoritative provider"
+            sentence = (
+                "is a partial (CNAME setup) zone, so Cloudflare is not its name server: "
+                "publish the DNS name at its authoritative provider"
+            )
             if zone.get("type") != "partial":
-                raise self._unreadable("it has no name servers")
+                raise self._unreadable("the zone has no name servers")
             raise Rejected(f"{self.where}: {sentence}", target=self.name)
         rights = zone.get("permissions") or ()
         said = [] if status == "active" else [f"is {status} at Cloudflare, not active"]
         if rights and "#dns_records:edit" not in rights:
             said.append(
-                "Cloudflare does not list the right to edit its records: give the token Zone, DNS, Edit"
+                "Cloudflare does not list the permission to edit the zone's records: give the token Zone, DNS, Edit"
             )
         return servers, tuple(said)
 
@@ -257,7 +263,9 @@ class CloudflareZone(RereadingZone):
     def _refuse_oversize(self, change: ZoneChange, delta: Delta) -> None:
         count = sum(len(one) for batch in delta.additions for one in batch.values()) or len(change.changes)
         if count > BATCH_MAX:
-            raise self._too_many(change, f"{count} records, and a batch holds {BATCH_MAX}")
+            raise self._too_many(
+                change, f"the change has {count} records, and a Cloudflare batch holds at most {BATCH_MAX}"
+            )
 
     def _submit(self, delta: Delta) -> str:
         """Sends the batch. Cloudflare documents no code for a deleted id, so every refusal is a Conflict until the zone is reread."""

@@ -25,7 +25,9 @@ class ChangeProgress(Enum):
 
 
 class ApiReadBack:
-    """`change`: the provider's id of our last change, "" once it is settled. `changed_at`: when it was sent."""
+    """Verifies changes through a provider's API. `change`: the provider's id of the last change, "" once it is settled.
+    `changed_at`: when it was sent.
+    """
 
     def __init__(
         self,
@@ -71,12 +73,13 @@ class ApiReadBack:
             if compared:  # unknown counts as wrong: no name server can tell
                 return (
                     answer(
-                        answered=True, detail=f"the {'records' if alone else 'weights'} are unknown: {error}"
+                        answered=True,
+                        detail=f"the {'records' if alone else 'weights'} are unknown, because the API request failed: {error}",
                     ),
                 )
             return (answer(answered=False, detail=str(error)),)
         problems = [
-            f"{item.label} has other {'weights' if item.weights else 'records'}"
+            f"{item.label} has other {'weights' if item.weights else 'records'} than expected"
             for item in compared
             if not _is_listed(item, found.get(item.key))
         ]
@@ -91,7 +94,9 @@ class ApiReadBack:
         if progress is ChangeProgress.UNKNOWN and problems:
             return (
                 answer(
-                    answered=True, detail="; ".join((f"it has lost change {change}", *problems)), lost=True
+                    answered=True,
+                    detail="; ".join((f"the provider has lost change {change}", *problems)),
+                    lost=True,
                 ),
             )
         if self.change == change:  # no other change was made meanwhile

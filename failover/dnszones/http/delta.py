@@ -110,7 +110,7 @@ def _of_record_set(
     read = as_read(after.key)
     known = before is not None and read is not None and before.same_data(read) and not read.unwritable
     if before is not None and not known and (before.steered or before.resting):
-        raise Conflict(f"{after.label} is not as it was read")
+        raise Conflict(f"{after.label} has changed since it was read")
     memory = memory_of(after.key, listed) if known and before and before.weights else {}
     lines: Sequence[RememberedValue]
     if after.steered:

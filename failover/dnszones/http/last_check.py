@@ -18,7 +18,7 @@ class LastCheck(threading.local):
     def __call__(self) -> None:
         """Raises what the check raises, and Rejected for a change that has none: it is then not sent."""
         if self._check is None:
-            raise Rejected("a change without a permit was not sent")
+            raise Rejected("the DNS change was not sent, because it has no permit from the safety checks")
         self._check()
 
     @contextmanager

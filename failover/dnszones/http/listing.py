@@ -39,8 +39,8 @@ def obstacles_of(names: Mapping[RecordKey, DNSName], zone: Listed, apex: str) ->
         for record in routing_records(name, zone):
             if record.in_zone and endpoint_key(record.targets[0]) in routed:
                 found[name] = (
-                    f"member {record.identifier} is an alias of {record.targets[0]}, which has routing records of its own: "
-                    "let each member lead to one cluster directly, or steer that name instead"
+                    f"routing record {record.identifier} is an alias of {record.targets[0]}, which has routing records of its own: "
+                    "point each routing record directly at one cluster, or steer the alias's target instead"
                 )
         if delegated := delegation_of(name, values, apex):
             found[name] = delegated
@@ -48,7 +48,9 @@ def obstacles_of(names: Mapping[RecordKey, DNSName], zone: Listed, apex: str) ->
 
 
 def with_names_of(zone: Listed, endpoints: Mapping[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
-    """The endpoints, and the zone's plain records that lead to one cluster, such as `eu.example.com`: members may name those."""
+    """Returns the endpoints plus the zone's plain DNS names that lead to one cluster, such as `eu.example.com`. Routing records
+    may point to those.
+    """
     found = dict(endpoints)
     plain = {
         name
@@ -95,7 +97,7 @@ class ListedNames:
     def record_set(
         self, key: RecordKey, listed: Listed, checks: HealthCheckIds, obstacle: str = ""
     ) -> RecordSet | None:
-        """None if the name has no such records."""
+        """Builds the record set for a name and type from the listing. None if the DNS name has no such records."""
         name, kind = key
         if kind == RecordType.STEERED:
             records, memory = routing_records(name, listed), listed.get(memory_key(*key))
@@ -116,7 +118,10 @@ class ListedNames:
             and not self.names[key].weighted
             and (found.has_owners_weights or kind == RecordType.CNAME)
         ):
-            why = "it has weighted records, which a change would replace by plain ones: write `steer: true` for it"
+            why = (
+                "the DNS name has weighted records, which a change would replace with plain "
+                "records: set `steer: true` for it in the policy"
+            )
             return replace(found, unwritable=why)
         return found
 
@@ -126,11 +131,15 @@ class ListedNames:
         if key not in self.names or key[1] != RecordType.CNAME or not records:
             return None
         kinds = tuple(sorted({f"{one.record_type} records" for one in records}))
-        remedy = "write `steer: true` for it" if records[0].routing else "remove them, or publish that type"
+        remedy = (
+            "set `steer: true` for the DNS name in the policy"
+            if records[0].routing
+            else "remove those records, or publish that record type instead"
+        )
         return RecordSet(
             name=key[0],
             record_type=RecordType.CNAME,
             ttl=records[0].ttl,
             values=kinds,
-            unwritable=f"it has {' and '.join(kinds)}, beside which no CNAME can stand: {remedy}",
+            unwritable=f"the DNS name has {' and '.join(kinds)}, which cannot coexist with a CNAME: {remedy}",
         )

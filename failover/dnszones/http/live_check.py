@@ -26,7 +26,10 @@ QUOTA_WARNING = 0.8
 """Share of a limit above which its use is a warning."""
 
 ADDRESSES = (RecordType.A, RecordType.AAAA)
-NO_RESOLVERS = "is private, so only its API shows a change: list a resolver of its network under `resolvers` to see what clients get"
+NO_RESOLVERS = (
+    "is private, so changes can be verified only through the provider's API: list a resolver "
+    "of the zone's network under `resolvers` to see what clients get"
+)
 
 
 async def check_zone(
@@ -60,7 +63,7 @@ async def check_zone(
     warnings += [item.sentence for item in found if not item.stays]
     warnings += [*said, *await _check_quotas(quotas)]
     problems += [
-        f"{item.name}: remove the CNAME to {item.values[0]}; it stands in the way of other records"
+        f"{item.name}: remove the CNAME to {item.values[0]}; other records cannot coexist with a CNAME"
         for item in state.record_sets
         if item.record_type is RecordType.CNAME and item.key not in asked
     ]
@@ -68,7 +71,8 @@ async def check_zone(
         warnings += [] if zone.resolvers else [NO_RESOLVERS]
     elif not zone.authoritative:
         problems.append(
-            f"is public, and lists no name server to read changes back at: put the addresses of {', '.join(servers)} under `authoritative`"
+            "is public, but the policy lists no name server at which to verify changes: put the "
+            f"addresses of {', '.join(servers)} under `authoritative`"
         )
     else:
         warnings += await compare_name_servers(zone, servers, partial(_addresses_in, zone, read))

@@ -12,7 +12,9 @@ from failover.model.records import ZoneChange
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MovedHints:
-    """`held`: the HTTPS records at the changed names as they are, `moved`: those of them that change, as they will be."""
+    """The HTTPS records at the changed DNS names. `held`: all of them as they are now. `moved`: those that change, with their new
+    hints.
+    """
 
     held: Mapping[RecordKey, ProviderRecords] = field(default_factory=dict)
     moved: Mapping[RecordKey, ProviderRecords] = field(default_factory=dict)

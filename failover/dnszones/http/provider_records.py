@@ -67,14 +67,12 @@ class ProviderRecords:
     def _why_unwritable(self) -> str:
         steerable = all(one.routing for one in self.routed)
         remedy = (
-            "write `steer: true` for it"
+            "set `steer: true` for the DNS name in the policy"
             if steerable
-            else "put plain records in its place, or a weighted record for each cluster and write `steer: true`"
+            else "replace it with plain records, or create a weighted record for each cluster and set `steer: true`"
         )
         first = self.values[0]
-        return (
-            f"it is {'an' if first[0] in 'aeiou' else 'a'} {first}, which failover never replaces: {remedy}"
-        )
+        return f"the existing record is {'an' if first[0] in 'aeiou' else 'a'} {first}, which failover never replaces: {remedy}"
 
     def fence(self, application: ApplicationName) -> FenceRecord:
         """The fence in a TXT record. One with the owner UNREADABLE_OWNER if failover did not write it."""

@@ -43,7 +43,7 @@ def moves_of(delta: Delta) -> Iterator[tuple[ProviderRows | None, ProviderRows |
     old, new = ({(one.name, one.kind): one for one in side} for side in (delta.deletions, delta.additions))
     for key in {**new, **old}:
         if key in old and not old[key].held:
-            raise Conflict(f"{' '.join(key)} is not as it was read")
+            raise Conflict(f"{' '.join(key)} has changed since it was read")
         yield old.get(key), new.get(key)
 
 
@@ -78,7 +78,7 @@ class RereadingZone(ProviderZone):
         """
         fence = next(iter(fences_of(self._last_read, [change.application], self._apex)), None)
         if fence_text(fence) != fence_text(change.fence_before):
-            raise Conflict("the fence is not as it was read")
+            raise Conflict("the fence record has changed since it was read")
         changes = []
         for item in change.changes:
             after = canonical_record_set(item.after)
@@ -86,13 +86,14 @@ class RereadingZone(ProviderZone):
             if found is not None and found.unwritable:
                 raise Rejected(f"{self.where}: {after.label}: {found.unwritable}", target=self.name)
             if (found and found.values) != (item.before and canonical_record_set(item.before).values):
-                raise Conflict(f"{after.label} is not as it was read")
+                raise Conflict(f"{after.label} has changed since it was read")
             changes.append(RecordChange(before=found, after=after))
         return replace(change, changes=tuple(changes))
 
     def _too_many(self, change: ZoneChange, detail: str) -> Rejected:
         return Rejected(
-            f"{self.where}, application {change.application}: {len(change.changes)} names do not fit one change: {detail}",
+            f"{self.where}, application {change.application}: {len(change.changes)} "
+            f"DNS names do not fit in one change: {detail}",
             target=self.name,
         )
 
@@ -107,7 +108,9 @@ class RereadingZone(ProviderZone):
         return ProviderRows(name=name, kind="TXT", ttl=ttl, values=tuple(values))
 
     def switch(self, held: ProviderRecords, records: Mapping[RecordKey, RoutingRecord]) -> Delta:
-        raise Rejected(f"{self.where}: {self.entry.provider} has no routing records", target=self.name)
+        raise Rejected(
+            f"{self.where}: {self.entry.provider} does not support routing records", target=self.name
+        )
 
     def _progress(self, change: str) -> ChangeProgress:
         """These providers tell nothing about a change after they have accepted it."""

@@ -13,7 +13,7 @@ from failover.model.scratch_names import SCRATCH
 
 
 class ScratchRemoval(ZoneAdapter):
-    """A part of `ProviderZone`, which has the requests."""
+    """The mixin of `ProviderZone` that deletes a selftest's scratch records. `ProviderZone` implements the requests."""
 
     @abstractmethod
     async def _fetch(

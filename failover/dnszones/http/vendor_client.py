@@ -35,7 +35,7 @@ class VendorClient:
     def _refuse_in_pause(self, *, changes: bool = False) -> None:
         until, said = self._pauses.get(changes, (0.0, ""))
         if (left_s := until - time.monotonic()) > 0:
-            sentence = f"{said}; nothing is sent for {math.ceil(left_s)} s"
+            sentence = f"{said}; backing off, so nothing is sent for {math.ceil(left_s)} s"
             raise Throttled(sentence, target=self._entry.name, retry_after_s=left_s, account=False)
 
     def _server_fault(self, said: str, *, changes: bool) -> TargetError:
