@@ -72,7 +72,7 @@ async def _check_server(zone: Zone, server: ZoneServer, serial: int | None) -> l
     finally:
         await asker.close()
     if serial is not None and serial_before(theirs, serial):
-        return [f"{where} lags: it has serial {theirs}, the primary {serial}"]
+        return [f"{where} lags: it has serial {theirs}, and the primary has {serial}"]
     return []
 
 

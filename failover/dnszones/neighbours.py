@@ -87,7 +87,7 @@ class Around:
 
 
 def questions(names: Sequence[RecordKey], apex: str) -> tuple[RecordKey, ...]:
-    """What to ask a server that cannot list its zone."""
+    """Returns the names and types to query at a server that cannot list its zone."""
     wanted: list[RecordKey] = [(f"{WILDCARD}{apex}", kind.value) for kind in WIRE_TYPES]
     for name, kind in names:
         marks = [name, f"{kind.lower()}-{name}", f"edns-{kind.lower()}.{name}"]
@@ -100,7 +100,7 @@ def questions(names: Sequence[RecordKey], apex: str) -> tuple[RecordKey, ...]:
 def findings(
     names: Sequence[RecordKey], records: RecordValues, around: Around, apex: str
 ) -> list[NameFinding]:
-    """Everything around these names that a person should know before a disaster."""
+    """Finds the other records and tools that would hinder or revert a failover of these DNS names."""
     steered = {name for name, kind in names if kind == RecordType.STEERED}
     plain = list(dict.fromkeys(name for name, _ in names if name not in steered))
     managed = frozenset((*names, *((name, kind.value) for name in steered for kind in WIRE_TYPES)))
@@ -117,7 +117,7 @@ def findings(
             found += _other_families(key[0], managed, records, around)
             for owner, kind, text in bindings.get(key[0], ()):
                 if text.startswith(ALIAS):
-                    found.append(_left_behind(f"{owner} {kind}", (text,), around, "remove it"))
+                    found.append(_left_behind(f"{owner} {kind}", (text,), around, "remove that record"))
                     continue
                 follows = owner == key[0] and kind == HTTPS and key[0] not in steered
                 binding = binding_of(text, key[0])
@@ -148,14 +148,14 @@ def owner_sentences(
         who = tool[1] if tool else "octoDNS"
         detail = ", ".join(dict.fromkeys(f"{word} {value}" for word, value in _DETAIL.findall(text)))
         remedy = (
-            "; or run it with `--policy=create-only`, and write `externalDns: create-only` for the name"
+            "; or run that tool with `--policy=create-only`, and set `externalDns: create-only` for the DNS name"
             if tool
             else ""
         )
         found.setdefault(
             name,
-            f"{name} belongs to {who}{f' ({detail})' if detail else ''}, says the TXT record {mark}; it will undo a failover. "
-            f"Exclude the name there, then delete that record{remedy}",
+            f"{name} belongs to {who}{f' ({detail})' if detail else ''}, according to the TXT record {mark}; that tool will "
+            f"undo a failover. Exclude the DNS name in that tool, then delete the TXT record{remedy}",
         )
     return found
 
@@ -169,8 +169,8 @@ def _encrypted_marks(names: Collection[str], records: RecordValues) -> Iterator[
         opaque = kind == "TXT" and any(map(_ENCRYPTED.fullmatch, values))
         if opaque and mark not in held and mark[0] != "_" and (name := _marked(mark, held)) in names:
             sentence = (
-                f"the owner of {name} is unknown: the TXT record {mark} looks like an encrypted mark of external-dns, "
-                "which would undo a failover. If it is one, exclude the name there"
+                f"the owner of {name} is unknown: the TXT record {mark} looks like an encrypted ownership record of "
+                "external-dns, which would undo a failover. If so, exclude the DNS name in external-dns"
             )
             yield NameFinding(sentence, stays=False)
 
@@ -207,7 +207,7 @@ def delegation_of(name: str, records: RecordValues, apex: str) -> str:
         if kind == "NS" and owner != apex and (name == owner or name.endswith(f".{owner}")):
             return (
                 f"{owner} is delegated to {', '.join(records[owner, kind][:2])}, so clients never ask this zone for {name}: "
-                "take the name out of the policy if those servers move its clients, as k8gb does"
+                "remove the DNS name from the policy if those servers handle its failover, as k8gb does"
             )
     return ""
 
@@ -252,7 +252,7 @@ def _bound(
     if binding.target:
         if binding.target not in around.names:
             values = (binding.target, *(value for found in hints.values() for value in found))
-            yield _left_behind(what, values, around, f"let it name {name}, or remove it")
+            yield _left_behind(what, values, around, f"point the record at {name}, or remove it")
         return
     for family, found in hints.items():
         if not found:
@@ -265,7 +265,8 @@ def _bound(
             yield _left_behind(what, found, around, f"remove its {HINTS[family]}")
         elif family.value == kind:
             yield NameFinding(
-                f"{what}: its {HINTS[family]} changes together with the {family} record", stays=False
+                f"{what}: during a failover, its {HINTS[family]} changes together with the {family} record",
+                stays=False,
             )
 
 
@@ -289,7 +290,10 @@ def _below(
     others = [key for key in records if key[0] != wildcard and key[1] in MANAGED and key not in managed]
     for name, kind in sorted(key for key in others if key[0].endswith(parent)):
         if where := around.clusters_at(records[name, kind]):
-            sentence = f"{name} {kind} leads to {where}, and {wildcard} does not answer for it: publish it as well, or remove it"
+            sentence = (
+                f"{name} {kind} leads to {where} and is not covered by the wildcard {wildcard}, so a failover "
+                "does not change it: add the DNS name to the policy, or remove the record"
+            )
             yield NameFinding(sentence, stays=True)
 
 
@@ -305,7 +309,7 @@ def _hidden_by_fences(
     if hidden:
         listed = ", ".join(hidden[:SHOWN_MAX]) + (" …" if len(hidden) > SHOWN_MAX else "")
         yield NameFinding(
-            f"{wildcard} does not answer for {listed}, because fences of applications stand below; clients that use such a name "
-            "need records for it",
+            f"{wildcard} does not answer for {listed}, because failover's fence TXT records below a DNS name stop the "
+            "wildcard from matching it; if clients use such a name, create records for it",
             stays=False,
         )

@@ -248,7 +248,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         self._last_read.update(hints.after)
 
     async def _explain_conflict(self, change: ZoneChange, said: str) -> TargetError:
-        """Also looks for other records where a CNAME shall be: the API refuses it beside them."""
+        """Also looks for other records at the name of a new CNAME, which the API refuses to create beside them."""
         explained = await super()._explain_conflict(change, said)
         names = {
             absolute_name(item.after.name).to_text()
@@ -260,7 +260,8 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         )
         if others and isinstance(explained, Unexplained):
             return Conflict(
-                f"{self.where}: {', '.join(others)} stands in the way of a CNAME ({said})", target=self.name
+                f"{self.where}: cannot create a CNAME, because it conflicts with {', '.join(others)} ({said})",
+                target=self.name,
             )
         return explained
 

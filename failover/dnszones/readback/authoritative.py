@@ -81,7 +81,7 @@ async def _verify(
 ) -> ServerAnswer:
     serial = await read_serial(asker, apex)
     if expected_serial is not None and serial_before(serial, expected_serial):
-        lags = f"it lags: it has serial {serial}, the primary {expected_serial}"
+        lags = f"the server lags: it has serial {serial}, and the primary has {expected_serial}"
         return ServerAnswer(server=name, answered=True, matches=False, serial=serial, detail=lags)
     for fence in expected_fences:
         if lags := await _lags_behind(asker, fence, apex):
@@ -107,7 +107,7 @@ async def _lags_behind(asker: "Asker", expected: FenceRecord, apex: dns.name.Nam
     found = fence_of(rrset, expected.application) if rrset is not None else None
     if found is not None and (found.text == expected.text or found.epoch > expected.epoch):
         return ""
-    return f"it lags: its fence is {fence_text(found) or 'absent'}, and the last change wrote {expected.text}"
+    return f"the server lags: its fence record is {fence_text(found) or 'absent'}, but the last change wrote {expected.text}"
 
 
 async def _compare_all(
@@ -177,7 +177,7 @@ async def read_serial(asker: "Asker", apex: dns.name.Name) -> int:
         await asker.ask(apex, dns.rdatatype.SOA), apex, dns.rdatatype.SOA, apex, target=asker.target
     )
     if found.rrset is None:
-        raise Silent("it has no SOA record for the zone")
+        raise Silent("the server has no SOA record for the zone")
     return int(found.rrset[0].serial)
 
 
@@ -208,7 +208,7 @@ class Asker:
         if answer is None:
             answer = await self._by_tcp(question, until)
         if answer.rcode() not in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN):
-            raise Silent(f"it answers {dns.rcode.to_text(answer.rcode())}")
+            raise Silent(f"the server answers {dns.rcode.to_text(answer.rcode())}")
         return answer
 
     async def _by_udp(self, question: dns.message.Message) -> dns.message.Message | None:

@@ -90,7 +90,7 @@ class DelegatedServers:
                 async with asyncio.timeout(SEARCH_TIMEOUTS * self._zone.timeout_s):
                     found = await self._found_now()
             except TimeoutError:
-                found = Delegation(unknown=f"the name servers of {self._zone.apex} were not found in time")
+                found = Delegation(unknown=f"the lookup of the name servers of {self._zone.apex} timed out")
             self._unknown = found.unknown
             if not found.unknown or not self._complete:
                 self._found, self._complete = found, not found.unknown
@@ -142,9 +142,12 @@ class DelegatedServers:
         answer = await ask(ZoneServer(address=target.address, port=self.port), not target.foreign)
         answer = replace(answer, server=f"{answer.server}, {target.name}", delegated=True)
         if answer.answered and answer.serial is None:
-            return replace(answer, answered=False, detail=f"lame: {answer.detail}")
+            return replace(answer, answered=False, detail=f"lame delegation: {answer.detail}")
         if target.foreign and not answer.matches:
-            said = f"unclear which provider it belongs to; add it to `authoritative` of that provider's zone. {answer.detail}"
+            said = (
+                "unclear which provider this name server belongs to; add it to "
+                f"`authoritative` of that provider's zone. {answer.detail}"
+            )
             return replace(answer, answered=False, detail=said)
         return answer
 

@@ -66,7 +66,7 @@ async def servers_of(zone: Zone, *, also: Iterable[str] = (), port: int = DNS_PO
     problems = []
     if parent and set(parent) != child:
         problems.append(
-            f"the parent delegates {zone.apex} to {_listed(parent)}, and the NS records of the zone name {_listed(child)}"
+            f"the parent delegates {zone.apex} to {_listed(parent)}, but the zone's own NS records list {_listed(child)}"
         )
     problems += [f"the name server {name} has no address" for name, known in addresses.items() if not known]
     problems += compare_addresses(zone, addresses)
@@ -92,9 +92,9 @@ async def compare_name_servers(
         return []
     listed = ", ".join(item.address for item in zone.authoritative)
     sentence = (
-        f"{zone.apex} has {len(published)} name servers ({', '.join(published)}), and `authoritative` lists only "
-        f"{len(zone.authoritative)} ({listed}). The others are not read back after a change: add them, or name `resolvers`, and "
-        "failover finds them itself"
+        f"{zone.apex} has {len(published)} name servers ({', '.join(published)}), and `authoritative` "
+        f"lists only {len(zone.authoritative)} ({listed}). Changes are not verified at the others: add "
+        "them, or set `resolvers` so that failover finds them itself"
     )
     return [sentence]
 
@@ -103,8 +103,8 @@ def compare_addresses(zone: Zone, addresses: Mapping[str, set[str] | frozenset[s
     """Servers that `authoritative` lacks, and servers that it lists although no client is sent there."""
     listed = {item.address for item in zone.authoritative}
     lacking = [
-        f"{name} is {address}, which is not under `authoritative`; it is read back at port {DNS_PORT} as well, "
-        "because clients are sent there"
+        f"name server {name} is {address}, which is not under `authoritative`; changes are verified "
+        f"there as well, at port {DNS_PORT}, because clients query that server"
         for name, found in sorted(addresses.items())
         for address in sorted(found - listed)
     ]
@@ -112,8 +112,8 @@ def compare_addresses(zone: Zone, addresses: Mapping[str, set[str] | frozenset[s
         return lacking
     besides = sorted(listed.difference(*addresses.values()))
     return lacking + [
-        f"{address} is under `authoritative`, and is no name server of {zone.apex}; remove it, because no client is "
-        "sent there"
+        f"{address} is under `authoritative`, but is not a name server of "
+        f"{zone.apex}; remove it, because no client queries that server"
         for address in besides
     ]
 

@@ -67,7 +67,11 @@ async def _of_name(zone: Zone, servers: Sequence[ZoneServer], held: RecordSet) -
                 )
             )
         elif not any(answers):
-            why = "no name server gave records for it" if servers else "the zone lists no server to ask"
+            why = (
+                "no name server returned records for the DNS name"
+                if servers
+                else "the policy lists no server to query for this zone"
+            )
             found.append(Fallback(name=held.name, cluster=member.value, unknown=why))
         elif not any(of_record[one] for one in member.records):
             why = f"{member.records[0].targets[0]} cannot be resolved"

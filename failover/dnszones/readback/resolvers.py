@@ -44,14 +44,14 @@ async def _ask(zone: Zone, resolver: ZoneServer, wanted: RecordSet) -> str:
     )
     rrset = answer.get_rrset(answer.answer, name, dns.rdataclass.IN, kind)
     if rrset is None:
-        return f"{wanted.label}: nothing"
+        return f"{wanted.label}: the answer has no records"
     if wanted.steered:
         old = [one.cluster for one in await fallbacks(zone, (resolver,), (wanted,)) if not one.unknown]
-        return f"{wanted.label}: {', '.join(old)}" if old else ""
+        return f"{wanted.label}: still resolves to {', '.join(old)}" if old else ""
     held = record_set_of(rrset)
     fine = set(held.values) <= set(wanted.answered) if wanted.weights else held.values == wanted.values
     if not fine:
-        return f"{wanted.name} {wanted.record_type}: {', '.join(held.values)}"
+        return f"{wanted.name} {wanted.record_type}: resolves to {', '.join(held.values)}"
     return (
         ""
         if held.ttl <= wanted.ttl

@@ -60,7 +60,7 @@ async def check_zone(
     except TargetError as error:
         return right_problems(zone, [str(error)])
     if found.rrset is None:
-        return right_problems(zone, [f"the primary has no zone {zone.apex}"])
+        return right_problems(zone, [f"the primary name server has no zone {zone.apex}"])
     good, problems = check_names(zone, names)
     problems += await _check_places(good, look_up)
     problems += await _check_updates(zone, apex, good, exchange)
@@ -112,11 +112,11 @@ async def _check_updates(
             if not await _may_update(apex, [item], exchange):
                 kind = dns.rdatatype.to_text(item[1])
                 problems.append(
-                    f"the primary refuses updates of {item[0]} {kind}; grant them to the key in its policy"
+                    f"the primary refuses updates of {item[0]} {kind}; grant them to the TSIG key in the name server's update policy"
                 )
     except TargetError as error:
         return [str(error)]
-    return problems or ["the primary refuses an update of all names together"]
+    return problems or ["the primary name server refuses a single update that covers all DNS names"]
 
 
 async def _may_update(apex: dns.name.Name, names: Sequence[Question], exchange: Exchange) -> bool:
@@ -206,7 +206,7 @@ async def _check_hints(
         return [str(error)]
     listed = ", ".join(hinted[:NAMED_MAX])
     sentence = (
-        f"the key may not change the HTTPS records of {listed}, so that their address hints would go on naming a lost region: "
-        "grant it HTTPS as well"
+        f"the TSIG key may not change the HTTPS records of {listed}, so their address hints would keep "
+        "pointing to a lost region: allow the key to update HTTPS records as well"
     )
     return [sentence]

@@ -36,7 +36,9 @@ class PermitExpired(Unavailable):
 
 
 class SharedUpdates:
-    """`send`: sends one message, after it has checked these permits. `lock`: held while a message is on its way."""
+    """Batches updates into shared messages. `send`: checks the permits and sends one message. `lock`: held while a message is in
+    flight.
+    """
 
     def __init__(
         self,
