@@ -71,7 +71,10 @@ def _slow_move(found: Situation) -> Iterator[DatabaseFinding]:
     if found.manual or silent_s < limit_s or any(map(found.is_lost, found.database.clusters)):
         return
     summary = f"no member of database {found.name} answers as its writer"
-    sentence = f"{capitalised(summary)} for over {limit_s:.0f} s. Its move still waits: look at the member that the run names."
+    sentence = (
+        f"{capitalised(summary)}, and none has for over {limit_s:.0f} s. The run that moves the writer "
+        "is still waiting: check the database member that the run waits for."
+    )
     yield DatabaseFinding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 

@@ -61,8 +61,9 @@ def connection_sentences(plan: Plan) -> list[str]:
     """Says what happens to open connections wherever the plan stops the last replica of a workload."""
     if plan.keep_running:
         sentence = (
-            f"open connections: nothing stops in {some(plan.sources)}, so they go on working. Their clients move when they "
-            "reconnect. Replicas, single writers and the writers of databases stay where they are"
+            f"open connections: nothing stops in {some(plan.sources)}, so existing connections "
+            "keep working. Their clients move when they reconnect. Replicas, single writers and "
+            "the writers of databases stay where they are"
         )
         starts = (
             one for one in plan.scales if one.field is ScaleField.REPLICAS and one.after and not one.before
@@ -83,7 +84,7 @@ def connection_sentences(plan: Plan) -> list[str]:
 
 
 def _sentence(plan: Plan, stops: Sequence[ScaleStep], wait_s: float | None) -> str:
-    """`wait_s`: None for single writers."""
+    """Describe what these stops do to open connections. `wait_s`: None for single writers."""
     clusters = some(sorted({one.cluster for one in stops}))
     if wait_s is None:
         return (

@@ -11,7 +11,7 @@ from failover.planner.clients.latest_probes import LatestProbes
 COMPARED_APART = frozenset(
     {"now", "judgement", "zones", "inventories", "resting", "databases", "usual", "failing_checks"}
 )
-"""Every other field of the snapshot must be equal, also one that it gains later. No answer to a loss reads `usual`."""
+"""All other snapshot fields, including any added later, must be equal. Plans that respond to a loss never read `usual`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,7 +23,7 @@ class EarlyPlan:
     policy: Policy
 
     def changed_input(self, snapshot: Snapshot, policy: Policy) -> str:
-        """Names the first reason to plan again, or returns "". More replicas may have become ready meanwhile: the run waits for just that."""
+        """Return the first reason to plan again, or "". Newly ready replicas are no reason, because the run waits for them anyway."""
         before = self.snapshot
         if not _is_plain(self.plan) or any(
             state.writer in self.plan.sources for state in snapshot.databases.values()
@@ -43,13 +43,13 @@ class EarlyPlan:
         if _fresh_clusters(before, policy) != _fresh_clusters(snapshot, policy) or not all(
             map(_inventory_holds, before.inventories, snapshot.inventories)
         ):
-            return "an inventory has changed"
+            return "a cluster's inventory has changed"
         if _journaled(before) != _journaled(snapshot):
             return "baseline replicas or a database's writer have changed"
         others = (field.name for field in fields(Snapshot) if field.name not in COMPARED_APART)
         return next(
             (
-                f"`{name}` of the snapshot has changed"
+                f"the planning input `{name}` has changed"
                 for name in others
                 if getattr(before, name) != getattr(snapshot, name)
             ),
@@ -100,7 +100,10 @@ def _journaled(snapshot: Snapshot) -> object:
 
 
 def _inventory_holds(before: ClusterInventory, after: ClusterInventory) -> bool:
-    """Free capacity is not compared: it changes all the time, and replicas that find none are placed again."""
+    """Whether the plan is still valid for the new inventory.
+
+    Free capacity is not compared: it changes all the time, and replicas that find none are placed again.
+    """
     return before is after or (
         (before.uid, before.unread, before.cron_jobs, len(before.workloads))
         == (after.uid, after.unread, after.cron_jobs, len(after.workloads))

@@ -22,7 +22,7 @@ from failover.planner.records.switching import standby_turns
 Eligibility = dict[ClusterName, Refusal | None]
 
 GROUPS = 10
-"""Groups that a policy may have. Less healthy clusters, and standbys of a DNS name, come after all groups of the others."""
+"""The number of placement groups that a policy may have. Less healthy and standby clusters come after all groups of the others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,13 +59,13 @@ class PlacementRequest:
     without_traffic: frozenset[ClusterName] = frozenset()
     stuck: Stuck = field(default_factory=dict)
     least: int = 0
-    """Replicas that it runs in every cluster which serves the application."""
+    """The workload's minimum replicas in every cluster that serves the application."""
     bound: bool = False
-    """It runs only beside a single writer of its application."""
+    """The workload runs only in the same cluster as a single writer of its application."""
     each: bool = False
     """Every cluster that serves runs the same number."""
     capacity_lost: int = 0
-    """Of such a workload: replicas that leave with the sources and are not replaced."""
+    """With `each`: the replicas that are lost with the sources and are not replaced."""
     for_clients: frozenset[ClusterName] = frozenset()
     """Candidates whose minimum is what their share of the clients needs."""
 
@@ -93,7 +93,7 @@ class PlacementRequest:
 
 
 def demand_key(application: ApplicationName, workload: WorkloadRef) -> str:
-    """`shop deployment/shop/web`."""
+    """Return a workload's key in the placement problem, for example `shop deployment/shop/web`."""
     return f"{application} {workload}"
 
 
@@ -162,14 +162,17 @@ def _case(
     notes.update(dict.fromkeys(sentences(workload.ref, waiting)))
     if loss.unknown:
         notes[
-            f"no inventory shows what {workload.ref} ran in a source; its demand decides how much is replaced"
+            f"no inventory shows how many replicas of {workload.ref} ran in a source cluster; the number "
+            "of replacement replicas is based on the workload's recorded demand"
         ] = None
     closed = (
         single and loss.replicas > 0 and (not may_move_writers(fleet) or stays_with_its_data(fleet, workload))
     )
     if single and loss.replicas and (running := _runs_elsewhere(fleet, workload)):
         where = ", ".join(running)
-        notes[f"{workload.ref} has a single writer and runs in {where}; no second is started"] = None
+        notes[
+            f"{workload.ref} is a single writer and already runs in {where}; no second instance is started"
+        ] = None
         closed = True
     return PlacementRequest(
         application=application,
@@ -226,7 +229,9 @@ def measure_loss(
 
 
 def _not_replaced(fleet: FleetView, application: Application, workload: Workload) -> int:
-    """Replicas of the sources that no run has replaced or prepared. It bounds a loss where a remaining cluster cannot be read."""
+    """Count the sources' replicas that no run has replaced or pre-scaled. This limits the loss if a remaining cluster cannot be
+    read.
+    """
     total = 0
     for rule in workload.placement:
         state = fleet.state(rule.cluster, workload.ref)

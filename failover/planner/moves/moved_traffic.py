@@ -69,7 +69,7 @@ def moved_traffic(
 
 
 def _returning(fleet: FleetView, application: Application, traffic: Traffic) -> frozenset[ClusterName]:
-    """The clusters that await their failback, and that the answer to another loss would put back into a name."""
+    """Return the clusters that await failback, but that the response to another loss would put back into DNS."""
     away = {name for name, of in fleet.snapshot.away if of == application.name} - fleet.sources
     if not (away and fleet.unplanned and traffic.changes):
         return frozenset()

@@ -113,7 +113,7 @@ def end_preparation(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[Run
         verdicts=verdicts,
         applications=applications,
         steps=steps,
-        reasons=(f"{request.domain} serves again: the replicas that were prepared elsewhere are removed",),
+        reasons=(f"{request.domain} serves again: the replicas that were pre-scaled elsewhere are removed",),
         assumptions=assumptions_of(policy.generation, verdicts, steps, frozenset(sources)),
         undoes=tuple(run for run, _ in runs),
         resting=resting_rows(fleet, applications, steps),
@@ -134,7 +134,9 @@ def _unprepared(fleet: FleetView, application: Application) -> ApplicationSteps:
         for target in targets.values()
         for change in changes_of(fleet, target)
         if change.shrinks
-        for step in shrink_steps(build, change, (), "was prepared for a loss that did not come")
+        for step in shrink_steps(
+            build, change, (), "removes replicas that were pre-scaled for an outage that was not confirmed"
+        )
     )
     rows = (row for one in targets.values() for row in placement_rows(fleet, one) if row.cluster in one.goal)
     demand, capacity = capacity_of(fleet, application, targets)
@@ -155,7 +157,7 @@ def _unprepared(fleet: FleetView, application: Application) -> ApplicationSteps:
 def _still_needed(
     fleet: FleetView, application: Application, targets: Targets, published: Collection[ClusterName]
 ) -> Refusal | None:
-    """Refuses a removal that the floor would stop, as when somebody has taken other clusters out of a name."""
+    """Refuse a removal that would fall below the floor, for example after somebody has removed other clusters from DNS."""
     for target in targets.values():
         losing = [
             one.cluster for one in changes_of(fleet, target) if one.shrinks and one.cluster in published
@@ -163,7 +165,7 @@ def _still_needed(
         if losing and not service_of(fleet, application, target, published).keeps(application.floor):
             return Refusal(
                 code="capacity-floor",
-                sentence=f"the clients that its names send to {some(losing)} need the replicas of {target.ref} that were prepared there",
+                sentence=f"the pre-scaled replicas of {target.ref} in {some(losing)} are still needed for the traffic that DNS sends there",
                 application=application.name,
                 overridable=False,
             )
@@ -174,7 +176,7 @@ def _unreachable(application: ApplicationName, clusters: Iterable[ClusterName]) 
     names = ", ".join(sorted(clusters))
     return Refusal(
         code="control-plane",
-        sentence=f"{names} cannot be changed now, so the replicas prepared there stay",
+        sentence=f"{names} cannot be changed now, so the pre-scaled replicas there keep running",
         application=application,
         overridable=False,
     )

@@ -36,10 +36,11 @@ def plan_relocation(
     placed: JointPlacement,
     targets: Eligibility,
 ) -> ApplicationSteps:
-    """Moves one application off the sources. `cases`: its workloads, as placed in `placed`.
+    """Plan the move of one application off the sources. `cases`: its workloads, as placed in `placed`.
 
-    After a loss, what cannot go now is held back with its reason, and the rest goes: replicas need no DNS, names need no API
-    server, and nothing waits for a single writer. A drain moves everything or nothing, but for a writer that stays with its data.
+    After a loss, blocked changes are held back with a reason and the rest proceed: scaling does not need DNS, DNS changes need
+    no API server, and nothing waits for a single writer. A drain moves everything or nothing, except for a single writer that
+    stays with its data.
     """
     moves = tuple(move_of(fleet, case, placed, targets) for case in cases)
     writers = _single_writer_refusal(fleet, application, moves)
@@ -154,7 +155,7 @@ def _as_served(
 def _starving(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], starved: LeastReplicas
 ) -> Refusal | None:
-    """A drain leaves no cluster with less than two thirds of the replicas that its share of the clients needs."""
+    """Refuse a drain that leaves a cluster with less than two thirds of the replicas that its share of the clients needs."""
     for move in moves if not fleet.unplanned else ():
         for name, least in starved.get(move.workload.ref, {}).items():
             assert move.served is not None
@@ -162,7 +163,8 @@ def _starving(
                 code="capacity-floor",
                 sentence=(
                     f"{name} would run {move.served.ready.get(name, 0)} replicas of {move.workload.ref} for "
-                    f"{round(100 * move.served.shares[name])} % of the clients, who need at least {least}; a drain waits until there is room"
+                    f"{round(100 * move.served.shares[name])} % of the clients, who need at least {least}; a "
+                    "drain cannot start until there is enough capacity"
                 ),
                 evidence=(f"cluster={name}", f"served={float(move.served.served):.0%}"),
                 application=application.name,
@@ -180,7 +182,8 @@ def _unnamed(fleet: FleetView, application: Application, steps: tuple[Step, ...]
         return (moved_by_others(application.name),)
     first = f"take {', '.join(sorted(fleet.sources))} out of its load balancer"
     return (
-        f"this drain moves no clients of {application.name}, which has no `dns`. If it has any, first {first}",
+        f"this drain moves no clients of {application.name}, which has no `dns` in the "
+        f"policy. If the application has clients, first {first}",
     )
 
 
@@ -231,12 +234,12 @@ def _single_writer_refusal(
     if by_volume:
         why += f"; {by_volume} mounts a volume that only one node may write, and `writers: many` in the policy overrides that"
     if any(has_local_data(fleet, move.workload) for move in singles):
-        why += "; in another cluster it starts empty, or on old data"
+        why += "; in another cluster it starts with empty volumes or old data"
     if any(move.bound for move in singles):
         why += "; a Service selects it, so the rest of the application stays with it"
     refusal = Refusal(
         code="single-writer",
-        sentence=f"{names} has a single writer: {why}",
+        sentence=f"{names} is a single writer: {why}",
         evidence=tuple(f"workload={move.workload.ref}" for move in singles),
         application=application.name,
         overridable=True,
@@ -273,8 +276,8 @@ def _writer_behind_probe(
                 return Refusal(
                     code="single-writer",
                     sentence=(
-                        f"{move.workload.ref} has a single writer and answers the probe of {source}, which would look down "
-                        "without it; point the cluster's probe at another Service"
+                        f"{move.workload.ref} is a single writer and answers the health probe of {source}, which would "
+                        "look down without it; point the cluster's probe at another Service"
                     ),
                     evidence=(f"workload={move.workload.ref}",),
                     application=application.name,
@@ -321,8 +324,8 @@ def _unknown_demand(fleet: FleetView, application: Application, moves: tuple[Mov
         return Refusal(
             code="capacity-floor",
             sentence=(
-                f"the demand for {unseen[0].workload.ref} is unknown: there is neither an inventory of a source nor a "
-                "recorded demand"
+                f"the demand for {unseen[0].workload.ref} is unknown: a source cluster has no "
+                "inventory, and no required replica count was recorded"
             ),
             evidence=tuple(f"workload={move.workload.ref}" for move in unseen),
             application=application.name,
@@ -340,7 +343,7 @@ def _stranded(
         return Refusal(
             code="no-target",
             sentence=(
-                f"no eligible cluster runs {stranded[0].workload.ref} or has room for its "
+                f"no eligible cluster runs {stranded[0].workload.ref} or has capacity for its "
                 f"{stranded[0].loss.replicas} lost replicas; its clients stay where they are{uncounted}"
             ),
             evidence=tuple(f"workload={move.workload.ref}" for move in stranded),
@@ -372,7 +375,11 @@ def _below_floor(
         f"the remaining clusters would carry {worst.capacity} of {worst.demand} replicas of {worst.workload.ref}, "
         f"below the floor of {application.floor} %"
     )
-    why = "a drain waits until there is room" if planned else "onShortage is hold"
+    why = (
+        "a drain cannot start until there is enough capacity"
+        if planned
+        else "the policy sets `onShortage: hold`"
+    )
     return Refusal(
         code="capacity-floor",
         sentence=f"{sentence}; {why}{uncounted}",

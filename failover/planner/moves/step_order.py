@@ -83,7 +83,8 @@ class StepOrder:
     def notes(self) -> list[str]:
         """Sentences about replicas that a drain leaves running."""
         return [
-            f"{move.workload.ref} answers the probe of {source}, so it keeps running there: the cluster would look down"
+            f"{move.workload.ref} answers the probe of {source}, so it keeps running "
+            "there: otherwise the cluster would look down"
             for move in self.moves
             for source in running_sources(self.fleet, move)
             if self.is_drain
@@ -111,7 +112,7 @@ class StepOrder:
         ):
             return ()
         rows = [(name, move.workload.ref, ready) for move in self.moves for name, ready in move.credited]
-        reason = "the remaining clusters carry it as they are"
+        reason = "the remaining clusters serve the application with their existing replicas"
         return (
             (self.build.wait_ready("many-floor", rows, enough=_most_of(rows), reason=reason),) if rows else ()
         )
@@ -128,13 +129,17 @@ class StepOrder:
         """
         steps: list[Step] = [
             self.build.shed(
-                row, reason=f"{row.owner} gives up {row.before - row.after} for {row.made_room_for}"
+                row,
+                reason=f"scales {row.owner} down by {row.before - row.after} to free capacity for {row.made_room_for}",
             )
             for row in _one_each(self.sheds)
         ]
         for case, cluster, total in self.placed_elsewhere:
             state = case.candidates[cluster][1]
-            reason = f"{case.application.name} gets {total - state.wanted} of its shed replicas back here"
+            reason = (
+                f"restarts {total - state.wanted} of the replicas of "
+                f"{case.application.name} that were removed elsewhere to free capacity"
+            )
             step = self.build.scale(Resize.of(cluster, state, total, reason), Phase.CAPACITY)
             steps.append(replace(step, owner=case.application.name))
         return steps
@@ -155,7 +160,7 @@ class StepOrder:
         ]
 
     def _stops(self, move: Move, reason: str) -> list[Resize]:
-        """The workload goes to 0 replicas in each source."""
+        """Return the resizes that scale the workload to 0 replicas in each source."""
         return [
             Resize.of(source, self.fleet.states[source, move.workload.ref], 0, reason)
             for source in running_sources(self.fleet, move)
@@ -354,7 +359,7 @@ class StepOrder:
             row
             for move in self.moves
             if not (move.single and move.additions)
-            for row in self._stops(move, "drained: its replicas run elsewhere")
+            for row in self._stops(move, "the cluster is drained: its replicas run elsewhere")
             if not self._stays_for_probe(move, row.cluster)
         )
         return [*waits, *self.build.release(drained, ids(waits) or ready)]

@@ -133,4 +133,4 @@ def quoted(row: WaitingReplicas) -> str:
 def sentences(ref: WorkloadRef, stuck: Stuck) -> Iterable[str]:
     """Yields one message for each cluster with stuck replicas."""
     for cluster, rows in sorted(stuck.items()):
-        yield f"{replicas_in(rows)} replicas of {ref} cannot start in {cluster}, which gets no more: {quoted(rows[0])}"
+        yield f"{replicas_in(rows)} replicas of {ref} cannot start in {cluster}, so no more are placed there: {quoted(rows[0])}"

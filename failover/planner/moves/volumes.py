@@ -36,8 +36,9 @@ def refusal_for_data(
     if named or not refs:
         return None
     sentence = (
-        f"{', '.join(refs)} stays with its volumes: in another cluster it starts empty, or on old data. If they are shared or "
-        "replicated, say so by `volumes` in its entry of `workloads`"
+        f"{', '.join(refs)} is not moved, because in another cluster it would start with empty "
+        "volumes or old data. If its volumes are shared or replicated, declare that with "
+        "`volumes` in its `workloads` entry in the policy"
     )
     evidence = tuple(f"workload={ref}" for ref in refs)
     return Refusal(
@@ -66,4 +67,6 @@ def clusters_with_its_data(
 
 
 def warning_of(workload: Workload, cluster: str) -> str:
-    return f"{workload.ref} starts empty, or on old data, in {cluster}: its volumes do not move with it"
+    return (
+        f"{workload.ref} starts with empty volumes or old data in {cluster}: its volumes do not move with it"
+    )
