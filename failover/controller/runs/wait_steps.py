@@ -67,7 +67,7 @@ class WaitingSteps:
         self._dry_runs = DryRuns(context)
         self._reading: dict[tuple[RunId, ClusterName], asyncio.Task[None]] = {}
         self._unchanged: dict[tuple[RunId, ClusterName], asyncio.Task[None]] = {}
-        """Tasks that end when the workloads of the last reading change."""
+        """Tasks that end when the workloads change after their last read."""
         self._gone: dict[tuple[ClusterName, WorkloadRef], float] = {}
         """When a cluster was last asked for the pods of a workload, and had none."""
         self._began: dict[tuple[RunId, Step], float] = {}
@@ -119,7 +119,7 @@ class WaitingSteps:
             await context.ports.clock.sleep(POLL_S)
 
     async def stop(self) -> None:
-        """Cancel all readings."""
+        """Cancels all reads."""
         await cancel_and_wait(*self._reading.values(), *self._unchanged.values())
         await self._objects.stop()
         await self._dry_runs.stop()
@@ -156,7 +156,7 @@ class WaitingSteps:
     def _is_unchanged(
         self, run: Run, cluster: ClusterName, refs: Collection[WorkloadRef], began: float
     ) -> bool:
-        """Whether the last reading still holds: it was made since the steps began, and is being watched."""
+        """Whether the last read is still valid: it was made after the steps began, and the workloads are being watched."""
         watch = self._unchanged.get((run.id, cluster))
         asked = min(self._reader.asked_mono(cluster, ref) for ref in refs)
         recent = asked >= max(began, self._context.now().mono - REFRESH_S)
@@ -219,12 +219,15 @@ class WaitingSteps:
                 last = min(self._context.observed.ready_at(cluster, ref) or 0, count)
                 ready, silent = ready + last, silent + (count - last if step.patience_s else 0)
         if ready >= min(step.threshold(wanted), wanted - silent):
-            unasked = f"; {silent} more are planned where no API server answers" if silent else ""
+            unasked = (
+                f"; {silent} more are planned in clusters whose API server does not answer" if silent else ""
+            )
             return StepDone(step=step.id, note=f"{ready} of {wanted} ready{unasked}")
         waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
         if ready and 0 < step.patience_s <= waited:
             return StepDone(
-                step=step.id, note=f"{ready} of {wanted} ready after {waited:.0f} s; clients wait no longer"
+                step=step.id,
+                note=f"{ready} of {wanted} ready after {waited:.0f} s; traffic moves without waiting for the rest",
             )
         refusal = self._cannot_roll(run, step, since) if deploys else cannot_end(self._context, run, step)
         if refusal is not None:
@@ -243,9 +246,9 @@ class WaitingSteps:
         return None
 
     def _overwritten(self, run: Run, cluster: ClusterName, ref: WorkloadRef, since: float) -> Refusal | None:
-        """The refusal if another manager lowered the replicas after this run had set them. The run does not set them again.
+        """Returns a refusal if another manager lowered the replicas after this run had set them. The run does not set them again.
 
-        Only a reading that was asked for after the change can tell: an earlier one shows the replicas from before it.
+        Only reads sent after the change count, because an earlier read shows the old replica count.
         """
         now = self._context.now()
         for step in _last_scales(run, cluster, ref):

@@ -94,7 +94,7 @@ class Calendar:
                         await self._windows.follow()
                     await context.ports.clock.sleep(DUTY_EVERY_S)
                 except (StoreError, Conflict) as error:
-                    sentence = f"the calendar cannot start, the journal cannot be read: {error}"
+                    sentence = f"scheduled jobs cannot start, because the journal cannot be read: {error}"
                     context.notice("journal.trouble", sentence)
                     await context.ports.clock.sleep(RETRY_S)
         finally:
@@ -124,7 +124,9 @@ class Calendar:
             if (until := window_end(context, schedule, due)) is not None and now.wall < until:
                 self._start_waiting(schedule, until, taken_over=True)
             else:
-                sentence = f"was due at {due:%Y-%m-%d %H:%M %Z}, and no controller was there to complete it"
+                sentence = (
+                    f"was due at {due:%Y-%m-%d %H:%M %Z}, but no controller was available to complete it"
+                )
                 await self._keep(JobFinished(schedule=schedule.name, result="missed", sentence=sentence))
 
     def _lay_down(self) -> None:
@@ -342,7 +344,11 @@ async def wait_for_calm(context: Context, schedule: Schedule, until: datetime, *
 
     if not (taken_over or is_busy()) or context.journal.drills.under_way is not None:
         return
-    what = f"run {context.open_runs()[0].id}" if context.open_runs() else "the new leader's first readings"
+    what = (
+        f"run {context.open_runs()[0].id}"
+        if context.open_runs()
+        else "the new leader's first probe results and inventories"
+    )
     sentence = f"{schedule.name} waits for {what}, at most until {until:%H:%M} UTC"
     context.emit_event("drill.waits", sentence, schedule=schedule.name)
     busy_at = context.now().mono

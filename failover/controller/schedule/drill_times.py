@@ -43,6 +43,6 @@ def unplayed(context: Context, finished: JobFinished) -> list[tuple[str, Entry]]
     ended = DrillEnded(
         id=began.id,
         outcome=DrillOutcome.MISSED if missed else DrillOutcome.REFUSED,
-        sentence="it " * missed + finished.sentence,
+        sentence="the drill " * missed + finished.sentence,
     )
     return [(DRILLS, replace(began, actor=f"{SCHEDULE_PREFIX}{finished.schedule}")), (DRILLS, ended)]

@@ -103,4 +103,6 @@ def report_sentence(context: Context) -> str:
     recent = [run for run in runs if context.now().wall - run.opened_at < timedelta(days=1)]
     away = sorted({str(item.domain) for item in displacements(runs)})
     counted = ", ".join(f"{count} {kind}" for kind, count in sorted(verdicts.items()))
-    return f"{counted}; {len(recent)} runs in 24 h; away from: {', '.join(away) or 'nothing'}"
+    return (
+        f"clusters: {counted}; {len(recent)} runs in 24 h; awaiting failback: {', '.join(away) or 'nothing'}"
+    )

@@ -120,7 +120,7 @@ class Windows:
             if self._waiting.get(application.name) != str(error):
                 self._waiting[application.name] = str(error)
                 self._context.emit_event(
-                    "window.waits", f"{what} waits: {error}", application=application.name
+                    "window.waits", f"{what} is postponed: {error}", application=application.name
                 )
             return
         except FailoverError as error:
@@ -131,9 +131,7 @@ class Windows:
             return
         self._waiting.pop(application.name, None)
         await self._keep(AppliedWindow(application=application.name, window=name, run=run))
-        sentence = f"{what}: " + (
-            f"run {run} moves the replicas" if run else "all replicas already are where they belong"
-        )
+        sentence = f"{what}: " + (f"run {run} moves the replicas" if run else "no replicas need to move")
         finished = JobFinished(schedule=schedule_of(application.name, name), result="done", sentence=sentence)
         await self._context.append([("", finished)])
         self._context.emit_event("window.applied", sentence, application=application.name)
@@ -141,7 +139,7 @@ class Windows:
     async def _start(self, application: Application, window: str) -> str:
         """Open the run; returns "" if nothing has to move."""
         require_calm(self._context)
-        reason = f"window {window}" if window else "no longer in the policy"
+        reason = f"window {window}" if window else "the time window is no longer in the policy"
         request = api.Starting(kind="rebalance", applications=[application.name], reason=reason, hash="")
         caller = Caller(actor=f"{SCHEDULE_PREFIX}{schedule_of(application.name, window)}")
         answer = await self._command(api.START, request, caller)

@@ -217,7 +217,7 @@ class Checks:
             detail = detail.partition(BY_HTTPS)[0] or detail  # nothing says that the application uses HTTPS
         definition = known.definition(key)
         other = self._elsewhere(known, key, definition)[0] if definition and definition.inferred else ""
-        asked = f"{key.host} through DNS" if key.by_name else key.host or "its probe"
+        asked = f"{key.host} through DNS" if key.by_name else key.host or "the application's probe"
         return f"{asked}: {detail}{f', while {other} passes' if other else ''}"
 
     def _take_certificate(
@@ -247,7 +247,8 @@ class Checks:
         known, now = self._applications.get(application) or _OfApplication(), self._mono()
         if known.duty.unchecked or cluster not in known.duty.serving:
             return CheckFinding(
-                state=ServiceState.UNVERIFIED, sentence=known.duty.unchecked or "it is meant to be empty"
+                state=ServiceState.UNVERIFIED,
+                sentence=known.duty.unchecked or "this cluster is not expected to serve the application now",
             )
         found = [
             (known.series.get(key) or CheckSeries()).finding(now, _fresh_s(known.definitions[key]))
