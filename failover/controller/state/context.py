@@ -245,7 +245,7 @@ class Context:
         return self._jumped(by, self.wall_clock.origin) if abs(by) >= SLEW else None
 
     def _tell_jump(self, by_s: float) -> None:
-        sentence = f"the wall clock jumped by {by_s:+.1f} s: automation warms up again; running waits keep their length"
+        sentence = f"the wall clock jumped by {by_s:+.1f} s: automation repeats its warm-up; waits in progress keep their original duration"
         self.notice("clock.jump", sentence)
 
     def _unsettled_jump(self) -> list[ClockJumped]:

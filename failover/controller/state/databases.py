@@ -48,7 +48,7 @@ class SavedDatabases:
 
 
 class DatabaseWatch:
-    """`records`: the journal's facts about each database."""
+    """Polls all databases and holds their latest answers. `records`: the journal's facts about each database."""
 
     def __init__(
         self,
@@ -115,13 +115,15 @@ class DatabaseWatch:
             (one for one in self._policy().databases if one.name == name and cluster in one.clusters), None
         )
         if database is None:
-            return MemberState(cluster=cluster, error="it has left the policy")
+            return MemberState(cluster=cluster, error="the database member is no longer in the policy")
         asked, driver = self._ports.clock.now().mono, self._ports.databases.get(name)
         before = self._of(database)
         self._keep(database, before if before.began_mono is not None else replace(before, began_mono=asked))
         try:
             if driver is None:
-                raise LocalFault(self._ports.closed_databases.get(name, "its driver is not open"))
+                raise LocalFault(
+                    self._ports.closed_databases.get(name, "the database driver is not initialised")
+                )
             async with asyncio.timeout(LOOK_TIMEOUT_S):
                 look = await driver.look(cluster)
         except (TargetError, TimeoutError) as error:

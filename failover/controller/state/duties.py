@@ -65,7 +65,9 @@ def _duty(
     if knative or any(
         one.autoscaler and (one.autoscaler.idles or not one.autoscaler.min_replicas) for one in every
     ):
-        return CheckScope(serving=serving, unchecked="it scales to zero, and a check would keep it awake")
+        return CheckScope(
+            serving=serving, unchecked="it scales to zero, and check requests would keep it running"
+        )
     if application.workloads and not every:
         return CheckScope(serving=serving, unchecked="its workloads have not been read yet")
     return CheckScope(serving=serving)

@@ -8,7 +8,7 @@ from failover.model.observation import Observation, Outcome
 
 
 class KeptCounts:
-    """`announced`: a drill that the leader is about to begin. Vantages open their connections for it."""
+    """The request totals of one drill. `announced`: a drill that is about to begin, for which vantages open their connections."""
 
     def __init__(self) -> None:
         self.announced: DrillBegan | None = None

@@ -77,7 +77,7 @@ class Leadership:
         return True
 
     def begin(self) -> None:
-        """Start to act: runs, operator state and journal head are up to date."""
+        """Allows changes from now on. The runs, operator state and journal head must be up to date."""
         self._forget_own_changes()
         self._knows_history = True
 
@@ -106,7 +106,7 @@ class Leadership:
                     return
 
     def lose(self, sentence: str) -> None:
-        """Stop acting at once."""
+        """Stops leading at once."""
         self.lease = None
         self.standby = sentence
         self._forget_own_changes()

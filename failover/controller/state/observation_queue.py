@@ -105,7 +105,7 @@ class Inbox:
                     code=f"{kind}-twice",
                     subject=name,
                     sentence=f"two processes report as {kind} {name}",
-                    remedy="Stop one of them. If you know of one only, somebody else holds its token: give it a new one.",
+                    remedy="Stop one of them. If you run only one, somebody else is using its token: replace the token.",
                 )
 
     def hears_of_leader(self, now: Now) -> list[VantageName]:
