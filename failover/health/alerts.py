@@ -66,7 +66,10 @@ def _intermittent(judgement: Judgement) -> Iterator[_Found]:
     for item in judgement.intermittent:
         verdict = judgement.of_cluster(item.cluster)
         if verdict is None or not verdict.confirmed:
-            sentence = f"{item.sentence}: it fails again and again, and its clients are moved away only if others can serve them"
+            sentence = (
+                f"{item.sentence}: the cluster fails again and again, and its traffic is "
+                "moved away only if other clusters can serve it"
+            )
             yield _Found(code="intermittent", subject=item.cluster, sentence=sentence, page=True)
 
 
@@ -92,11 +95,15 @@ def _about(verdict: Verdict, state: HealthState, policy: Policy, now: Now) -> It
     if verdict.hold_down_until is not None:
         until = f"{verdict.hold_down_until:%Y-%m-%d %H:%M:%S} UTC"
         why = (
-            f"is flapping ({len(history.turns)} changes recently)"
+            f"is flapping ({len(history.turns)} health changes recently)"
             if history.turns
             else "failed again and again"
         )
-        ends = " at the earliest" if failing else f"; `failover ack {verdict.subject.cluster}` ends this"
+        ends = (
+            " at the earliest"
+            if failing
+            else f"; `failover ack {verdict.subject.cluster}` ends this hold-down"
+        )
         yield _Found(
             code="held-down",
             subject=subject,
@@ -114,8 +121,8 @@ def _gray(verdict: Verdict, policy: Policy) -> Iterator[_Found]:
         yield _Found(
             code=VerdictKind.DEGRADED.value.lower(),
             subject=str(verdict.subject),
-            sentence=f"{verdict.missed_percent:g} % of recent probes of {verdict.subject} failed or were too slow, with successes "
-            "in between: this is a gray failure, nothing moves",
+            sentence=f"{verdict.missed_percent:g} % of recent probes of {verdict.subject} failed or were too slow, with successes in "
+            "between: this is a gray failure (a partial outage), so automation moves no traffic",
         )
 
 
@@ -128,8 +135,9 @@ def _lone_dissenter(verdict: Verdict, lasting_s: float) -> Iterator[_Found]:
         yield _Found(
             code="lone-dissenter",
             subject=f"{ups[0]}/{verdict.subject}",
-            sentence=f"only vantage {ups[0]} reaches {verdict.subject}, {downs} of {verdict.data.configured} vantages have not for "
-            f"{duration(lasting_s)}; this stops automation. If {ups[0]} is wrong: `failover cordon vantage/{ups[0]}`",
+            sentence=f"only vantage {ups[0]} reaches {verdict.subject}; {downs} of {verdict.data.configured} vantages "
+            f"have failed to reach it for {duration(lasting_s)}. The disagreement blocks automatic failover. "
+            f"If {ups[0]} is wrong: `failover cordon vantage/{ups[0]}`",
             page=True,
         )
 
@@ -152,7 +160,7 @@ def _no_spare_vantage(verdict: Verdict, policy: Policy) -> Iterator[_Found]:
 
 def _vantages(state: HealthState, judgement: Judgement, now: Now) -> Iterator[_Found]:
     for name in judgement.suspect_vantages:
-        sentence = f"vantage {name} distrusts itself and does not vote: {state.suspects[name]}"
+        sentence = f"vantage {name} failed its self-check and does not vote: {state.suspects[name]}"
         yield _Found(code="self-suspect", subject=name, sentence=sentence)
     if state.warm_cause is not None:
         return

@@ -49,7 +49,7 @@ class PhaseTimes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaTotals:
-    """Replicas `lost` with the sources, `replaced` by orders elsewhere, and `ready` there (0 until all of them are)."""
+    """Replica counts: `lost` in the source clusters, `replaced` by scale-ups elsewhere, and `ready` there (0 until all are ready)."""
 
     lost: int = 0
     replaced: int = 0
@@ -244,7 +244,7 @@ def _resolvers(run: Run) -> tuple[str, ...]:
 
 
 def _given(answer: ServerAnswer) -> str:
-    return "gives the change" if answer.matches else answer.detail or "does not answer"
+    return "returns the new records" if answer.matches else answer.detail or "does not answer"
 
 
 def _timeline(run: Run, entries: Sequence[JournalEntry]) -> tuple[tuple[datetime, str], ...]:
@@ -275,7 +275,7 @@ def _sentence(run: Run, event: object) -> str:
         case RunApproved():
             return f"approved by {event.actor}: {event.reason}".rstrip(": ")
         case RunWidened():
-            return f"widened: {event.reason}"
+            return f"plan extended: {event.reason}"
         case RunHalted():
             return f"halted: {event.refusal.sentence}"
         case RunResumed():
@@ -292,13 +292,15 @@ def _sentence(run: Run, event: object) -> str:
             lags = [server.lag_s for server in event.verification.servers if server.lag_s is not None]
             last = f", the last {max(lags):.1f} s after the change" if lags else ""
             if len(servers := event.verification.servers) == 1 and servers[0].server.endswith(" API"):
-                return f"{_what(run, event.step)} read back at the {servers[0].server} only"
+                return f"{_what(run, event.step)} verified only through the {servers[0].server}"
             if any(server.server == PROXIED for server in event.verification.servers):
-                last += "; proxied names were read back at Cloudflare's API only"
+                last += "; proxied DNS names were verified only through Cloudflare's API"
             return f"{_what(run, event.step)} served by {answered} of {len(event.verification.servers)} servers{last}"
         case ResolversAsked():
             giving = sum(answer.matches for answer in event.answers)
-            return f"{_what(run, event.step)} given by {giving} of {len(event.answers)} resolvers"
+            return (
+                f"{_what(run, event.step)}: {giving} of {len(event.answers)} resolvers return the new records"
+            )
         case EffectRecorded() if event.result in (
             EffectResult.UNKNOWN,
             EffectResult.FENCED,

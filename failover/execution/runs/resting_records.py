@@ -79,7 +79,7 @@ def _events(run: Run) -> Iterator[BaselineEvent]:
 
 
 def _may_have_landed(step: ScaleStep, progress: StepProgress) -> bool:
-    """Whether a write of replicas may have been taken for lost, because it was read back from a stale cache."""
+    """Whether a scaling write may have been applied but treated as lost, because it was read back from a stale cache."""
     retried = progress.attempts > 1 or progress.result is EffectResult.UNAVAILABLE
     return step.field is ScaleField.REPLICAS and progress.intent is not None and retried
 
@@ -93,10 +93,10 @@ def _was_outrun(run: Run, step: ScaleStep) -> bool:
 
 
 def _landed_unnoticed(run: Run, step: ScaleStep) -> bool:
-    """Whether a step sent a change that concerns an autoscaler, and found its number there later.
+    """Whether a step sent a change that concerns an autoscaler, and later found its count already in place.
 
-    A stale reading may have hidden that a minimum had landed. KEDA may start or stop the replicas before our request does, once
-    the step has ended or begun its pause.
+    A stale read may have hidden that a new minimum was applied. KEDA may start or stop the replicas before failover's request
+    does, once the step has ended or begun KEDA's pause.
     """
     progress = run.steps[step.id]
     if progress.intended_at is None or progress.state is not StepState.DONE:

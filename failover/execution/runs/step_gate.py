@@ -1,7 +1,7 @@
-"""Decides whether each step of a run may go, must wait or fails, and why. The runner and `status` both call `may_go`.
+"""Decides whether each step of a run may start, must wait or fails, and why. The runner and `status` both call `may_go`.
 
 The inputs are the journal and the reason why the last attempt was blocked. Guards are evaluated only on an attempt, so a
-blocked step is retried until its timeout ("patience"). A run "gives way" when another run supersedes it.
+blocked step is retried until its timeout.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -134,7 +134,7 @@ def may_go(
             continue
         needed = StepState.DONE if progress.state is not StepState.PENDING else _needed(run, step)
         if needed is StepState.FAILED:
-            answers[step.id] = _fail("needed-step-failed", "a step that it needs could not be done")
+            answers[step.id] = _fail("needed-step-failed", "skipped because a step that it depends on failed")
         elif needed is StepState.DONE:
             answer = _by_journal(run, step, progress, heard, now)
             patience_s = HURRY_S if gives_way(run) else PATIENCE_S
@@ -154,7 +154,7 @@ def _by_journal(
     """The answer as far as the journal tells: waits that have an end, too many attempts, targets that do not answer."""
     if isinstance(step, ClusterStep) and step.cluster in lost_clusters(run):
         code = "outcome-unknown" if progress.state is StepState.INTENDED else "target-lost"
-        return _fail(code, f"{step.cluster} no longer answers, and the run gives way")
+        return _fail(code, f"{step.cluster} no longer answers, and this run is being replaced by another run")
     if isinstance(step, WaitStep):
         until = wait_began(run, step) + timedelta(seconds=step.seconds)
         return GO if now >= until else _wait("wait", step.reason, until)
@@ -169,7 +169,7 @@ def _by_journal(
     limit_s = min(limit_s, HURRY_S) if gives_way(run) else limit_s
     silent_s = _silent_s(run, step, heard, now, limit_s)
     gives_up = silent_s > limit_s
-    repair = f"; `failover dns repair {zone}` repairs it later" if zone else ""
+    repair = f"; run `failover dns repair {zone}` later to correct the records" if zone else ""
     if progress.state is StepState.INTENDED:
         sentence = f"it is unknown whether the change was applied: {target_of(step)} could not be read for {silent_s:.0f} s{repair}"
         return _fail("outcome-unknown", sentence) if gives_up else GO
@@ -184,7 +184,7 @@ def _by_journal(
 
 
 def _by_guards(blocked: BlockedStep | None, patience_s: float) -> StepAnswer:
-    """The answer by what blocked the last attempt."""
+    """Decide from the refusal that blocked the step's last attempt, if any."""
     if blocked is None or blocked.refusal is None:
         return GO
     refusal = blocked.refusal
@@ -228,7 +228,7 @@ def gives_way(run: Run) -> bool:
 
 
 def lost_clusters(run: Run) -> tuple[ClusterName, ...]:
-    """Clusters that no longer answered when the run began to give way."""
+    """The clusters that were unreachable when another run superseded this one."""
     return run.abort.lost if run.abort is not None else ()
 
 
@@ -354,7 +354,7 @@ def starts_again(step: Step) -> TypeGuard[ScaleStep]:
 
 
 def _last_heard(run: Run, target: str) -> datetime | None:
-    """The last time when a target moved this run on."""
+    """The last time that a step for this cluster or zone made progress."""
     heard: datetime | None = None
     for step in run.plan.by_target.get(target, ()):
         progress = run.steps[step.id]

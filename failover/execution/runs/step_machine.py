@@ -144,9 +144,9 @@ def _close(run: Run, *, stopping: bool) -> Close | None:
 def _stopped(run: Run, abort: AbortRequested, done: int, planned: int) -> str:
     """Why the run has stopped, and what it has changed."""
     if run.plan.run_kind is RunKind.PREPARATION and abort.actor == AUTOMATION:
-        return f"needed no longer: {abort.reason}; {done} of {planned} changes were done"
+        return f"pre-scaling run no longer needed: {abort.reason}; {done} of {planned} changes were done"
     by = f"{abort.actor}: {abort.reason}" if abort.reason else abort.actor
-    dns = "its DNS changes stay" if run.dns_landed else "DNS was not changed"
+    dns = "including the DNS changes" if run.dns_landed else "DNS was not changed"
     return f"aborted by {by}; {done} of {planned} changes were done and are kept, {dns}"
 
 

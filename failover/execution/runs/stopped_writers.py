@@ -73,7 +73,7 @@ def _restarts(run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
             before=0,
             after=count,
             needs=(),
-            reason="the single writer starts again where it ran, because it cannot start elsewhere",
+            reason="restart the single writer in the cluster where it ran, because it cannot start in the planned cluster",
         )
         for cluster, count in found.items()
     ]

@@ -1,5 +1,5 @@
-"""Rebuilds each database's writer history from the journal: the promoted member, the replaced ("deposed") primaries, and the
-clusters to which failback returns the writer ("homes").
+"""Rebuilds each database's writer history from the journal: the promoted database member, the replaced primaries (`deposed`), and
+the failback destinations (`homes`).
 """
 
 from dataclasses import replace

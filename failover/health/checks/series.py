@@ -72,9 +72,9 @@ class CheckSeries:
     def finding(self, now_mono: float, fresh_s: float) -> CheckFinding:
         if now_mono - self._known_mono > fresh_s:
             why = (
-                f"the answer proves nothing ({self._unproven})"
+                f"the response to the check is inconclusive ({self._unproven})"
                 if self._unproven
-                else "no vantage has checked it lately"
+                else "no vantage has run the check recently"
             )
             return CheckFinding(state=ServiceState.UNVERIFIED, sentence=why)
         failed = [one for one in self._samples if not one.passed]
