@@ -26,7 +26,7 @@ BUSY_S = 0.1
 LEAD_S = 1.3
 """The time for planning before the verdict."""
 EARLY_WORKLOADS_MAX = 500
-"""Above this many workloads there is no early plan, because planning would take longer than `LEAD_S`."""
+"""Above this many workloads there is no early plan, because planning would not finish before the verdict."""
 LATE_S = 1.5
 """If the verdict comes later than expected by more than this, the controller plans again."""
 ZONE_FRESH_S = 0.3
@@ -39,11 +39,11 @@ class _HeadStart:
     began_mono: float
     early: EarlyPlan | None = None
     zones_read_mono: float | None = None
-    """When the reading of the zones ended. Infinite while it is under way."""
+    """When the zone reads finished. Infinite while they are in progress."""
 
 
 class OutagePlanner:
-    """`planning_s`: how long the last plan took."""
+    """Plans the response to outages, ahead of the verdict where possible. `planning_s`: how long the last plan took."""
 
     def __init__(self, context: Context, preparation: Preparation, tick_s: float) -> None:
         self._context, self._preparation, self._tick_s, self._lead_s = (
@@ -116,7 +116,7 @@ class OutagePlanner:
             sentence = (
                 f"planning again, because {changed}"
                 if changed
-                else "the plan from the confirmation still holds"
+                else "the plan made while the outage was being confirmed is still valid"
             )
             context.emit_event("plan.early", f"{outage.key}: {sentence}")
             if not changed:

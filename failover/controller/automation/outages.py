@@ -38,7 +38,7 @@ class Outage:
 
 
 def domain_of(fleet: Fleet, region: RegionName, sources: tuple[ClusterName, ...]) -> Domain:
-    """What a run is named after: the cluster, if it is the only one of several in its region to fail, and otherwise the region."""
+    """Return the domain that names the run: the cluster if it is the only one of several in its region to fail, else the region."""
     if len(sources) == 1 and sum(entry.region == region for entry in fleet.clusters) > 1:
         return Domain(kind=DomainKind.CLUSTER, name=sources[0])
     return Domain(kind=DomainKind.REGION, name=region)
@@ -84,7 +84,7 @@ class OutageFinder:
         self._settling: dict[RegionName, float] = {}
 
     def find(self, judgement: Judgement) -> list[Outage]:
-        """Outages by verdict, then regions that fail again and again without ever being confirmed to be down."""
+        """Return the confirmed outages, followed by the flapping regions."""
         found = self._convicted(judgement)
         for item in failing_regions(judgement, self._context.policy.fleet, {case.region for case in found}):
             found.append(

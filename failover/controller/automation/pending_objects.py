@@ -25,7 +25,7 @@ from failover.planner import plan as make_plan
 
 
 class PendingObjects(AutomationJob[tuple[Debt, ...]]):
-    """One run covers one application, in all clusters that need the same kind of change."""
+    """Applies pending object changes. One run covers one application, in all clusters that need the same kind of change."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context, Attempts(after_attempt=(30.0, 3600.0)))
@@ -71,9 +71,9 @@ class PendingObjects(AutomationJob[tuple[Debt, ...]]):
         plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
         clusters = ", ".join(debt.cluster for debt in pending)
         if request.renews:
-            reason = f"version {release.version}, which {deployed.by} deployed, is promoted: {clusters} gets it too"
+            reason = f"version {release.version}, which {deployed.by} deployed, is promoted: applying it to {clusters} too"
         else:
-            reason = f"{clusters} could not be asked when {deployed.by} deployed version {release.version}"
+            reason = f"{clusters} could not be reached when {deployed.by} deployed version {release.version}"
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
     async def _removal(self, pending: tuple[Debt, ...]) -> Proposal | None:
@@ -96,7 +96,7 @@ class PendingObjects(AutomationJob[tuple[Debt, ...]]):
         if deletion.application not in dict(snapshot.busy):
             await self._note_staying(deletion, plan)
         clusters = ", ".join(debt.cluster for debt in pending)
-        reason = f"{clusters} could not be asked when {deletion.by} ordered the {plan.title}"
+        reason = f"{clusters} could not be reached when {deletion.by} requested the {plan.title}"
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
     async def _note_staying(self, deletion: Deletion, plan: Plan) -> None:

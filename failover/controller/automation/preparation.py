@@ -105,7 +105,7 @@ class Preparation(AutomationJob[Suspicion]):
             if part.mode is Mode.AUTO and part.application in adding
         )
         return super().select(
-            select_applications(allowed, names, refuse("mode", "nothing is prepared for it"))
+            select_applications(allowed, names, refuse("mode", "the application is not pre-scaled"))
         )
 
     def clusters_with_unread_workloads(self) -> set[ClusterName]:
@@ -133,7 +133,7 @@ class PreparationEnd(AutomationJob[tuple[Run, ...]]):
         self._returning_at = float("-inf")
 
     def keys(self, standing: tuple[Run, ...]) -> Iterable[Hashable]:
-        """No attempt is counted: `due` looks only every `RETRY_S`."""
+        """Return no keys: this job needs no backoff, because `due` checks only every `RETRY_S`."""
         return ()
 
     def note_verdicts(self, judgement: Judgement) -> None:
@@ -149,7 +149,10 @@ class PreparationEnd(AutomationJob[tuple[Run, ...]]):
         """Yield abort requests for unfinished pre-scaling runs with a source cluster that no longer fails."""
         for run in self.context.open_runs():
             if run.plan.prepares and run.abort is None and not all(map(self._fails, run.plan.sources)):
-                yield run.id, AbortRequested(actor=AUTOMATION, reason="the suspicion has ended")
+                yield (
+                    run.id,
+                    AbortRequested(actor=AUTOMATION, reason="the suspected outage was not confirmed"),
+                )
 
     def _fails(self, cluster: ClusterName) -> bool:
         verdict = self.context.judgement.of_cluster(cluster)

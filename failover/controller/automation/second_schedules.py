@@ -55,5 +55,5 @@ class SecondSchedules(AutomationJob[ApplicationName]):
             applications=(part.plan,),
             steps=part.steps,
         )
-        reason = f"a CronJob of {name} is due in two clusters"
+        reason = f"a CronJob of {name} is active in two clusters"
         return Proposal(plan=plan, snapshot=None, reason=reason, cited=part.plan.notes)

@@ -27,14 +27,14 @@ class WayBack(Protocol):
 
 
 class AttachCommand:
-    """`way_back`: None unless the store is detached. `ends`: is set once the controller has to start anew."""
+    """Handles `store attach`. `way_back`: None unless the store is detached. `ends`: set when the controller must restart."""
 
     def __init__(self, context: Context, way_back: WayBack | None, ends: asyncio.Event) -> None:
         self._context, self._way_back, self._ends = context, way_back, ends
         self._lock = asyncio.Lock()
 
     async def attach(self, request: api.Attaching, caller: Caller) -> api.Data:
-        """Without `confirmed` it only checks. Raises UsageError, Refused, StoreError."""
+        """Request the attach, or only check it if `confirmed` is not set. Raises UsageError, Refused, StoreError."""
         context, way_back = self._context, self._way_back
         if way_back is None:
             raise UsageError(
@@ -47,7 +47,9 @@ class AttachCommand:
                     verb="store-attach", target=way_back.store, actor=caller.actor, reason=request.reason
                 )
                 await context.append([("", said)])
-                context.emit_event("store.attached", f"{caller.actor} attaches the store to {way_back.store}")
+                context.emit_event(
+                    "store.attached", f"{caller.actor} is attaching the store to {way_back.store}"
+                )
                 way_back.wanted = True
                 self._ends.set()
         return {

@@ -49,7 +49,7 @@ class CheckCommands:
         }
 
     async def notify_test(self, request: api.Trial, caller: Caller) -> api.Data:
-        """Tests notifiers as the policy names them now."""
+        """Send a test alert through the notifiers of the current policy."""
         context, ports = self._context, self._context.ports
         if ports.sender is None:
             raise UsageError("this controller sends no notifications")

@@ -91,7 +91,7 @@ def _as_meant(context: Context, release: Release) -> Release:
 
 
 def _with_registered(context: Context, release: Release) -> Release:
-    """A workload remains a webhook's server while its registration, which the manifests no longer name, has not been pruned."""
+    """Keep a workload marked as a webhook server until its registration, already removed from the manifests, is pruned."""
     deployed = context.releases.deployed.get(release.application)
     if deployed is None:
         return release
@@ -132,7 +132,7 @@ def earlier_version(context: Context, application: ApplicationName) -> Release:
     """The version before the last. Raises UsageError where there is none."""
     found = context.releases.deployed.get(application)
     if found is None or found.previous is None:
-        raise UsageError(f"no earlier version of {application} is known here")
+        raise UsageError(f"the store has no earlier version of {application}")
     return found.previous
 
 
@@ -213,7 +213,7 @@ def _last_deploy(context: Context, application: ApplicationName, version: str, a
         return
     deletion = context.releases.deletions.ordered.get(application)
     if deletion is not None and deletion.whole:
-        yield f"{deletion.by} deleted it at {deletion.at:%Y-%m-%d %H:%M} UTC"
+        yield f"{deletion.by} deleted this application at {deletion.at:%Y-%m-%d %H:%M} UTC"
         return
     if newer := [
         one for (_, name), one in context.other_versions().items() if name == application and one.newer
@@ -221,15 +221,15 @@ def _last_deploy(context: Context, application: ApplicationName, version: str, a
         runs = (
             "this version"
             if all(one.in_manifests for one in newer)
-            else "ANOTHER version, which this replaces"
+            else "ANOTHER version, which this deploy replaces"
         )
-        yield f"the clusters run {runs}: it was deployed after the store's backup"
+        yield f"the clusters run {runs}: it was deployed after the store's backup was taken"
         return
     if last.previous is not None and last.previous.version == version != wanted.version:
-        yield f"this goes back from version {last.release.version}, which {last.by} deployed at {last.at:%Y-%m-%d %H:%M} UTC"
+        yield f"this rolls back from version {last.release.version}, which {last.by} deployed at {last.at:%Y-%m-%d %H:%M} UTC"
         return
     same = "this version" if last.release.version == version else f"version {last.release.version}"
-    yield f"{last.by} deployed {same} last, at {last.at:%Y-%m-%d %H:%M} UTC"
+    yield f"last deploy: {last.by} deployed {same} at {last.at:%Y-%m-%d %H:%M} UTC"
     for deploy, undone in reverted_deploys(last.release, wanted, last.past, by=actor):
         yield sentence_of(deploy, undone)
 

@@ -23,7 +23,7 @@ MakeStore = Callable[[int, dict[str, str]], None]
 
 
 class DetachCommand:
-    """`ends` is set once the controller has to start anew, on its own store."""
+    """Handles `store detach`. `ends` is set when the controller must restart on its own store."""
 
     def __init__(
         self,
@@ -42,7 +42,7 @@ class DetachCommand:
         self._notifications, self._ends = notifications, ends
 
     async def detach(self, request: api.Detaching, caller: Caller) -> api.Data:
-        """Without `others_are_dead` it only checks. Raises UsageError, Refused, StoreError."""
+        """Detach the store, or only check if `others_are_dead` is not set. Raises UsageError, Refused, StoreError."""
         async with self._lock:
             return self._answer or await self._detach(request, caller)
 
@@ -89,7 +89,8 @@ class DetachCommand:
         if not trouble or context.leadership.lease is not None:
             yield Refusal(
                 code="quorum-stands",
-                sentence="this controller reaches etcd, or has done so within one lease: a controller acts, or will in a moment",
+                sentence="this controller reaches etcd, or did so within the last lease period: "
+                "there is a leader, or one will be elected shortly",
             )
         seen = self._inbox.hears_of_leader(context.now())
         others = [
@@ -100,9 +101,9 @@ class DetachCommand:
         if seen or others:
             yield Refusal(
                 code="leader-acts",
-                sentence="another controller acts, or has done so within the last 10 s. If it has just died, try again in a moment",
+                sentence="another controller is the leader, or was within the last 10 s. If it has just died, try again in a moment",
                 evidence=(
-                    *(f"vantage {name} reports to it" for name in seen),
-                    *(f"{name} says so" for name in others),
+                    *(f"vantage {name} reports to that leader" for name in seen),
+                    *(f"{name} reports that it is the leader" for name in others),
                 ),
             )

@@ -34,9 +34,10 @@ PLANNED = (
 async def stop_planned_runs(
     context: Context, plan: Plan, known_since: datetime | None, *, confirmed: bool, cluster_lost: bool
 ) -> bool:
-    """Stop planned runs that are in the way of the plan for an outage at their next safe point. True if there are any.
+    """Ask planned runs that block an outage's plan to stop at their next safe point. Returns True if there are any.
 
-    `known_since`: when the outage was confirmed. During a pause automation stops no person's run: a manual evacuation supersedes it.
+    `known_since`: when the outage was confirmed. During a pause, a person's run is not stopped unless it is a rebalance; a
+    manual evacuation supersedes it instead.
     """
     lost = lost_clusters(context.judgement)
     stopped = [
@@ -55,8 +56,8 @@ async def stop_planned_runs(
     if not stopped:
         return False
     what = plan.title
-    fails = "no longer serves" if confirmed else "fails again and again"
-    reason = f"{', '.join(plan.sources)} {fails}, and the {what} comes first"
+    fails = "no longer serves traffic" if confirmed else "fails again and again"
+    reason = f"{', '.join(plan.sources)} {fails}, and the {what} takes priority"
     abort = AbortRequested(actor=AUTOMATION, reason=reason, gives_way_to=what, lost=lost)
     await context.append([(run.id, abort) for run in stopped])
     for run in stopped:

@@ -30,7 +30,9 @@ def leave(context: Context, request: api.Leaving) -> api.Data:
     fleet = view_fleet(context.snapshot(), context.policy, wanted)
     runs = [] if request.gone else [*_runs_only_there(fleet, cluster)]
     if (runs or request.cascade) and not context.observed.reads(cluster):
-        runs = ["it cannot be asked now; `--gone` forgets it, if it never comes back"]
+        runs = [
+            "the cluster is unreachable; if it is permanently gone, add `--gone` to remove it from the fleet"
+        ]
     return {"needed": [*_published(fleet, cluster), *runs], "left": list(_left(context, cluster))}
 
 
@@ -38,10 +40,10 @@ def _published(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
     for application in fleet.policy.applications:
         for name in application.dns:
             if name.zone not in fleet.zones:
-                yield f"zone {name.zone} cannot be read, so {absolute_name(name.name)} may still send clients there"
+                yield f"zone {name.zone} cannot be read, so {absolute_name(name.name)} may still send clients to this cluster"
                 continue
             if cluster in clusters_behind(fleet, name):
-                yield f"{name.label} sends clients there: `failover drain {cluster}` moves them away"
+                yield f"{name.label} sends clients to this cluster: `failover drain {cluster}` moves them away"
 
 
 def _runs_only_there(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
@@ -53,7 +55,7 @@ def _runs_only_there(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
                 if (state := fleet.state(rule.cluster, workload.ref)) is not None and state.wanted
             }
             if set(states) == {cluster}:
-                yield f"{workload.ref} of {application.name} runs only there: `failover drain {cluster}` moves it away"
+                yield f"{workload.ref} of {application.name} runs only in this cluster: `failover drain {cluster}` moves it away"
 
 
 def _left(context: Context, cluster: ClusterName) -> Iterator[str]:
@@ -61,4 +63,4 @@ def _left(context: Context, cluster: ClusterName) -> Iterator[str]:
     rows = context.ledger.rows(cluster)
     for name in sorted({row.application for row in rows}):
         count = sum(row.application == name for row in rows)
-        yield f"{counted(count, 'object')} of {name} {'stays' if count == 1 else 'stay'} there."
+        yield f"{counted(count, 'object')} of {name} {'stays' if count == 1 else 'stay'} in the cluster."

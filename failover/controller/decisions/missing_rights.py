@@ -31,7 +31,10 @@ class Lacking:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeployRights:
-    """`refusal`: stops the deploy while a cluster is `lacking`. `warnings`: permissions that amount to cluster-admin."""
+    """The result of a deploy's permission check.
+
+    `refusal`: stops the deploy while a cluster is `lacking`. `warnings`: permissions that amount to cluster-admin.
+    """
 
     lacking: tuple[Lacking, ...] = ()
     refusal: Refusal | None = None
@@ -91,7 +94,7 @@ def _refusal(wanted: PlanRequest, lacking: Sequence[Lacking]) -> Refusal:
     words = " ".join(["failover deploy", *wanted.applications, *(["--previous"] if wanted.previous else [])])
     return Refusal(
         code="missing-rights",
-        sentence=f"failover lacks rights in {some(one.cluster for one in lacking)}: `{words} --grant` grants them with "
-        "your own kubeconfig",
+        sentence=f"failover lacks permissions in {some((one.cluster for one in lacking))}: "
+        f"`{words} --grant` grants them with your own kubeconfig",
         evidence=tuple(f"{some(names)}: may not {rights}" for rights, names in clusters.items()),
     )

@@ -23,14 +23,14 @@ class NameCommands:
         """Releases each record set of the name that has left the policy, in every zone. Raises Refused, UsageError."""
         context, name = self._context, absolute_name(request.name)
         if not name:
-            raise UsageError("the name is empty")
+            raise UsageError("the DNS name is empty")
         dropped = dropped_names(context.policy, context.journal.owned)
         keys = [key for key in dropped if key[1] == name]
         listed = {key: owner for key, owner in listed_names(context.policy).items() if key[1] == name}
         if listed and not keys:
             refusal = Refusal(
                 code="still-listed",
-                sentence=f"the policy lists {name}, so it stays protected: take it out of the policy first",
+                sentence=f"cannot release {name} while the policy lists it: take it out of the policy first",
                 evidence=tuple(
                     f"{owner} has {label_of(name, kind)} in zone {zone}"
                     for (zone, _, kind), owner in listed.items()
