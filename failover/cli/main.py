@@ -66,7 +66,8 @@ def _take_context(words: list[str]) -> None:
             name = name if glued else "".join(words[at + 1 : at + 2])
             if not name or any(one.partition("=")[0] == "--state" for one in words):
                 raise Stop(
-                    exit_codes.USAGE, "--context needs the name of a context, and does not go with --state"
+                    exit_codes.USAGE,
+                    "--context needs the name of a context, and cannot be combined with --state",
                 )
             del words[at : at + (1 if glued else 2)]
             os.environ[CONTEXT_VARIABLE] = name

@@ -71,7 +71,7 @@ class Rollout:
         self._layout, self._wanted, self._hellos = layout, wanted, hellos
 
     def run(self, *, only_running: bool = False) -> None:
-        """`only_running`: restart pods for their Secrets, and start nothing."""
+        """Update every cluster. `only_running`: only restart running pods whose Secrets changed, and start nothing new."""
         sites, moved = self._layout.sites, [] if only_running else moved_controllers(self._layout)
         down = [] if only_running else [one for one in sites if one in moved or not _holds_the_store(one)]
         self._change([one for one in down if one.controller])
@@ -123,7 +123,7 @@ class Rollout:
             until(
                 lambda: (
                     Wait(
-                        f"{site.name} is not restarted while another part is away. {away.sentence}",
+                        f"{site.name} is not restarted while another controller or etcd member is not ready. {away.sentence}",
                         away.details,
                     )
                     for one in others
@@ -151,7 +151,7 @@ class Rollout:
                 or hellos[site.name].get("loading")
                 or not any(one["acting"] for one in hellos.values())
             ):
-                yield f"{site.name}: its new controller does not follow the store yet, so the others stay as they are"
+                yield f"{site.name}: the restarted controller is not yet in sync with the store, so the rollout does not continue"
 
         if acted and site.workload(
             "controller"
@@ -186,7 +186,8 @@ class Rollout:
         if away := [one.name for one in survivors if not one.runs("etcd")]:
             raise Stop(
                 exit_codes.REFUSED,
-                f"etcd has no quorum without {away[0]}, so no member can be replaced: `failover runbook store-without-quorum`",
+                f"etcd has no quorum without {away[0]}, so no etcd member can be "
+                "replaced: see `failover runbook store-without-quorum`",
             )
         addresses = {one.name: one.address or {} for one in layout.controllers}
         endpoints = [
@@ -227,10 +228,10 @@ class Rollout:
         def left() -> Iterator[str]:
             for site in sites:
                 if _pods_on_volumes(site).keys() & pods[site].keys():
-                    yield f"{site.name}: its old pods have not ended"
+                    yield f"{site.name}: the old pods have not terminated yet"
                 for name, uid in site.volumes().items():
                     if claims[site].get(name) == uid:
-                        yield f"{site.name}: its old volume {name} has not gone"
+                        yield f"{site.name}: the old volume {name} has not been deleted yet"
 
         until(left, self._wanted.timeout_s)
 
@@ -258,7 +259,7 @@ def moved_controllers(layout: Layout) -> list[Site]:
 
 def peer_of(site: Site) -> tuple[str, str, int]:
     assert site.address is not None
-    return f"the member of etcd in {site.name}", site.address["host"], site.address["peerPort"]
+    return f"the etcd member in {site.name}", site.address["host"], site.address["peerPort"]
 
 
 def _holds_the_store(site: Site) -> bool:
@@ -274,7 +275,7 @@ def _has_started(pod: Data) -> bool:
 
 
 def _unready(site: Site, parts: Sequence[str], *, current: bool = True) -> Iterator[Wait]:
-    """`current`: a pod counts only if it has the present template and Secret."""
+    """Yield a wait for each pod that is missing or not ready. `current`: also require the current template and Secret."""
     outdated = {one["metadata"]["uid"] for one in site.outdated_pods()} if current else set()
     for part in parts:
         workload, pods = site.workload(part), site.pods(part)

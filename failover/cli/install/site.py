@@ -105,7 +105,7 @@ class Site:
 
     @property
     def installed(self) -> Data:
-        """The values that the cluster has."""
+        """The Helm values that are installed in the cluster."""
         return self.printed or (self.release.values if self.release else {})
 
     @property
@@ -127,7 +127,8 @@ class Site:
         if (found := wait(self.cluster.read(path))) is None:
             raise Stop(
                 exit_codes.ERROR,
-                f"{self.context}: you may not read {path.partition('?')[0]}. Let an administrator of the cluster type the same command.",
+                f"{self.context}: you may not read {path.partition('?')[0]}. Ask an "
+                "administrator of the cluster to run the same command.",
             )
         return found
 

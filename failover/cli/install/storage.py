@@ -98,8 +98,9 @@ def _resizing_obstacles(site: Site, part: str) -> Iterator[str]:
     anew = "`--restore` moves the store to new volumes of any size"
     if quantity(wanted) < quantity(_size(claim)):
         yield (
-            f"{site.name}: the volume of failover-{part} has {_size(claim)}, and cannot shrink to {wanted}. "
-            f"Keep `{part}.storage` in --values, whose files replace the earlier ones. {anew}."
+            f"{site.name}: the volume of failover-{part} has {_size(claim)}, and cannot shrink "
+            f"to {wanted}. Keep `{part}.storage` at the current size in --values, because new "
+            f"values files replace the earlier ones. {anew}."
         )
     elif quantity(wanted) > quantity(_size(claim)):
         classes = _classes(site)
@@ -137,7 +138,9 @@ def release_stateful_sets(site: Site, timeout_s: float) -> None:
         site.delete(f"{APPS}/statefulsets/failover-{part}?propagationPolicy=Orphan")
     until(
         lambda: (
-            f"{site.name}: StatefulSet failover-{one} has not gone" for one in parts if site.workload(one)
+            f"{site.name}: StatefulSet failover-{one} has not been deleted yet"
+            for one in parts
+            if site.workload(one)
         ),
         timeout_s,
     )
@@ -153,7 +156,8 @@ def unfinished_volumes(site: Site) -> Iterator[Wait]:
                 one["type"] == "FileSystemResizePending" for one in claim["status"].get("conditions", ())
             )
             yield Wait(
-                f"{site.name}: the volume of failover-{part} has {has}, and its driver has yet to make it {_size(claim)}"
+                f"{site.name}: the volume of failover-{part} has {has}, and the storage "
+                f"driver has not yet expanded it to {_size(claim)}"
                 + (f". Some drivers need a restart of pod failover-{part}-0 for that" if restart else ""),
                 partial(event_lines, site, "persistentvolumeclaim", claim),
             )
@@ -166,12 +170,15 @@ def _unusable_class(site: Site) -> Iterator[str]:
     absent = without_driver(cloud, _drivers(site))
     lacking = {name: one.driver for name, item in classes.items() for one in absent if one.serves(item)}
     if names := [name for name in classes if name not in lacking]:
-        remedy = f"It has {', '.join(names)}: give `--values {site.name}=FILE` with `storageClass: {names[0]}` in it"
+        remedy = f"The cluster has {', '.join(names)}: give `--values {site.name}=FILE` with `storageClass: {names[0]}` in it"
     else:
-        remedy = f"Install a provisioner of volumes there{f' ({cloud.page})' if cloud else ''}"
+        remedy = f"Install a volume provisioner in that cluster{f' ({cloud.page})' if cloud else ''}"
     if not chosen:
         yield f"{site.name} has no default StorageClass, and the store needs a volume. {remedy}."
     elif chosen not in classes:
         yield f"{site.name} has no StorageClass {chosen}. {remedy}."
     elif chosen in lacking:
-        yield f"{site.name}: its StorageClass {chosen} gives no volume without the driver {lacking[chosen]}. {remedy}."
+        yield (
+            f"{site.name}: its StorageClass {chosen} cannot provision volumes, because the "
+            f"driver {lacking[chosen]} is not installed. {remedy}."
+        )

@@ -31,9 +31,11 @@ KINDS = (
 
 @dataclass(kw_only=True)
 class Layout:
-    """`earlier`: the installed controllers, with their addresses where a release has them. `skipped`: regions' vantages that cannot be installed now.
+    """The clusters of an installation.
 
-    `lost`: installed controllers that a restore leaves behind, because their clusters cannot be asked.
+    `earlier`: the installed controllers, with their addresses where a release has them. `skipped`: a message for each vantage
+    that cannot be installed now. `lost`: installed controllers that a restore leaves out, because their clusters are
+    unreachable.
     """
 
     sites: list[Site] = field(default_factory=list)
@@ -53,17 +55,18 @@ def by_site(sites: Sequence[Site], given: Sequence[str], option: str) -> dict[Si
         name, _, value = ("", "", text) if Path(text).is_file() else text.rpartition("=")
         if not (chosen := [one for one in sites if name in ("", one.name, one.context)]):
             raise Stop(
-                exit_codes.USAGE, f"{option}: {name} is none of {', '.join(one.name for one in sites)}"
+                exit_codes.USAGE,
+                f"{option}: {name} is not one of the clusters {', '.join((one.name for one in sites))}",
             )
         if not value:
-            raise Stop(exit_codes.USAGE, f"{option} {text} lacks its value")
+            raise Stop(exit_codes.USAGE, f"{option} {text} is missing a value")
         for site in chosen:
             found[site].append(value)
     return found
 
 
 def survey(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> None:
-    """Fills the layout. Raises Stop, TargetError."""
+    """Inspect the clusters, and record in `layout` which get a controller or a vantage. Raises Stop, TargetError."""
     if len(set(wanted.contexts)) == 2:
         raise Stop(exit_codes.USAGE, _two_sites(place, policy, wanted.contexts))
     for context in dict.fromkeys(wanted.contexts):
@@ -72,7 +75,7 @@ def survey(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> 
         except TargetError as error:
             raise Stop(
                 exit_codes.ERROR,
-                f"{context} cannot be asked, and nothing was changed: {error}\n  {_remedy(place, policy, context)}",
+                f"cannot access context {context}, and nothing was changed: {error}\n  {_remedy(place, policy, context)}",
             ) from None
     _find_earlier(layout, place, policy, wanted)
     if wanted.restore:
@@ -95,15 +98,15 @@ def _two_sites(place: Place, policy: Policy, contexts: Sequence[str]) -> str:
     known = [one for name in policy.fleet.witnesses if (one := context_of(place, name)) not in contexts]
     command = shlex.join(("failover", "install", *dict.fromkeys(contexts), known[0] if known else "CONTEXT"))
     return (
-        "two controllers survive the loss of neither: etcd needs a majority of its members, and that is both. "
-        "Nor can one site tell the loss of the other from a cut between them.\n"
+        "two controllers cannot survive the loss of either one: etcd needs a majority of its members, which means "
+        "both. Also, neither site can tell the loss of the other from a network partition.\n"
         + (
-            f"  Name the witness too: `{command}`."
+            f"  Include the witness cluster too: `{command}`."
             if known
             else "  Add a small cluster in a third region, which runs a controller and no application: "
             f"`failover join CONTEXT --witness`, then `{command}`. See docs/guides/two-regions.md."
         )
-        + "\n  One context alone gives one controller, which dies with its cluster."
+        + "\n  Or name a single context: that installs one controller, which fails if its cluster does."
     )
 
 
@@ -121,14 +124,15 @@ def _add(layout: Layout, place: Place, policy: Policy, wanted: Installing, conte
 
 
 def identify(site: Site, place: Place, policy: Policy) -> None:
-    """Reads its release, and sets its name and region. Raises Stop, TargetError."""
+    """Read the cluster's Helm release, and set the site's name and region. Raises Stop, TargetError."""
     uid, members = wait(site.cluster.uid()), {str(one.name): one for one in policy.fleet.clusters}
     site.read_release()
     if (fleet := site.fleet()) not in ("", policy.fleet.name):
         raise Stop(
             exit_codes.REFUSED,
-            f"{site.context}: its namespace {NAMESPACE} holds the installation of fleet {fleet}, and this is {policy.fleet.name}. Nothing was changed. "
-            f"If that fleet is over: `failover uninstall {site.context} --with-data`",
+            f"{site.context}: its namespace {NAMESPACE} holds the installation of fleet {fleet}, but "
+            f"this fleet is {policy.fleet.name}. Nothing was changed. If the other fleet is no longer "
+            f"in use: `failover uninstall {site.context} --with-data`",
         )
     noted = {name: noted_in(kubeconfigs(place) / f"{name}.yaml").get("uid") for name in members}
     site.name = (
@@ -139,7 +143,7 @@ def identify(site: Site, place: Place, policy: Policy) -> None:
     if site.name not in members or noted[site.name] not in (None, uid) or not site.get(CORE):
         raise Stop(
             exit_codes.USAGE,
-            f"{site.context} is no member of fleet {policy.fleet.name}: `failover join {site.context}` makes it one",
+            f"{site.context} has not joined fleet {policy.fleet.name}: add it with `failover join {site.context}`",
         )
     site.region = members[site.name].region
 
@@ -196,18 +200,20 @@ def _choose_controllers(layout: Layout, wanted: Installing, witnesses: Sequence[
     if left := sorted(set(earlier) - set(named) - {wanted.replace}):
         raise Stop(
             exit_codes.REFUSED,
-            f"this fleet has {'a controller' if len(earlier) == 1 else 'controllers'} in {', '.join(sorted(earlier))}, and you do not name {', '.join(left)}. "
-            f"Nothing was changed. Name each; or, "
+            f"this fleet has {'a controller' if len(earlier) == 1 else 'controllers'} in "
+            f"{', '.join(sorted(earlier))}, but the command omits {', '.join(left)}. Nothing was "
+            "changed. Name the context of every controller; or, "
             + (
-                "to go on without it, first uninstall it `--with-data`."
+                "to continue without a cluster, first run `failover uninstall CONTEXT --with-data` for it."
                 if wanted.restore
-                else f"if it is lost for good, add `--replace {left[0]}`."
+                else f"if {left[0]} is lost for good, add `--replace {left[0]}`."
             ),
         )
     if wanted.replace and wanted.replace not in earlier and not earlier.keys() == named.keys():
         raise Stop(
             exit_codes.USAGE,
-            f"--replace: {wanted.replace} has no controller; {', '.join(sorted(earlier)) or 'no cluster'} has one",
+            f"--replace: {wanted.replace} has no controller; clusters with a "
+            f"controller: {', '.join(sorted(earlier)) or 'none'}",
         )
     if wanted.replace and len(earlier) >= 3 > len(named):
         raise Stop(
@@ -217,7 +223,7 @@ def _choose_controllers(layout: Layout, wanted: Installing, witnesses: Sequence[
     if wanted.replace in named and len(earlier) == 1:
         raise Stop(
             exit_codes.USAGE,
-            f"{wanted.replace} has the only store. To begin anew: `failover uninstall --with-data`",
+            f"{wanted.replace} has the only store, so it cannot be replaced. To start over: `failover uninstall --with-data`",
         )
     by_region: dict[str, Site] = {}
     for site in sorted(
@@ -229,7 +235,9 @@ def _choose_controllers(layout: Layout, wanted: Installing, witnesses: Sequence[
         where = ", ".join(f"{one.name} in {one.region}" for one in layout.sites)
         raise Stop(
             exit_codes.USAGE,
-            f"three controllers need three regions, or the loss of one takes two of them: {where}. Name a cluster of a third region, which may be a witness (`failover join CONTEXT --witness`), or one context alone.",
+            "three controllers need three regions, or the loss of one region would take down two "
+            f"controllers: {where}. Name a cluster in a third region, which may be a witness "
+            "(`failover join CONTEXT --witness`), or name only one context.",
         )
     for site in list(by_region.values())[:3]:
         site.controller = True
@@ -251,7 +259,7 @@ def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: Insta
             ).vantage = True
         except TargetError as error:
             layout.skipped.append(
-                f"The vantage of region {entry.region} is left as it is: {entry.name} cannot be asked ({error})."
+                f"The vantage of region {entry.region} was skipped: cannot access {entry.name} ({error})."
             )
 
 
@@ -259,7 +267,10 @@ def obstacles(sites: Sequence[Site], *, by_helm: bool, restores: bool) -> Iterat
     """Yield missing permissions and StorageClasses, and values that another tool has yet to apply."""
     for site in sites:
         if not by_helm and site.installed != site.values:
-            yield f"{site.name} does not have these values yet: the same command with `--print DIR` writes them. Apply them, then run it again without `--print`."
+            yield (
+                f"{site.name} does not have the required Helm values yet: the same command with `--print DIR` "
+                "writes them. Apply them, then run the command again without `--print`."
+            )
         kinds = list(KINDS if by_helm else (one for one in KINDS if one[1] in ("secrets", "pods", "leases")))
         if by_helm and site.values.get("priorityClass", {}).get("create", True):
             kinds.append(("scheduling.k8s.io", "priorityclasses", ""))
@@ -271,6 +282,9 @@ def obstacles(sites: Sequence[Site], *, by_helm: bool, restores: bool) -> Iterat
             for verb in ("get", "create", "patch", "delete")
         ]
         if lacking := wait(GrantedPermissions(site.cluster.transport).lacking(rights)):
-            yield f"{site.name}: you may not {'; '.join(in_words(lacking))}. Let an administrator of the cluster type the same command."
+            yield (
+                f"{site.name}: you may not {'; '.join(in_words(lacking))}. Ask an "
+                "administrator of the cluster to run the same command."
+            )
         elif by_helm:
             yield from storage_obstacles(site, restores=restores)

@@ -20,14 +20,14 @@ GONE_WITHIN_S = 120.0
 
 
 def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_data: bool, yes: bool) -> int:
-    """Returns the exit code. Raises Stop."""
+    """Remove failover from these contexts, after a confirmation. Returns the exit code. Raises Stop."""
     record = None
     with suppress(PolicyError):
         record = read_record(place.state, load(place.policies, elsewhere=True).policy.fleet.name)
     if not (contexts := contexts or (record.contexts if record else ())):
         raise Stop(
             exit_codes.USAGE,
-            "name the contexts: this machine has no note of an installation of these policies",
+            "name the contexts to uninstall from: this machine has no record of where these policies were installed",
         )
     with ExitStack() as stack:
         sites, silent = list[Site](), list[str]()
@@ -38,12 +38,13 @@ def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_da
                 site.name = site.installed.get("cluster", context)
                 if site.release is None and (site.printed or any(map(site.workload, WORKLOADS))):
                     silent.append(
-                        f"{site.name} keeps what it has: another tool has applied it. Remove it there; then `{uninstalling(context)}` deletes the Secrets and volumes."
+                        f"{site.name} was skipped: another tool installed failover there. Remove failover with that "
+                        f"tool; then `{uninstalling(context)}` deletes the Secrets and volumes."
                     )
                 elif site.release or (with_data and (site.fleet() or site.volumes())):
                     sites.append(site)
             except TargetError as error:
-                silent.append(f"{context} cannot be asked, and keeps what it has: {error}")
+                silent.append(f"cannot access context {context}, so nothing was removed there: {error}")
         for sentence in silent:
             render.paragraph(sentence)
         if sites:
@@ -56,23 +57,23 @@ def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_da
             for site in sites if with_data else ():
                 forget_context(place.state, fleet, site.context)
         elif not silent:
-            render.line(f"there is no release in {', '.join(contexts)}")
+            render.line(f"there is no Helm release of failover in {', '.join(contexts)}")
     return exit_codes.PARTIAL if silent else exit_codes.DONE
 
 
 def _confirm(
     place: Place, sites: Sequence[Site], record: Record | None, *, with_data: bool, yes: bool
 ) -> str:
-    """Returns the fleet."""
+    """Show what will be removed, and ask for confirmation. Returns the fleet's name."""
     fleets = sorted({one.fleet() for one in sites} - {""}) or ["unknown"]
     if len(fleets) > 1:
         raise Stop(
             exit_codes.USAGE,
-            f"these clusters have installations of {' and '.join(fleets)}: name those of one fleet",
+            f"these clusters belong to different fleets ({' and '.join(fleets)}): name the clusters of only one fleet",
         )
     names = [one.name for one in sites]
     render.paragraph(
-        f"This removes failover of fleet {fleets[0]} from {', '.join(names)}. Applications keep running."
+        f"This removes the failover installation of fleet {fleets[0]} from {', '.join(names)}. Applications keep running."
     )
     left = {one["name"] for site in sites for one in site.installed.get("controllers", ())} - set(names)
     if record is not None:  # the values of a cluster that was away may be old
@@ -97,7 +98,8 @@ def _remove(sites: Sequence[Site], *, with_data: bool) -> None:
             releases.uninstall(site.kubeconfig, site.context)
     until(
         lambda: (
-            f"{site.name}: pod {one['metadata']['name']} has not ended. If Helm did not install it, remove it where it came from."
+            f"{site.name}: pod {one['metadata']['name']} has not terminated. If Helm did "
+            "not install it, remove it with the tool that did."
             for site in sites
             for one in site.pods()
         ),
@@ -108,7 +110,9 @@ def _remove(sites: Sequence[Site], *, with_data: bool) -> None:
         for name in site.volumes():
             site.delete(f"{CORE}/persistentvolumeclaims/{name}")
     until(
-        lambda: (f"{one.name}: volume {name} has not gone" for one in emptied for name in one.volumes()),
+        lambda: (
+            f"{one.name}: volume {name} has not been deleted yet" for one in emptied for name in one.volumes()
+        ),
         GONE_WITHIN_S,
     )
     for site in emptied:

@@ -51,7 +51,7 @@ def choose_values(layout: Layout, policy: Policy, wanted: Installing, images: Ma
         if found := list(_contradictions(own, ours | dict.fromkeys(DECIDED_LATER))):
             raise Stop(
                 exit_codes.USAGE,
-                f"{site.name}: --values sets {', '.join(found)}, which `failover install` decides: take it out of the file",
+                f"{site.name}: --values sets {', '.join(found)}, which `failover install` sets itself: take it out of the file",
             )
         site.values = merged(
             _base(site, own, files_given=bool(files[site]), host="".join(hosts.get(site, [])[-1:])), ours
@@ -96,7 +96,7 @@ def _base(site: Site, own: Data, *, files_given: bool, host: str) -> Data:
     if host and not HOST.fullmatch(host := host.strip("[]")):
         raise Stop(
             exit_codes.USAGE,
-            f"--address: {host!r} is no address or host name. Ports are `service.nodePorts` in --values.",
+            f"--address: {host!r} is not an IP address or host name. To set ports, use `service.nodePorts` in --values.",
         )
     if host:
         values = merged(merged({"service": {"type": "NodePort"}}, values), {"service": {"address": host}})
@@ -138,7 +138,8 @@ def _read(file: str) -> Data:
         for key, value in data.items()
     ):
         raise Stop(
-            exit_codes.USAGE, f"--values {file} is no file of values: `failover unpack chart DIR` shows one"
+            exit_codes.USAGE,
+            f"--values {file} is not a valid Helm values file: see the example from `failover unpack chart DIR`",
         )
     return data
 

@@ -22,7 +22,7 @@ class Wait:
 
 @cache
 def tell_once(sentence: str) -> None:
-    """Several steps of one command wait for the same pods, so a sentence is remembered until the command ends."""
+    """Print a waiting message once per command, because several steps wait for the same pods."""
     render.print_message(f"  waiting: {sentence}")
 
 
@@ -43,7 +43,7 @@ def until(
             raise Stop(
                 exit_codes.ERROR,
                 "\n".join(
-                    (*_in_full(found), f"That has lasted for {waited_s:.0f} s; --timeout waits longer.")
+                    (*_in_full(found), f"Timed out after {waited_s:.0f} s; raise --timeout to wait longer.")
                 ),
             )
         for one in found if waited_s >= tell_after_s else ():

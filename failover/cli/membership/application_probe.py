@@ -30,16 +30,16 @@ FAILURES = {
     Outcome.LOCAL: "this machine cannot send a probe there",
 }
 CERTIFICATE_FAILURES = {
-    "mismatch": "the certificate is for another name",
+    "mismatch": "the certificate is for another host name",
     "has expired": "the certificate has expired",
     "CERTIFICATE_VERIFY_FAILED": "this machine does not trust the certificate; name a private CA in `caFile`",
 }
-"""By the words in OpenSSL's error."""
+"""Messages, keyed by a phrase in OpenSSL's error."""
 
 RunningByCluster = Mapping[str, Collection[Running]]
 """The workloads of one application, by cluster."""
 Routes = Mapping[str, Sequence[IngressRoute]]
-"""By cluster."""
+"""Ingress routes, by cluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -91,7 +91,7 @@ async def propose_probe(workloads: RunningByCluster, routes: Routes) -> Proposed
             return proposal
         failed.append(proposal)
     no_route = ProposedProbe(
-        findings=("found no Ingress or HTTPRoute that leads a plain GET request to these workloads",)
+        findings=("found no Ingress or HTTPRoute that routes a plain GET request to these workloads",)
     )
     return min(failed, key=lambda one: len(one.findings), default=no_route)
 
@@ -148,7 +148,7 @@ def _fields(request: RouteRequest) -> dict[str, Any]:
 async def _try(request: RouteRequest, routes: Mapping[RouteRequest, IngressRoute]) -> tuple[bool, str]:
     """Whether the request passes in one cluster, and a sentence that says where it went and what came back."""
     if (route := routes.get(request)) is None:
-        return False, "no Ingress or HTTPRoute leads this request to the application"
+        return False, "no Ingress or HTTPRoute routes this request to the application"
     if not route.addresses:
         return False, f"no address is reported for {route.source}"
     addresses = [one for one in route.addresses if is_address(one)] or route.addresses[:1]

@@ -31,13 +31,14 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
     """Take a cluster out of the fleet. Raises Stop while something needs the cluster."""
     if wanted.gone and wanted.cascade:
         raise Stop(
-            exit_codes.USAGE, "--cascade deletes objects in a cluster, and one that is --gone cannot be asked"
+            exit_codes.USAGE,
+            "--cascade cannot be combined with --gone: objects cannot be deleted from an unreachable cluster",
         )
     file = place.policies / f"cluster-{name}.yaml"
     if not file.exists():
         raise Stop(
             exit_codes.USAGE,
-            f"{file} does not exist: a cluster that another file names is taken out of the fleet there",
+            f"{file} does not exist: if another policy file defines this cluster, remove the cluster from that file",
         )
     request = api.Leaving(cluster=name, gone=wanted.gone, cascade=wanted.cascade)
     answer = command(place, api.LEAVE, request, read_only=True)
@@ -59,27 +60,29 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
     kubeconfig = kubeconfigs(place) / f"{name}.yaml"
     context = noted_in(kubeconfig).get("context", "CONTEXT")
     kubeconfig.unlink(missing_ok=True)
-    rest = "" if wanted.cascade or wanted.gone else " What runs there goes on."
+    rest = "" if wanted.cascade or wanted.gone else " Its workloads keep running."
     left = (
-        "has left the folder, and leaves the fleet with `failover policy push`"
+        "was removed from the policy folder, and leaves the fleet with `failover policy push`"
         if place.is_pushed
         else "has left the fleet"
     )
     render.line(f"{name} {left}.{rest}")
     if forget_context(place.state, fleet, context):
         remedy = (
-            "Renew them if others can get at that cluster."
+            "Rotate those credentials if others can access that cluster."
             if wanted.gone
             else f"`{uninstalling(context)}` removes the release and its Secrets."
         )
         render.paragraph(
-            f"`failover install` has put a release there. If it ran a controller, its Secrets hold the kubeconfigs and keys of the whole fleet. {remedy}",
+            "`failover install` created a Helm release in that cluster. If it ran a controller, its "
+            f"Secrets hold the kubeconfigs and keys of the whole fleet. {remedy}",
             indent="  ",
         )
     if not wanted.gone:
         ours = f"serviceaccount/{ACCOUNT} deployment/{RESPONDER[1]} service/{RESPONDER[1]}"
         render.paragraph(
-            "The cluster keeps failover's account, and the responder if `join --responder` started one. Its owner removes both:",
+            "The cluster keeps failover's service account, and the responder if `join "
+            "--responder` started one. A cluster administrator can remove both:",
             indent="  ",
         )
         render.line(f"    kubectl --context {context} --namespace failover delete --ignore-not-found {ours}")
@@ -88,9 +91,9 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
 
 
 def _delete_all(place: Place, name: str, wanted: UnjoinOptions) -> None:
-    """Delete what failover created there. Raises Stop unless that was done: the cluster stays a member then."""
+    """Delete the objects that failover created in the cluster. Raises Stop on failure, so that the cluster stays in the fleet."""
     request = api.Planning(
         kind="prune", domain=f"cluster/{name}", reason=f"{name} leaves the fleet", overrides=wanted.overrides
     )
     if (code := move(place, request, yes=wanted.yes)) != exit_codes.DONE:
-        raise Stop(code, f"{name} is still a member")
+        raise Stop(code, f"{name} is still a member of the fleet")

@@ -79,7 +79,9 @@ def read_deployed(place: Place, applications: Iterable[ApplicationName]) -> Depl
             ledger=ledger,
         )
     except (NoStore, DecodeError) as error:
-        raise Stop(exit_codes.ERROR, f"the rights that deployed objects need are unknown: {error}") from None
+        raise Stop(
+            exit_codes.ERROR, f"cannot determine the permissions that deployed objects need: {error}"
+        ) from None
 
 
 def _in_any_cluster(release: Release) -> Iterable[WantedObject]:

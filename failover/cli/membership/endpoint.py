@@ -27,12 +27,12 @@ async def way_in_of(cluster: OwnedCluster, endpoint: str) -> WayIn | None:
             return sorted_addresses([host], "", port)
         found, error = await with_resolved_name(WayIn(hostname=host, port=port))
         if not found.resolved:
-            raise LocalFault(f"{host} leads to no address: {error}")
+            raise LocalFault(f"{host} does not resolve to an address: {error}")
         return found
     namespace, _, service = endpoint.removeprefix("service/").partition("/")
     if not service:
         raise LocalFault(
-            f"{endpoint!r} is no endpoint: write service/NAMESPACE/NAME, an address or a host name"
+            f"{endpoint!r} is not a valid endpoint: write service/NAMESPACE/NAME, an address or a host name"
         )
     try:
         return await _given(cluster, namespace, service)
@@ -41,12 +41,14 @@ async def way_in_of(cluster: OwnedCluster, endpoint: str) -> WayIn | None:
 
 
 def _host_and_port(text: str) -> tuple[str, int]:
-    """Of `192.0.2.1:8443`, `[2001:db8::1]:8443`, `2001:db8::1` or `east.example.com`."""
+    """Parse `192.0.2.1:8443`, `[2001:db8::1]:8443`, `2001:db8::1` or `east.example.com`. The default port is 443."""
     if is_address(text):
         return text, 443
     match = re.fullmatch(r"\[?([^\[\]]+?)\]?(?::(\d+))?", text)
     if match is None:
-        raise LocalFault(f"{text!r} is no endpoint: write service/NAMESPACE/NAME, an address or a host name")
+        raise LocalFault(
+            f"{text!r} is not a valid endpoint: write service/NAMESPACE/NAME, an address or a host name"
+        )
     return match[1], int(match[2] or 443)
 
 
@@ -78,8 +80,8 @@ async def _given(cluster: OwnedCluster, namespace: str, service: str) -> WayIn:
     found = await cluster.way_in(namespace, service)
     if found is None:
         raise LocalFault(
-            f"the Service {namespace}/{service} gets no address from outside: only one of type LoadBalancer does, where the cluster "
-            "has load balancers"
+            f"the Service {namespace}/{service} has no external address: it must be of type "
+            "LoadBalancer, in a cluster that provides load balancers"
         )
     return (await with_resolved_name(found))[0]  # the name of a new load balancer takes minutes to resolve
 

@@ -22,7 +22,7 @@ def kubeconfigs(place: Place) -> Path:
 
 
 def noted_in(kubeconfig: Path) -> dict[str, str]:
-    """The notes of `join` in a member's kubeconfig: the cluster's `uid`, and its owner's `context`. Empty if the file is unreadable."""
+    """Read what `join` recorded in a cluster's kubeconfig: its `uid`, and the user's `context`. Empty if the file is unreadable."""
     with suppress(OSError, yaml.YAMLError, KeyError, TypeError, ValueError, IndexError):
         return dict(yaml.safe_load(kubeconfig.read_text(encoding="utf-8"))[EXTENSIONS][0]["extension"])
     return {}
@@ -45,7 +45,9 @@ def document_text(before: str, document: Mapping[str, Any], growth: Growth | Non
     spec.pop(ASSUMED, None)
     line = f"{ASSUMED}: {yaml.safe_dump(amounts, sort_keys=False, default_flow_style=True, width=1000)}"
     remark = (
-        "A guess: set it to what you can count on." if growth.guess else "They left this much when it joined."
+        "A guess: set it to what you can count on."
+        if growth.guess
+        else "This much capacity was available when the cluster joined."
     )
     lines = f"  # {growth.why}. {remark}\n  {'' if growth.certain else '# '}{line}"
     wanted = {**document, "spec": spec | ({ASSUMED: amounts} if growth.certain else {})}
@@ -64,7 +66,7 @@ def restore(file: Path, before: bytes | None) -> None:
 
 
 def write_whole(file: Path, text: str, mode: int = 0o644) -> None:
-    """Write a file whole or not at all."""
+    """Write a file atomically."""
     new = file.with_name(f".{file.name}.new")
     descriptor = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
     with os.fdopen(descriptor, "w", encoding="utf-8") as stream:
