@@ -91,14 +91,16 @@ def load(
     vantages_follow: bool = False,
     pushes: Sequence[TeamPush] = (),
 ) -> LoadResult:
-    """As `load_directory`, with warnings and manifests. `look_for_files`: also fill `missing`.
+    """Like `load_directory`, but also returns warnings and manifests.
 
-    `manifests_before`: the last good manifests. They stay in force for an application whose files are broken.
-    `render`: without it no program starts, and charts and Kustomize folders are `unrendered`.
-    `all_problems`: the PolicyError of an invalid policy names the problems of the manifests too.
-    `kinds`: also warn of misspelt kinds and fields in the manifests. `elsewhere`: the CA bundles are on another machine.
+    `look_for_files`: also fill `missing`.
+    `manifests_before`: the last good manifests, which stay in effect for an application whose files are broken.
+    `render`: runs Helm and Kustomize; without it, their folders are listed in `unrendered`.
+    `all_problems`: also include manifest problems in the PolicyError of an invalid policy.
+    `kinds`: also warn of misspelt kinds and fields in the manifests.
+    `elsewhere`: the CA bundles are on another machine.
     `vantages_follow`: the caller adds vantages and references, and then checks whether they suffice for mode `auto`.
-    `pushes`: those of teams, which are laid over the folder's applications.
+    `pushes`: team pushes to merge into the folder's applications.
     """
     with _without_collector():
         files, read = _read(directory)
@@ -259,7 +261,7 @@ def _compiled(
 def _manifests(
     parsed: Sequence[Parsed], before: Before, root: Path, render: Render | None
 ) -> LoadedManifests:
-    """The manifests of all applications, if any has some."""
+    """Reads the manifests of all applications that have a `manifests` folder."""
     applications = documents_of(parsed, ApplicationDocument)
     if all(item.document.spec.manifests is None for item in applications):
         return LoadedManifests()
@@ -321,9 +323,9 @@ def _application(marked: Marked, spec: dict[str, Any]) -> Parsed | None:
 
 
 def _read(directory: Path) -> tuple[list[Path], ReadDocuments]:
-    """The files of a directory, then those of the folders that the Fleet names, and what they hold.
+    """Reads the directory, then the folders that the Fleet names. Returns the policy files and their documents.
 
-    Files of inner folders come later: by then it is known which of these hold manifests.
+    Reads outer folders first, because their documents say which inner folders contain manifests.
     """
     read, files, reached = ReadDocuments(), list[Path](), set[Path]()
     others: list[LeftOut] = []
@@ -366,7 +368,7 @@ def _some(found: Iterator[Problem]) -> list[Problem]:
 def _refused(problems: Iterable[Problem], directory: Path) -> PolicyError:
     shown = in_order(problems)
     if len(shown) >= PROBLEMS_MAX:
-        shown.append(Problem(file=str(directory), sentence="has more problems; mend these first"))
+        shown.append(Problem(file=str(directory), sentence="has more problems; fix these first"))
     return PolicyError(shown)
 
 

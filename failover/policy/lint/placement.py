@@ -30,9 +30,12 @@ def check_placement(
         if sentence := known.no_domain(text):
             yield item.marked.problem((*path, "exclude", at), sentence)
     if one.placement and not inherited and not any(rule.weight for rule in one.placement):
-        yield item.marked.problem((*path, "placement"), "every weight is 0: nothing could be placed")
+        yield item.marked.problem((*path, "placement"), "every weight is 0, so no replicas can be placed")
     if one.standby and not any(rule.group for rule in one.placement):
-        sentence = "standby keeps replicas warm in later groups, and placement has one group only"
+        sentence = (
+            "`standby` keeps replicas running in fallback clusters (those with a "
+            "higher `group`), but placement has one group only"
+        )
         yield item.marked.problem((*path, "standby"), sentence)
     yield from _requests(item, path, one)
     yield from _kind(item, path, one)
@@ -50,15 +53,15 @@ def _kind(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
         near = (
             f"; did you mean {close!r}?"
             if close
-            else f": another kind than {', '.join(DEFAULT_KINDS)} needs `apiVersion`"
+            else f": any kind other than {', '.join(DEFAULT_KINDS)} needs `apiVersion`"
         )
-        yield item.marked.problem((*path, "kind"), f"{shown(one.kind)} is no workload by default{near}")
+        yield item.marked.problem((*path, "kind"), f"{shown(one.kind)} is not a known workload kind{near}")
     elif usual is not None and (one.api_version or usual.group).partition("/")[0] == usual.group:
         for name in sorted(one.model_fields_set & {"plural", "replicas_field"}):
-            yield item.marked.problem((*path, to_camel(name)), f"is not for a {one.kind}", key=True)
+            yield item.marked.problem((*path, to_camel(name)), f"does not apply to a {one.kind}", key=True)
     elif one.api_version.partition("/")[0] in ("apps", "batch"):
         yield item.marked.problem(
-            (*path, "kind"), f"a {one.kind} has no `scale` subresource, so it is no workload"
+            (*path, "kind"), f"a {one.kind} has no `scale` subresource, so it cannot be listed as a workload"
         )
 
 
@@ -71,7 +74,7 @@ def _entries(item: Parsed, path: PolicyPath, one: Any, known: Known) -> Iterator
         if len(ways) != 1:
             said = " and ".join(ways) or "none of them"
             yield item.marked.problem(
-                here, f"names its clusters by cluster, domain or labels: one, not {said}"
+                here, f"must set exactly one of cluster, domain and labels, but sets {said}"
             )
             continue
         if rule.max is not None and rule.max < rule.min:
@@ -83,7 +86,7 @@ def _entries(item: Parsed, path: PolicyPath, one: Any, known: Known) -> Iterator
             continue
         meant = {entry.name for entry in clusters_of(known.index, rule)}
         if not meant:
-            sentence = f"matches no cluster: none has {shown(rule.labels)}"
+            sentence = f"matches no cluster: none has the labels {shown(rule.labels)}"
             yield item.marked.problem((*here, "labels"), sentence)
         elif sentence := known.only_witnesses(meant):
             yield item.marked.problem((*here, ways[0]), sentence)
@@ -101,10 +104,10 @@ def _unknown(rule: Any, known: Known) -> str:
 
 def _covered(rule: Any, excluded_all: bool) -> str:
     if excluded_all:
-        return "matches no cluster: exclude names all of them"
+        return "matches no cluster: all clusters that it selects are listed in `exclude`"
     if rule.cluster is not None:
         return f"{rule.cluster} is listed twice"
-    return "matches no cluster that an earlier entry does not name already"
+    return "has no effect: it matches no cluster beyond those that earlier entries already select"
 
 
 def _single(item: Parsed, path: PolicyPath, one: Any, rules: tuple[PlacementRule, ...]) -> Iterator[Problem]:
@@ -113,20 +116,26 @@ def _single(item: Parsed, path: PolicyPath, one: Any, rules: tuple[PlacementRule
     )
     if single and sum(1 for rule in rules if rule.min_replicas > 0) > 1:
         yield item.marked.problem(
-            (*path, "placement"), "a single writer has a min above 0 in one cluster at most"
+            (*path, "placement"), "a single-writer workload may have a `min` above 0 in one cluster at most"
         )
     if single and (one.spread or one.standby):
         field = "spread" if one.spread else "standby"
-        yield item.marked.problem((*path, field), "a single writer runs in one cluster only")
+        yield item.marked.problem(
+            (*path, field), "cannot be set for this workload: a single writer runs in one cluster only"
+        )
 
 
 def _requests(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
     if not one.requests:
         return
     if "pods" in one.requests:
-        yield item.marked.problem((*path, "requests", "pods"), "a replica is one pod; leave pods out")
+        yield item.marked.problem(
+            (*path, "requests", "pods"), "a replica always counts as one pod; remove `pods` from `requests`"
+        )
     if not any(amount for name, amount in one.requests.items() if name != "pods"):
-        sentence = "ask for nothing, so the number of replicas that fit in a cluster is unknown"
+        sentence = (
+            "has no resource request above 0, so the number of replicas that fit in a cluster is unknown"
+        )
         yield item.marked.problem((*path, "requests"), sentence)
     yield from check_amounts(item, (*path, "requests"), one.requests, of_a_pod=True)
 
@@ -134,7 +143,7 @@ def _requests(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
 def _spreads(
     item: Parsed, path: PolicyPath, one: Any, placed: Placed, index: FleetIndex
 ) -> Iterator[Problem]:
-    """A spread that can never be satisfied is an error if it leaves replicas without a place, else a warning."""
+    """Reports spreads that can never be satisfied: as an error with `DoNotSchedule`, otherwise as a warning."""
     seen: set[str] = set()
     for at, spread in enumerate(one.spread):
         here = (*path, "spread", at)
@@ -147,12 +156,12 @@ def _spreads(
         warning = spread.when_unsatisfiable == "ScheduleAnyway"
         domains = len(index.domains_of(placed.clusters, DomainKind(spread.over)))
         if spread.at_least > domains:
-            sentence = f"asks for {spread.at_least} domains, and placement lies in {domains} ({spread.over})"
+            sentence = f"requires {spread.at_least} domains of kind {spread.over}, but the placement covers only {domains}"
             yield item.marked.problem((*here, "atLeast"), sentence, warning=warning)
         if spread.at_most is not None and spread.at_most * domains < 100:
             sentence = (
-                f"at most {spread.at_most} % in each of {domains} domains ({spread.over}) is {spread.at_most * domains} % "
-                "in all: the rest would have no place"
+                f"at most {spread.at_most} % in each of {domains} domains ({spread.over}) adds up to only "
+                f"{spread.at_most * domains} %: the remaining replicas cannot be placed within this limit"
             )
             yield item.marked.problem((*here, "atMost"), sentence, warning=warning)
 
@@ -163,7 +172,10 @@ def _prices(item: Parsed, path: PolicyPath, one: Any, placed: Placed, index: Fle
     chosen = index.chosen(placed.clusters)
     free = sorted(entry.name for entry in chosen if not entry.price)
     if free:
-        sentence = f"cost needs a price, and {', '.join(free)} {'has' if len(free) == 1 else 'have'} none"
+        sentence = (
+            "`strategy: cost` needs a `price` for every cluster, but "
+            f"{', '.join(free)} {'has' if len(free) == 1 else 'have'} none"
+        )
         yield item.marked.problem((*path, "strategy"), sentence)
 
 
@@ -173,10 +185,10 @@ def check_promise(item: Parsed, known: Known) -> Iterator[Problem]:
     if spec.survives is None or known.index is None:
         return
     if not spec.placed:
-        yield item.marked.problem(("spec", "survives"), "needs workloads")
+        yield item.marked.problem(("spec", "survives"), "needs workloads, but the application has none")
     for number, one in enumerate(spec.placed):
         found = known.index.domains_of(placed_of(known.index, one).clusters, DomainKind(spec.survives))
         if len(found) == 1:
-            sentence = f"cannot survive the loss of a {spec.survives}: it may run in {min(found)} only"
+            sentence = f"cannot survive the loss of a {spec.survives}, as `survives` requires: the workload may run in {min(found)} only"
             above = ("workloads", number) if number < len(spec.workloads) else ()
             yield item.marked.problem(("spec", *above, "placement"), sentence)

@@ -14,14 +14,14 @@ def check_schedule(item: Parsed, known: Known) -> Iterator[Problem]:
     if name == DEFAULT_SURVIVABILITY_CHECK.name and spec.job != DEFAULT_SURVIVABILITY_CHECK.job:
         yield item.marked.problem(
             ("metadata", "name"),
-            f"is reserved for the job {DEFAULT_SURVIVABILITY_CHECK.job}; choose another name for this {spec.job}",
+            f"is reserved for the job {DEFAULT_SURVIVABILITY_CHECK.job}; choose another name for this {spec.job} schedule",
         )
     yield from _times(item)
     if spec.job in ("drain", "failback"):
         yield from _domain(item, known)
     elif spec.domain:
         yield item.marked.problem(
-            ("spec", "domain"), f"a {spec.job} covers the whole fleet; remove the domain"
+            ("spec", "domain"), f"a {spec.job} job covers the whole fleet; remove the domain"
         )
 
 

@@ -24,13 +24,16 @@ def check_users(parsed: Sequence[Parsed], broken: Sequence[Marked]) -> Iterator[
         name, spec, problem_at = item.document.metadata.name, item.document.spec, item.marked.problem
         if name == "automation":
             yield problem_at(
-                ("metadata", "name"), "is the name under which the controller itself acts; choose another"
+                ("metadata", "name"),
+                "is reserved for the controller's automatic actions; choose another name",
             )
         if not spec.token_sha256:
             yield problem_at(("spec", "tokenSHA256"), "has no value")
         for digest in spec.token_sha256:
             if (holder := holders.setdefault(digest, f"user {name}")) != f"user {name}":
-                yield problem_at(("spec", "tokenSHA256"), f"is the token of {holder}: each needs its own")
+                yield problem_at(
+                    ("spec", "tokenSHA256"), f"is the token of {holder}: each user needs a separate token"
+                )
         for number, application in enumerate(spec.applications):
             if application not in applications:
                 sentence = unknown("application", application, applications)

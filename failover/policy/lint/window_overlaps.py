@@ -73,7 +73,7 @@ def _due_days(cron: str) -> bytes:
 
 @lru_cache(maxsize=1)
 def _kinds() -> tuple[int, ...]:
-    """The kind of each day."""
+    """Returns `kind_of_day` for each day of the 28 years."""
     return tuple(kind_of_day(FIRST_DAY + timedelta(days=day)) for day in range(DAYS))
 
 

@@ -1,4 +1,4 @@
-"""Checks time windows: they come due, change something, never overlap, and never begin in an hour that the clocks skip."""
+"""Checks that time windows have valid schedules, have an effect, never overlap, and never start in a skipped daylight saving hour."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -37,9 +37,9 @@ def check_windows(item: Parsed, known: Known) -> Iterator[Problem]:
         first, second, at = found
         number = next(number for number, window in sound if window is second)
         sentence = (
-            f"runs into its own next beginning ({at:%Y-%m-%d %H:%M} UTC, for example)"
+            f"is still active when it is due to start again ({at:%Y-%m-%d %H:%M} UTC, for example)"
             if first is second
-            else f"begins while {first.name} holds ({at:%Y-%m-%d %H:%M} UTC, for example): one may hold at a time"
+            else f"begins while window {first.name} is active ({at:%Y-%m-%d %H:%M} UTC, for example): windows must not overlap"
         )
         yield item.marked.problem(("spec", "windows", number), sentence)
 
@@ -53,14 +53,14 @@ def _times(item: Parsed, path: tuple[str | int, ...], one: Any) -> Iterator[Prob
             wrong = True
             yield item.marked.problem((*path, field), str(error))
     if not DURATION_MIN_S <= one.duration <= DURATION_MAX_S:
-        yield item.marked.problem((*path, "duration"), "a window holds for 1m to 7d")
+        yield item.marked.problem((*path, "duration"), "must be between 1m and 7d")
     if wrong:
         return
     gap = in_gap(Window(name=one.name, cron=one.cron, timezone=one.timezone, duration_s=one.duration))
     if gap is not None:
         sentence = (
-            f"would begin at {gap:%Y-%m-%d %H:%M}, which the clocks of {one.timezone} skip that day: "
-            "choose another time"
+            f"would begin at {gap:%Y-%m-%d %H:%M}, which does not exist in {one.timezone} "
+            "because the clocks change that day: choose another time"
         )
         yield item.marked.problem((*path, "cron"), sentence)
 
@@ -85,6 +85,8 @@ def _leaves_nothing(
         used = used or any(rule.cluster in touched for rule in rules)
         if rules and not any(weights.get(rule.cluster, rule.weight) for rule in rules):
             name = document.name or ", ".join(document.names)
-            yield item.marked.problem((*path, "weights"), f"leaves no cluster with a weight for {name}")
+            yield item.marked.problem(
+                (*path, "weights"), f"leaves no cluster with a weight above 0 for {name}"
+            )
     if not used:
         yield item.marked.problem(path, "names no cluster that a workload may use, so it changes nothing")

@@ -25,7 +25,10 @@ def check_zones(items: Sequence[Parsed]) -> Iterator[Problem]:
         yield from _zone(item)
         name, place = item.document.metadata.name, _place(item.document.spec)
         if places.setdefault(place, name) != name:
-            sentence = f"{place[0]} is the apex of zone {places[place]} already, at the same provider; their fences would conflict"
+            sentence = (
+                f"{place[0]} is the apex of zone {places[place]} already, at the same provider; the "
+                "fence records of the two DNSZone documents would conflict"
+            )
             yield item.marked.problem(("spec", "apex"), sentence)
 
 
@@ -72,20 +75,25 @@ def _zone(item: Parsed) -> Iterator[Problem]:
     for region, url in spec.cluster_endpoints.items():
         yield from _endpoint(item, ("spec", "clusterEndpoints", region), url or "-")
     if spec.listener and not LISTENER.fullmatch(spec.listener):
-        sentence = "is no ARN of a listener: `aws globalaccelerator list-listeners --region us-west-2 --accelerator-arn ARN` prints them"
+        sentence = (
+            "is not the ARN of a listener: `aws globalaccelerator list-listeners --region "
+            "us-west-2 --accelerator-arn ARN` prints the listener ARNs"
+        )
         yield item.marked.problem(("spec", "listener"), sentence)
     if 0 < len(spec.cluster_endpoints) < ARC_ENDPOINTS:
-        sentence = "lists fewer than the cluster's five endpoints: any of them may be down in an incident"
+        sentence = "lists fewer than the ARC cluster's five endpoints: list all five, because any of them may be down in an incident"
         yield item.marked.problem(("spec", "clusterEndpoints"), sentence, warning=True)
     if spec.credentials_expire:
         try:
             date.fromisoformat(spec.credentials_expire)
         except ValueError:
-            yield item.marked.problem(("spec", "credentialsExpire"), "is a date as YYYY-MM-DD")
+            yield item.marked.problem(
+                ("spec", "credentialsExpire"), "must be a date in the format YYYY-MM-DD"
+            )
 
 
 def _fields(item: Parsed) -> Iterator[Problem]:
-    """The provider's required fields are there, and no field of another provider is."""
+    """Checks that the provider's required fields are set, and that no field of another provider is."""
     spec = item.document.spec
     provider = CAPABILITIES[spec.provider]
     of_some_provider = {name for one in CAPABILITIES.values() for name in (*one.required, *one.optional)}
@@ -110,19 +118,20 @@ def _fence(item: Parsed) -> Iterator[Problem]:
     if CAPABILITIES[spec.provider].switch and spec.fence != BEST_EFFORT:
         yield item.marked.problem(
             ("spec", "fence") if spec.fence else ("spec",),
-            f"{spec.provider} compares nothing before it writes, so a controller that was frozen can still switch a member: "
-            "accept that with `fence: best-effort`",
+            f"{spec.provider} has no conditional writes, so a controller that stalled and lost its leadership "
+            "can still change the traffic routing: accept that with `fence: best-effort`",
         )
     elif CAPABILITIES[spec.provider].fence_inferred and spec.fence is None:
         yield item.marked.problem(
             ("spec",),
-            f"fence is missing: {spec.provider} does not promise to refuse a stale change. Write `fence: best-effort`, and "
-            f"`fence: selftested` once `failover dns selftest {item.document.metadata.name}` has passed",
+            f"fence is missing: {spec.provider} does not guarantee to reject a stale change from a "
+            "former leader. Write `fence: best-effort`, and `fence: selftested` once `failover dns "
+            f"selftest {item.document.metadata.name}` has passed",
         )
 
 
 def _endpoint(item: Parsed, path: tuple[str, ...], text: str) -> Iterator[Problem]:
-    """An HTTPS URL, or HTTP to this machine."""
+    """Checks that an API endpoint is an HTTPS URL, or an HTTP URL with a loopback address."""
     if not text:
         return
     try:
@@ -132,4 +141,6 @@ def _endpoint(item: Parsed, path: tuple[str, ...], text: str) -> Iterator[Proble
     except ValueError:
         host, fine = "", False
     if not host or not fine:
-        yield item.marked.problem(path, "is an https URL, or an http one of this machine (127.0.0.1)")
+        yield item.marked.problem(
+            path, "must be an https URL, or an http URL with a loopback address (127.0.0.1)"
+        )

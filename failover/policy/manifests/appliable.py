@@ -11,7 +11,7 @@ from failover.policy.manifests.reading import Written
 from failover.policy.marked import Path_
 
 _FREE = frozenset({"values", "valuesObject", "helmValues", "chartValues"})
-"""Fields of custom resources that hold values for a chart, where null takes a default away."""
+"""Fields of custom resources that hold Helm values. Nulls are kept there, because null removes a chart's default."""
 _AMOUNTS = ("limits", "requests")
 _KEYED = {
     "env": ("name",),
@@ -27,7 +27,7 @@ _UNIQUE = {
     (False, "volumes"): "give one of them another name",
     (False, "volumeMounts"): "mount one of them at another path, or join both in a projected volume",
 }
-"""Lists in which no key may repeat, by whether they are a Service's, and the remedy. `kube/apply` writes other repeats as they are."""
+"""Maps (is a Service, list field) to advice, for lists whose keys must be unique. `kube/apply` sends other duplicates unchanged."""
 _NO_BUNDLE = "Cg=="
 """A line break: Kubebuilder's placeholder for a bundle that is injected later."""
 _WITH_PODS = ("apps", "batch", "")
@@ -54,7 +54,7 @@ def appliable(ref: ObjectRef, data: dict[str, Any]) -> dict[str, Any]:
 
 
 def repeated_entries(ref: ObjectRef, written: Written) -> Iterator[Problem]:
-    """Warns of each repeated entry of a list that is left out, and refuses those that every API server refuses."""
+    """Yields a warning for each duplicate list entry that is dropped, and an error for duplicates that Kubernetes rejects."""
     if ref.group in _WITH_PODS and ref.kind != "Endpoints":
         yield from _repeated(written, ("spec",), written.get("spec"))
 
@@ -77,10 +77,10 @@ def _repeated_in(written: Written, path: Path_, items: list[Any]) -> Iterator[Pr
     for number, name in enumerate(names):
         if not name or last[name] == number:
             continue
-        twice = f"{shown(name)} stands twice"
+        twice = f"{shown(name)} is listed twice"
         if number not in kept:
             yield written.problem(
-                (*path, number), f"{twice}: this one is left out, and the last counts", warning=True
+                (*path, number), f"{twice}: this entry is ignored, and the last one is used", warning=True
             )
         elif remedy := _UNIQUE.get((written.get("kind") == "Service", field)):
             yield written.problem((*path, number), f"{twice}, which Kubernetes refuses: {remedy}")

@@ -64,9 +64,9 @@ class Assembled:
 
 
 def assemble(item: Parsed, index: FleetIndex | None, root: Path, render: Render | None) -> Assembled:
-    """Read one application's folder. `root`: the policy folder, resolved.
+    """Reads one application's folder. `root` is the resolved policy folder.
 
-    Without `index`, the fleet is invalid: the folder is only checked, and nothing that concerns clusters.
+    `index` is None if the fleet is invalid. The folder is then only validated, without the checks that need clusters.
     """
     made = Assembled(item=item, clusters=_clusters(item, index))
     reading = read_folder(made, root, render)
@@ -118,10 +118,10 @@ def _clusters(item: Parsed, index: FleetIndex | None) -> tuple[ClusterName, ...]
 
 
 def read_folder(made: Assembled, root: Path, render: Render | None) -> FileObjects | None:
-    """The objects of the folder as they are written or rendered; None where there are none to look at."""
+    """Reads or renders the folder's objects. Returns None if the folder settings are invalid or the folder was not rendered."""
     item, spec = made.item, made.item.document.spec
     if spec.namespace is not None and not namespaces.NAME.fullmatch(spec.namespace):
-        sentence = f"{shown(spec.namespace)} is no namespace: lower-case letters, digits and - (at most 63)"
+        sentence = f"{shown(spec.namespace)} is not a valid namespace: use lower-case letters, digits and - (at most 63 characters)"
         made.problems.append(item.marked.problem(namespaces.AT, sentence))
     if wrong := wrong_folder(item):
         made.problems.append(wrong)
@@ -129,7 +129,9 @@ def read_folder(made: Assembled, root: Path, render: Render | None) -> FileObjec
         return None
     marker = marker_of(folder_of(item))
     if spec.values and (marker is None or marker.name != CHART):
-        sentence = f"are for a Helm chart, and {shown(spec.manifests)} has no {CHART}: take them out"
+        sentence = (
+            f"applies only to a Helm chart, but {shown(spec.manifests)} has no {CHART}: remove `values`"
+        )
         made.problems.append(item.marked.problem(("spec", "values"), sentence, key=True))
     if marker is None:
         files, problems = files_of(item)
@@ -149,7 +151,7 @@ def read_folder(made: Assembled, root: Path, render: Render | None) -> FileObjec
 
 
 def _collect(made: Assembled, reading: FileObjects) -> bool:
-    """Take in every valid object once. Returns whether all of them could be read."""
+    """Adds each valid object to `made.written` once. Returns whether all objects could be read."""
     objects, warnings = without_server_fields(
         [one for one in reading.objects if not hooks.is_never_deployed(one)]
     )
@@ -188,19 +190,19 @@ def _take(made: Assembled, read: Read) -> None:
     if hooks.differ_by_hook_alone(first.data, read.data):
         made.written[read.ref] = replace(first, hook=hooks.joined(first.hook, read.hook))
     else:
-        sentence = f"{read.ref} stands in {first.written.place} already: keep one of them"
+        sentence = f"{read.ref} is already defined in {first.written.place}: keep one of them"
         made.problems.append(read.written.problem(("metadata", "name"), sentence))
 
 
 def _check_count(made: Assembled, count: int, *, cut_off: bool) -> None:
     at, folder = ("spec", "manifests"), made.item.document.spec.manifests
     if not count and not made.problems:
-        sentence = f"{shown(folder)} holds no object: put the manifests there, or leave manifests out"
+        sentence = f"{shown(folder)} contains no Kubernetes object: put the manifests there, or remove the `manifests` field"
         made.problems.append(made.item.marked.problem(at, sentence))
     if count > OBJECTS_MAX or (cut_off and not made.problems):
         sentence = (
-            f"{shown(folder)} holds {'more than ' if cut_off else ''}{count:,} objects, and an application has at most "
-            f"{OBJECTS_MAX:,}: split it into several applications"
+            f"{shown(folder)} holds {'more than ' if cut_off else ''}{count:,} objects, but an application "
+            f"may have at most {OBJECTS_MAX:,}: split it into several applications"
         )
         made.problems.append(made.item.marked.problem(at, sentence))
 
@@ -221,8 +223,8 @@ def _check_placement(made: Assembled, index: FleetIndex) -> None:
             made.problems.append(read.written.problem((), sentence))
         elif many and ref.kind == "StatefulSet" and spec.replicas != "each":
             sentence = (
-                f"{ref} has a single writer, and placement has a min above 0 in several clusters: list it under workloads, "
-                "with a placement of its own or `writers: many`"
+                f"{ref} is a single writer and may run in only one cluster, but placement has a min above 0 in several "
+                "clusters: list it under workloads, with a placement of its own or `writers: many`"
             )
             made.problems.append(read.written.problem((), sentence))
 
@@ -249,7 +251,9 @@ class _Bodies:
             self._clusters.append(tuple(name for name in made.clusters if name in meant))
             if domain is not None and made.clusters and not self._clusters[-1]:
                 self._refuse(
-                    number, "where", f"{one.where} has no cluster of the placement: it changes nothing"
+                    number,
+                    "where",
+                    f"{one.where} has no cluster in the application's placement, so this override has no effect",
                 )
             if one.object in names:
                 self._overrides[names[one.object]].append(number)
@@ -257,7 +261,7 @@ class _Bodies:
                 self._refuse(number, "object", _no_object(one.object, list(names)))
 
     def manifest(self, read: Read) -> Manifest:
-        """One object as its clusters get it."""
+        """Builds the `Manifest` of one object, with its per-cluster variants."""
         replicas, problems = replicas_of(read, self._scaled)
         self.problems += problems
         body = self._body(read, read.data)
@@ -287,7 +291,7 @@ class _Bodies:
     def _body(self, read: Read, data: dict[str, Any]) -> str:
         body = body_of(data, workload=read.ref.workload)
         if len(body) > BYTES_MAX // 4 and (size := len(body.encode())) > BYTES_MAX:
-            sentence = f"{read.ref} is {size / BYTES_MAX:.1f} MiB large, and a cluster takes 1 MiB: split it"
+            sentence = f"{read.ref} is {size / BYTES_MAX:.1f} MiB, but a cluster accepts at most 1 MiB per object: split it"
             self.problems.append(read.written.problem((), sentence))
         return body
 
@@ -326,7 +330,7 @@ class _Bodies:
 def _no_object(name: str, names: list[str]) -> str:
     near = closest(name, names)
     there = f"did you mean {near!r}?" if near else "write Kind/namespace/name"
-    return f"{shown(name)} is no object of the manifests: {there}"
+    return f"{shown(name)} is not an object in the manifests: {there}"
 
 
 def with_clusters(manifests: Manifests, clusters: tuple[ClusterName, ...]) -> Manifests:

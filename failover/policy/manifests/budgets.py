@@ -76,7 +76,7 @@ def _as_share(budget: Manifest, least: int, total: int) -> Manifest:
         del data["spec"]["minAvailable"]
         return canonical_json({**data, "spec": {**data["spec"], "maxUnavailable": share}})
 
-    said = f"minAvailable {least} of {total} replicas in all clusters becomes maxUnavailable {share} in each"
+    said = f"minAvailable {least} of {total} replicas in all clusters becomes maxUnavailable {share} in each cluster"
     return replace(
         budget,
         body=rewritten(budget.body),

@@ -25,7 +25,7 @@ _BUILT_IN = re.compile(
 
 
 def values_files(item: Parsed, chart: Path, root: Path) -> tuple[tuple[Path, ...], list[Problem]]:
-    """The application's values files inside `root`. A name may start at the chart or at the policy file."""
+    """Finds the application's values files inside `root`. A path may be relative to the chart or to the policy file."""
     found, problems, real = [], [], chart.resolve()
     for number, name in enumerate(item.document.spec.values):
         paths = [path for start in (real, item.folder) if (path := _file(start, name)) is not None]
@@ -38,13 +38,13 @@ def values_files(item: Parsed, chart: Path, root: Path) -> tuple[tuple[Path, ...
         else:
             near = closest(name, [path.name for path in real.glob("*") if path.suffix.lower() in SUFFIXES])
             sentence = f"there is no file {shown(name)} in {chart}; "
-            sentence += f"did you mean {near!r}?" if near else "put it there, or take it out of values"
+            sentence += f"did you mean {near!r}?" if near else "put it there, or remove it from `values`"
         problems.append(item.marked.problem(("spec", "values", number), sentence))
     return tuple(found), problems
 
 
 def _file(start: Path, name: str) -> Path | None:
-    """The file of that name, with the links of its folder followed."""
+    """Returns the file `name` relative to `start`, with symlinks in its folder path resolved, or None if it is missing."""
     try:
         path = start / name
         return path.parent.resolve() / path.name if path.is_file() else None

@@ -1,4 +1,4 @@
-"""Prepares Helm and Kustomize error output (a "complaint") for display: on one line, with secret values redacted."""
+"""Prepares Helm and Kustomize error output for display: on one line, with secret values redacted."""
 
 import re
 from collections.abc import Iterator, Sequence

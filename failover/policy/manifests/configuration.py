@@ -23,7 +23,7 @@ REPLACES_PODS = (
 def with_configuration(
     manifests: Sequence[Manifest], clusters: Sequence[ClusterName]
 ) -> tuple[Manifest, ...]:
-    """The manifests, with the mark in each pod template that uses a ConfigMap or Secret of the same manifests."""
+    """Returns the manifests with the digest annotation on each pod template that uses one of their ConfigMaps or Secrets."""
     held = {item.ref: item for item in manifests if item.ref.kind in ("ConfigMap", "Secret")}
     return tuple(
         _marked(item, held, clusters) if held and (item.ref.group, item.ref.kind) in REPLACES_PODS else item

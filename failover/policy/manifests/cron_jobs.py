@@ -36,15 +36,18 @@ def once_cron_jobs(
             found.add(item.ref)
             if clusters != 1 and "startingDeadlineSeconds" not in (json.loads(item.body).get("spec") or {}):
                 sentence = (
-                    "has no `startingDeadlineSeconds`, so a cluster that returns from an outage starts the run that it missed, although "
-                    "another cluster has made it: set one, such as 120"
+                    "has no `startingDeadlineSeconds`, so a cluster that returns from an outage starts the Job that it "
+                    "missed, although another cluster has already run it: set one, such as 120"
                 )
         elif scopes.get(item.ref) is JobScope.ONCE and len(suspended) > 1:
-            sentence = "is due where `overrides` say, and follows no move: take their `spec.suspend` out"
+            sentence = (
+                "this CronJob will not move in a failover, because `overrides` decide in which "
+                "clusters it runs: remove `spec.suspend` from the overrides"
+            )
         elif item.ref not in scopes and suspended != {True} and clusters != 1:
             sentence = (
-                "runs in every cluster of the placement, each time that it is due: say `jobs: once` or `jobs: each` in the "
-                f"Application, or `jobs: {{{item.ref.name}: once}}` for this CronJob alone"
+                "runs in every cluster of the placement at each scheduled time: set `jobs: once` or `jobs: each` in "
+                f"the Application, or `jobs: {{{item.ref.name}: once}}` for this CronJob alone"
             )
         if sentence:
             warnings.append(written[item.ref].written.problem(("kind",), sentence, warning=True))
@@ -57,7 +60,10 @@ def due_once(cron_job: Manifest) -> Manifest:
 
 
 def with_standby_pause(item: Manifest) -> Manifest:
-    """Marks a ScaledJob, or a ScaledObject that scales to zero, unless its manifest or an override has a pause of its own."""
+    """Marks a ScaledJob, or a ScaledObject that scales to zero, to be paused in standby clusters.
+
+    Skips objects whose manifest or overrides already set a pause annotation.
+    """
 
     def consumes(data: dict[str, Any]) -> bool:
         spec, notes = data.get("spec") or {}, data["metadata"].get("annotations") or {}
