@@ -115,7 +115,8 @@ class SQLiteStore:
             same = False
         if not same:
             raise StoreUnavailable(
-                f"{self._path} was deleted or replaced while it was open; put the store in place, then restart the controller"
+                f"{self._path} was deleted or replaced while it was open; make sure that the correct "
+                "store file is at that path, then restart the controller"
             )
 
     @property
@@ -164,9 +165,9 @@ class SQLiteStore:
     async def append_batch(
         self, epoch: Epoch, entries: Sequence[tuple[str, Entry]]
     ) -> tuple[JournalEntry, ...]:
-        """Append entries in one transaction. They are on disk when this returns.
+        """Appends entries in one transaction. They are on disk when this returns.
 
-        Raises StaleEpoch for an epoch that no longer acts. The lease may have expired: permits check that before a
+        Raises StaleEpoch if `epoch` is no longer the leader's. The lease may have expired: permits check that before a
         change, and the result of the last change must still be recorded afterwards.
         """
         written = await self._appends.submit((epoch, self._clock.now().wall, entries))
@@ -288,7 +289,10 @@ class SQLiteStore:
                 row = _leadership(database)
                 if row is None or row["epoch"] != lease.epoch or row["released"]:
                     holder = row["holder"] if row else "nobody"
-                    raise NotLeader(f"epoch {lease.epoch} has ended: {holder} took over", holder=holder)
+                    raise NotLeader(
+                        f"this controller's leadership (epoch {lease.epoch}) has ended: {holder} took over",
+                        holder=holder,
+                    )
                 expires = now.mono + seconds
                 database.execute(
                     "UPDATE leadership SET expires_wall = ?, expires_mono = ?",
@@ -363,7 +367,9 @@ class SQLiteStore:
         row = _leadership(database)
         if row is None or row["epoch"] != epoch or row["released"]:
             acting = f"{row['holder']} with epoch {row['epoch']}" if row and not row["released"] else "nobody"
-            raise StaleEpoch(f"epoch {epoch} no longer acts; {acting} does")
+            raise StaleEpoch(
+                f"the controller with epoch {epoch} is no longer the leader (current leader: {acting})"
+            )
 
     async def _write(self, function: Callable[[], T]) -> T:
         def write() -> T:

@@ -43,7 +43,7 @@ class SQLiteReader:
             (COPY_ID, APPLICATION_ID) if self._is_copy else (APPLICATION_ID,)
         )  # a detach marks a copy before it renames it
         if self._query("PRAGMA application_id", ())[0][0] not in marks:
-            raise NoStore(f"{self._path} is not a database of failover")
+            raise NoStore(f"{self._path} is not a failover database")
         if self._query("PRAGMA user_version", ())[0][0] > SCHEMA_VERSION:
             raise NoStore(f"{self._path} was written by a newer version of failover: run that version")
 
@@ -65,7 +65,7 @@ class SQLiteReader:
             self._query("SELECT value FROM meta WHERE key = ?", (COPY_STATE_KEY,)) if self._is_copy else []
         )
         return {
-            **({"copy": self._plain(copied[0][0], "its state")} if copied else {}),
+            **({"copy": self._plain(copied[0][0], "the local copy's sync state")} if copied else {}),
             "epoch": epoch,
             "holder": holder,
             "process": process,
@@ -114,7 +114,7 @@ class SQLiteReader:
             return json.loads(str(text))
         except (ValueError, RecursionError):
             raise NoStore(
-                f"{self._path} is damaged: {what} is no JSON; `failover audit verify` tells more"
+                f"{self._path} is damaged: {what} is not valid JSON; run `failover audit verify` for details"
             ) from None
 
     def _query(self, sql: str, arguments: tuple[Any, ...]) -> list[Any]:

@@ -28,7 +28,7 @@ def of_this_version() -> Iterator[None]:
         yield
     except (KeyError, TypeError, AttributeError, IndexError, ValueError) as error:
         sentence = f"the status was written by another version of failover, or is damaged ({error!r})"
-        raise NoStore(f"{sentence}: run that version, or start a controller of this one") from None
+        raise NoStore(f"{sentence}: use that version, or start a controller of this version") from None
 
 
 def status_in(reader: "StoreReader", now: float) -> Status:
@@ -42,7 +42,7 @@ def status_in(reader: "StoreReader", now: float) -> Status:
         raise NoStore("no controller has written a status yet; it may be warming up or standing by")
     with of_this_version():
         if document["schema"] != SCHEMA:
-            raise ValueError(f"schema {document['schema']}, this one knows {SCHEMA}")
+            raise ValueError(f"found schema {document['schema']}, expected schema {SCHEMA}")
         age_s = max(0.0, now - seconds_of(document["at"]))
         document["age_s"] = round(age_s, 1)
         document["controller"] = _controller_word(document["leader"], leader, age_s, now)
@@ -90,7 +90,10 @@ def page_in(
             )
             after = row["sequence"]
     except ValueError as error:
-        place = f"the entry after {after} of the journal cannot be read"
-        advice = "If a newer release wrote it, use that release. Otherwise `failover audit verify` checks the chain"
+        place = f"the journal entry after entry {after} cannot be read"
+        advice = (
+            "If a newer release wrote it, use that release. Otherwise run `failover "
+            "audit verify` to check the journal's hash chain"
+        )
         raise NoStore(f"{place}: {error}. {advice}") from None
     return entries

@@ -26,7 +26,8 @@ async def _open_etcd(directory: Path, clock: "Clock") -> "Store":
         return await _open_sqlite(directory, clock)
     if (address := noted_address(directory)) is None:
         raise StoreUnavailable(
-            f"{directory} has a copy of a store on etcd: start `failover run` with --store"
+            f"{directory} has a local copy of a store on etcd, but the etcd address "
+            "is unknown: start `failover run` with --store"
         )
     return await EtcdStore.open(address, directory, clock)
 

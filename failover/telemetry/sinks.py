@@ -98,7 +98,7 @@ class MetricsSink:
         self.registry = CollectorRegistry()
         self._events = Counter("failover_events", "Events by name", ["name"], registry=self.registry)
         self._pages = Counter(
-            "failover_pages", "Events that should wake somebody", ["name"], registry=self.registry
+            "failover_pages", "Events that should page the on-call operator", ["name"], registry=self.registry
         )
         for counter, names in ((self._events, EVENT_NAMES), (self._pages, PAGE_NAMES)):
             for name in names:
@@ -106,47 +106,52 @@ class MetricsSink:
         self._state = StateGauges(self.registry)
         self._survives = Gauge(
             "failover_survives",
-            "1 where the loss would be survived whole, 0 where not; absent where the outcome is unknown",
+            "1 if the fleet would fully survive the loss of the domain, 0 if not; absent if the outcome is unknown",
             ["domain"],
             registry=self.registry,
         )
         self._unknown = Gauge(
             "failover_survives_unknown",
-            "1 where the domain holds a cluster without a recent inventory, and nothing else breaks it",
+            "1 if surviving the loss of the domain is unknown: one of its clusters has "
+            "no recent inventory, and no other problem was found",
             ["domain"],
             registry=self.registry,
         )
         self._broken = LateGauge(
-            "failover_promises_broken", "Promises that the loss of some domain would break", self.registry
+            "failover_promises_broken",
+            "Number of survives objectives that would be missed after the loss of some domain",
+            self.registry,
         )
         self._unshown = LateGauge(
             "failover_promises_unshown",
-            "Promises for which it is unknown whether the loss of some domain would break them",
+            "Number of survives objectives for which it is unknown whether they would be met after the loss of some domain",
             self.registry,
         )
         self._headroom = LateGauge(
             "failover_survivability_headroom_percent",
-            "Least headroom of the tightest resource after the loss of any domain",
+            "Lowest headroom of the scarcest resource after the loss of any one domain, in percent",
             self.registry,
         )
         self._asked = LateGauge(
-            "failover_survivability_timestamp_seconds", "When that was last worked out", self.registry
+            "failover_survivability_timestamp_seconds",
+            "Unix time of the last survivability check",
+            self.registry,
         )
         self._left = Gauge(
             "failover_dns_quota_left",
-            "What is left of what a zone's provider counts; absent where it counts nothing or could not be asked",
+            "Remaining quota at a DNS zone's provider; absent if the provider has no quota or could not be queried",
             ["zone", "what"],
             registry=self.registry,
         )
         self._blind = Gauge(
             "failover_blind",
-            "1 for what cannot be seen now, and so is not protected as usual",
+            "1 for each current monitoring gap; its subject is not protected as usual",
             ["code", "subject"],
             registry=self.registry,
         )
         self._counted: dict[str, frozenset[str]] = {}
         self._last = LateGauge(
-            "failover_last_event_timestamp_seconds", "When the last event was", self.registry
+            "failover_last_event_timestamp_seconds", "Unix time of the last event", self.registry
         )
 
     def emit(self, event: TelemetryEvent) -> None:

@@ -7,27 +7,35 @@ from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 OF_DRILLS = {
     "drill_success": (
         "drill_last_success_timestamp_seconds",
-        "When it last passed; 0 if not within a year",
+        "Unix time when the drill last passed; 0 if not within a year",
         "drill",
     ),
-    "drill_outcome": ("drill_last_outcome", "1 for the outcome of the last one", "drill", "outcome"),
-    "rto_promised": ("rto_promised_seconds", "The promised time of recovery", "application"),
+    "drill_outcome": ("drill_last_outcome", "1 for the latest outcome of each drill", "drill", "outcome"),
+    "rto_promised": (
+        "rto_promised_seconds",
+        "The application's recovery time objective (rto)",
+        "application",
+    ),
     "rto_measured": ("rto_measured_seconds", "The last measured time of recovery", "application", "source"),
     "rto_predicted": (
         "rto_predicted_seconds",
-        "The detection that the measured time lacks",
+        "Predicted time to detect an outage, which the measured recovery time does not include",
         "application",
         "source",
     ),
-    "rpo_promised": ("rpo_promised_seconds", "How far a copy may be behind", "database"),
+    "rpo_promised": (
+        "rpo_promised_seconds",
+        "The database's recovery point objective (rpo): how far a standby database may lag",
+        "database",
+    ),
     "rpo_measured": (
         "rpo_measured_seconds",
-        "How far the copy was behind when it took over",
+        "How far the standby database lagged when it was promoted",
         "database",
         "source",
     ),
 }
-"""By the key of the figure: name, help and labels."""
+"""The drill gauges: the metric name, help text and labels for each key of a `FIGURES` event."""
 
 
 def _labels(what: str, name: str) -> list[str]:
@@ -42,12 +50,12 @@ class StateGauges:
         def gauge(name: str, about: str, *labels: str) -> Gauge:
             return Gauge(f"failover_{name}", about, labels, registry=registry)
 
-        self._condition = gauge(
-            "condition", "1 for each condition that holds now", "code", "subject", "severity"
-        )
+        self._condition = gauge("condition", "1 for each active condition", "code", "subject", "severity")
         self._flags = {
-            "acting": gauge("acting", "1 while this controller holds the lease and acts"),
-            "leader_known": gauge("leader_known", "1 while this controller acts, or knows of one that does"),
+            "acting": gauge("acting", "1 while this controller holds the lease and is the leader"),
+            "leader_known": gauge(
+                "leader_known", "1 while this controller is the leader, or knows of a leader"
+            ),
         }
         self._verdict = gauge(
             "cluster_verdict", "1 for the present verdict of each cluster", "cluster", "verdict"
@@ -77,11 +85,14 @@ class StateGauges:
                 "state",
             ),
             "writer": gauge(
-                "database_writer", "1 for a member that answers as a writer", "database", "member"
+                "database_writer",
+                "1 for a database member that reports that it is a writer",
+                "database",
+                "member",
             ),
             "safe_until": gauge(
                 "database_safe_until_timestamp_seconds",
-                "The copy has every write that was acknowledged before this time",
+                "Recovery point: the standby database has every write that was acknowledged before this time",
                 "database",
                 "member",
             ),

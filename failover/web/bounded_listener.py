@@ -94,7 +94,7 @@ class BoundedListener:
 
     @property
     def crowded_by(self) -> str:
-        """The address that most strangers came from, if many were turned away lately; else ""."""
+        """The address with the most rejected unauthenticated connections, if many were rejected recently; otherwise ""."""
         since, neighbour = self._crowd
         return neighbour if asyncio.get_running_loop().time() - since < CROWD_S else ""
 

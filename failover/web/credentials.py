@@ -66,7 +66,9 @@ def read_token(file: Path) -> str:
     except LocalFault:
         token = ""
     if not 0 < len(token) <= TOKEN_MAX:
-        raise LocalFault(f"{file} holds no token: it is one line, as `failover vantage-token` writes it")
+        raise LocalFault(
+            f"{file} holds no token: expected a single line, as written by `failover vantage-token`"
+        )
     return token
 
 

@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
 STILL_S = 30.0
-"""Longer than the longest stall in the largest fleet."""
+"""The health checks fail once the event loop has stalled for this long, which exceeds any normal stall in the largest fleet."""
 REQUEST_S = 1.0
 
 
@@ -23,9 +23,9 @@ class Health:
     def answer(self, path: str) -> tuple[int, str]:
         still_s = time.monotonic() - self.turned_at
         if path not in ("/livez", "/readyz"):
-            return 404, "there are /livez and /readyz"
+            return 404, "not found: use /livez or /readyz"
         if still_s > STILL_S:
-            return 503, f"the event loop has stood still for {still_s:.0f} s"
+            return 503, f"the event loop has been blocked for {still_s:.0f} s"
         return (200, "ok") if self.ready or path == "/livez" else (503, "starting")
 
 

@@ -68,7 +68,7 @@ class HeartbeatSender:
             async with session.post(url + HEARTBEAT_PATH, data=body, headers=proof, ssl=tls) as response:
                 if response.status == 200:
                     return ""
-                return f"{url} answers {response.status}: {(await response.text())[:200]}"
+                return f"{url} answers the heartbeat with HTTP {response.status}: {(await response.text())[:200]}"
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             return f"cannot reach {url}: {why_it_broke(error)}"
 

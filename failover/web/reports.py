@@ -59,9 +59,9 @@ def heartbeat_from(data: Any) -> Heartbeat:
 def _observation(item: Observation) -> Observation:
     _check_number(item.boot_id, item.sequence)
     if not (math.isfinite(item.latency_ms) and math.isfinite(item.started_age_s)):
-        raise DecodeError("latency_ms or started_age_s is no number")
+        raise DecodeError("latency_ms or started_age_s is not a finite number")
     if item.kept and not all(0 <= one <= NUMBER_MAX for one in (item.kept.succeeded, item.kept.failed)):
-        raise DecodeError("a count of a kept connection is out of range")
+        raise DecodeError("a request count of a keep-alive connection (`kept`) is out of range")
     detail = in_plain_words(item.outcome, one_line(item.detail, DETAIL_MAX))
     return item if detail is item.detail else replace(item, detail=detail)
 
@@ -69,7 +69,7 @@ def _observation(item: Observation) -> Observation:
 def _check_number(boot_id: str, sequence: int) -> None:
     """Validates `boot_id` and `sequence`, which the journal and status quote as evidence."""
     if not _ID.fullmatch(boot_id):
-        raise DecodeError("boot_id is not a word of at most 64 characters")
+        raise DecodeError("boot_id must be 1 to 64 printable ASCII characters without spaces")
     if not 0 <= sequence <= NUMBER_MAX:
         raise DecodeError("sequence is out of range")
 

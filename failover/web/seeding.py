@@ -69,7 +69,7 @@ class Seeding:
     async def _lacking(self) -> str:
         """Why the controller cannot start yet; "" once it can."""
         waiting, own = (
-            "there is no store yet: `failover install` sends one",
+            "there is no store yet: waiting for `failover install` to send the initial store",
             (self._state / FILE_NAME).exists(),
         )
         async with self._taking:
@@ -90,7 +90,10 @@ class Seeding:
         given = bearer_in(request.headers.get("Authorization", "")).encode(errors="replace")
         if request.path != SEED_PATH or not hmac.compare_digest(given, self._token.encode()):
             return web.json_response(
-                {"error": "it has no store yet: `failover install` sends one"}, status=503
+                {
+                    "error": "the controller has no store yet: it is waiting for `failover install` to send the initial store"
+                },
+                status=503,
             )
         welcome(request, "seed")
         if request.method != "PUT":
@@ -121,4 +124,4 @@ class Seeding:
                 from failover.store.etcd.copying import to_etcd
 
                 await to_etcd(file.parent, self._store, SystemClock())
-        self._log(f"a store with {head} journal entries has arrived")
+        self._log(f"received the initial store with {head} journal entries")

@@ -49,9 +49,11 @@ class ServedCertificate:
         served = self._served
         ends = f"{served.ends:%Y-%m-%d %H:%M} UTC"
         if self._refusal and time.monotonic() - self._refused_since >= PATIENCE_S:
-            return f"the renewed certificate is not served, and the old one ends on {ends}: {self._refusal}"
+            return (
+                f"the renewed certificate is not served, and the old one expires on {ends}: {self._refusal}"
+            )
         if served.ends <= now:
-            return f"the certificate {self._files[0]} ended on {ends}, so vantages do not connect"
+            return f"the certificate {self._files[0]} expired on {ends}, so vantages cannot connect"
         return _ending(self._files[0], served.begins, served.ends, now)
 
     def pages(self, now: datetime) -> bool:
@@ -78,7 +80,7 @@ def warning_of(file: Path, now: datetime, *, bundle: bool = False) -> str:
     return (
         _ending(file, *life, now)
         if life
-        else f"{file} holds no certificate that can be read, so its end is unknown"
+        else f"{file} holds no certificate that can be read, so the expiry date is unknown"
     )
 
 
@@ -105,7 +107,7 @@ def _life_of(file: Path, *, bundle: bool) -> tuple[datetime, datetime] | None:
 def _ending(file: Path, begins: datetime, ends: datetime, now: datetime) -> str:
     if not ending(ends - now, ends - begins):
         return ""
-    return f"the certificate {file} {'ended' if ends <= now else 'ends'} on {ends:%Y-%m-%d %H:%M} UTC"
+    return f"the certificate {file} {'expired' if ends <= now else 'expires'} on {ends:%Y-%m-%d %H:%M} UTC"
 
 
 def _load(certificate: Path, key: Path) -> _Pair:

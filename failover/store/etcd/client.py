@@ -119,7 +119,7 @@ class Client:
                 said = "; ".join(
                     f"{self.address.endpoints[one]} {why}" for one, why in sorted(failures.items())
                 )
-                raise NoQuorum(f"this controller cannot reach an etcd quorum ({said})")
+                raise NoQuorum(f"etcd has no quorum, or this controller cannot reach the quorum ({said})")
             await asyncio.sleep(AGAIN_S)
         raise StoreUnavailable("the store is closed")
 
