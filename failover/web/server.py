@@ -80,7 +80,7 @@ class ControllerLike(Protocol):
 CONTROLLER = web.AppKey("controller", ControllerLike)
 SHARES = web.AppKey("shares", FairShare)
 CLOCKS = web.AppKey("clocks", dict[VantageName, timedelta])
-"""How far the clock of each vantage is ahead of ours."""
+"""How far each vantage's clock is ahead of the controller's."""
 
 
 def vantage_app(controller: ControllerLike) -> web.Application:
@@ -121,7 +121,9 @@ async def _body(request: web.Request) -> bytes:
         async with asyncio.timeout(BODY_S):
             return await request.read()
     except TimeoutError:
-        raise web.HTTPRequestTimeout(text=f"the body took more than {BODY_S:.0f} s") from None
+        raise web.HTTPRequestTimeout(
+            text=f"the request body took more than {BODY_S:.0f} s to arrive"
+        ) from None
     except web.RequestPayloadError as error:
         raise web.HTTPBadRequest(text=f"the body cannot be read: {error}"[:300]) from None
 
@@ -131,7 +133,7 @@ def _read(body: bytes, read: Callable[[Any], T], what: str) -> T:
     try:
         return read(json.loads(body))
     except (ValueError, RecursionError) as error:
-        raise web.HTTPBadRequest(text=f"not a {what}: {error}"[:300]) from None
+        raise web.HTTPBadRequest(text=f"the request body is not a valid {what}: {error}"[:300]) from None
 
 
 async def _probes(request: web.Request) -> web.Response:
@@ -170,7 +172,9 @@ async def _report(request: web.Request) -> web.Response:
     def answer() -> ReportReceipt:
         report = _read(body, report_from, "report")
         if report.vantage != entry.name:
-            raise web.HTTPForbidden(text="a vantage reports for itself only")
+            raise web.HTTPForbidden(
+                text="the report names another vantage: a vantage may only report for itself"
+            )
         return ReportReceipt(
             taken=controller.receive(report),
             generation=controller.policy.generation,
@@ -206,7 +210,7 @@ async def _ping(request: web.Request) -> web.Response:
 
 async def _command(request: web.Request) -> web.Response:
     if request.content_type != "application/json":
-        raise web.HTTPUnsupportedMediaType(text="application/json only")
+        raise web.HTTPUnsupportedMediaType(text="Content-Type must be application/json")
     body = _read(await _body(request), _object, "command")
     try:
         result = await request.app[CONTROLLER].command(body)
@@ -307,15 +311,16 @@ class Listeners:
                     subject=name,
                     sentence=f"the clock of vantage {name} is {difference(ahead)} the controller's, and valid certificates may look "
                     "expired there",
-                    remedy="Set the clock that is wrong.",
+                    remedy="Check both clocks, and correct the wrong one.",
                 )
         crowd = self._vantages.crowded_by if self._vantages is not None else ""
         if crowd:
             yield Cause(
                 code="port-crowded",
                 subject=crowd,
-                sentence=f"many connections without a valid token come from {crowd}, and take places from vantages that connect anew",
-                remedy="Find out what connects from there, or let only vantages and clusters reach the port.",
+                sentence=f"many connections without a valid token come from {crowd}, and occupy "
+                "connection slots that vantages need to reconnect",
+                remedy="Find out what connects from that address, or let only vantages and clusters reach the port.",
             )
         warning = self._certificate.warning(now) if self._certificate is not None else ""
         if warning:

@@ -23,7 +23,7 @@ SHARED_S = 0.2
 
 
 class StoreReads:
-    """Each method returns JSON. They raise NoStore and StoreError."""
+    """Answers remote clients' read requests. Each method returns JSON, and may raise NoStore or StoreError."""
 
     def __init__(self, state: Path, store: Store) -> None:
         self._state, self._store = state, store

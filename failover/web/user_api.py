@@ -136,10 +136,13 @@ class UserApi:
     async def _answer(self, route: api.Route[Any], user: User, request: web.Request) -> Any:
         if (version := request.headers.get(api.VERSION_HEADER, str(api.API_VERSION))) != str(api.API_VERSION):
             raise UsageError(
-                f"this controller speaks version {api.API_VERSION} of the API, and the client {one_line(version, 20)}: use the controller's release"
+                f"this controller speaks version {api.API_VERSION} of the API, but the client uses version "
+                f"{one_line(version, 20)}: use a client of the same release as the controller"
             )
         if route is api.DEPLOYED and not user.owns_policy:
-            raise NotPermitted(f"{user.name} may not read deploys: that needs an admin of the whole fleet")
+            raise NotPermitted(
+                f"{user.name} may not read deploys: this requires the role admin for the whole fleet"
+            )
         if route.method == "GET":
             return await self._read(
                 route, user, read_request(route, known_fields(dict(request.query), route), strict=False)
@@ -150,7 +153,10 @@ class UserApi:
                 f"a change needs the header {api.REQUEST_HEADER}: 8 to 64 letters, digits, - and _"
             )
         if self._under_way[user.name] >= COMMANDS_PER_USER:
-            raise Rejection(429, f"{user.name} has {COMMANDS_PER_USER} commands under way already")
+            raise Rejection(
+                429,
+                f"too many concurrent commands: {user.name} has {COMMANDS_PER_USER} commands under way already",
+            )
         self._under_way[user.name] += 1
         try:
             fields = await body_of(request, api.SMALL_BYTES if user.role is Role.VIEWER else route.bytes_max)
@@ -215,16 +221,17 @@ async def body_of(request: web.Request, bytes_max: int) -> dict[str, Any]:
     except TimeoutError:
         raise Rejection(408, f"the request took more than {BODY_S:g} s") from None
     except (msgspec.DecodeError, web.RequestPayloadError, RecursionError) as error:
-        raise UsageError(f"the request is no JSON object: {one_line(error, 200)}") from None
+        raise UsageError(f"the request body is not a JSON object: {one_line(error, 200)}") from None
 
 
 def known_fields(fields: dict[str, Any], route: api.Route[Any]) -> dict[str, Any]:
     """The fields, if the route's request has each of them. Raises UsageError."""
     if "actor" in fields:
-        raise UsageError("a request names no actor: the token says who asks")
+        raise UsageError("a request must not set `actor`: the token identifies the user")
     if unknown := sorted(fields.keys() - route.request.__dataclass_fields__.keys()):
         raise UsageError(
-            f"`{route.name}` of this controller has no field {one_line(unknown[0], 60)!r}: the client is newer than the controller"
+            f"this controller does not support the field {one_line(unknown[0], 60)!r} in "
+            f"`{route.name}` requests: the client is newer than the controller"
         )
     return fields
 

@@ -207,7 +207,9 @@ class Vantage:
         """Queues an observation. A certificate rejected only because of a wrong clock counts as a local fault (I5)."""
         about_tls = observation.outcome is Outcome.TLS or observation.certificate is Certificate.WRONG
         if about_tls and is_off(self._ahead) and is_about_time(observation.detail):
-            detail = f"our clock is {difference(self._ahead)} the controller's: {observation.detail}"
+            detail = (
+                f"this vantage's clock is {difference(self._ahead)} the controller's: {observation.detail}"
+            )
             observation = replace(
                 observation, outcome=Outcome.LOCAL, answer=None, detail=one_line(detail, DETAIL_MAX)
             )
@@ -284,7 +286,7 @@ class Vantage:
     async def _ask(
         self, session: aiohttp.ClientSession, method: str, url: str, body: bytes | None = None
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """One request with the credentials of the moment. Compares the clocks."""
+        """Sends one request with the current credentials, and measures the clock offset from the response."""
         self._credentials.refresh()
         now = self._clock.now().wall
         headers = {
@@ -310,7 +312,9 @@ class Vantage:
     def _note(self, link: Link, sentence: str) -> None:
         sentence = one_line(sentence)
         if is_about_time(sentence):
-            sentence += f"; here it is {self._clock.now().wall:%Y-%m-%d %H:%M} UTC: is that right?"
+            sentence += (
+                f"; check this machine's clock, which shows {self._clock.now().wall:%Y-%m-%d %H:%M} UTC"
+            )
         if sentence != link.problem:
             link.problem = sentence
             self._tell(sentence or f"reporting to {link.url}")
