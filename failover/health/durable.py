@@ -1,7 +1,7 @@
 """Saves and restores what the detector must remember across a restart, such as hold-downs, past verdicts and the freeze.
 
-Votes are not saved: after a restart the detector warms up (I7). Times are saved as wall time. Within the same boot of the machine
-the monotonic clock tells how long the controller was away, so that a clock jump does not matter.
+Votes are not saved: after a restart the detector warms up (I7). Times are saved as wall time. Within the same boot of the
+machine, the monotonic clock measures how long the controller was stopped, so a clock jump does not matter.
 """
 
 from dataclasses import dataclass

@@ -210,14 +210,14 @@ def _clamp(share: float) -> float:
 
 
 def expected(policy: Policy) -> tuple[str, ...]:
-    """Sentences for `failover validate`: what the timing means with the policy's vantages."""
+    """Messages for `failover validate`: the expected detection time and false alarm rate with the policy's timing and vantages."""
     fleet, timing = policy.fleet, policy.fleet.timing
     region, outside = _weakest(fleet)
     if outside < fleet.quorum:
         return (
             (
-                f"{len(fleet.vantages)} vantages, quorum {fleet.quorum}, but only {outside} outside {region}: its outage cannot "
-                "be confirmed, so automation never moves anything away from it"
+                f"{len(fleet.vantages)} vantages, quorum {fleet.quorum}, but only {outside} outside {region}: an outage of "
+                "that region cannot be confirmed, so automation never moves anything away from it"
             ),
         )
     kinds = ", ".join(_detection(fleet, outside, silent=silent) for silent in (False, True))
@@ -227,12 +227,15 @@ def expected(policy: Policy) -> tuple[str, ...]:
     ]
     if outside == fleet.quorum:
         sentences.append(
-            f"only a quorum of vantages is outside {region}, and no spare one: `confirm` takes "
-            f"{confirm_s(timing, outside=outside, quorum=fleet.quorum):g} s there, and one silent vantage stops automation"
+            f"there are just enough vantages outside {region} for a quorum, and none to spare: `confirm` "
+            f"takes {confirm_s(timing, outside=outside, quorum=fleet.quorum):g} s there, and automatic "
+            "failover of that region is blocked if one of them stops reporting"
         )
     else:
         without = false_evacuations(timing, outside=outside - 1, quorum=fleet.quorum)
-        sentences.append(f"with one of them silent: {_figure(without)} per 1,000 region-years")
+        sentences.append(
+            f"if one of these vantages stops reporting: {_figure(without)} false evacuations per 1,000 region-years"
+        )
     return tuple(sentences)
 
 
@@ -250,16 +253,17 @@ def _detection(fleet: Fleet, outside: int, *, silent: bool) -> str:
         detection_s(fleet.timing, outside=outside, quorum=fleet.quorum, silent=silent, share=share)
         for share in (0.5, 0.99)
     )
-    how = "where it is silent" if silent else "where it refuses connections"
+    how = "if probes time out" if silent else "if connections are refused"
     return f"{usual:.1f} s ({nearly_all:.1f} s in 99 of 100 cases) {how}"
 
 
 def _rate(fleet: Fleet, region: RegionName, outside: int) -> str:
     rate = false_evacuations(fleet.timing, outside=outside, quorum=fleet.quorum)
     return (
-        f"{len(fleet.vantages)} vantages, quorum {fleet.quorum}, at least {outside} outside each region ({region} has the "
-        f"fewest): {_figure(rate)} false evacuations per 1,000 region-years, if each path fails by itself once a day for "
-        f"{BLIP_MEAN_S:g} s on average; vantages that share a network or a provider count as one"
+        f"{len(fleet.vantages)} vantages, quorum {fleet.quorum}, at least {outside} outside each region "
+        f"({region} has the fewest): expect {_figure(rate)} false evacuations per 1,000 region-years, assuming "
+        f"that each vantage's network path fails independently once a day for {BLIP_MEAN_S:g} s on average; "
+        "vantages that share a network or a provider count as one"
     )
 
 

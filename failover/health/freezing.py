@@ -1,8 +1,7 @@
 """Freezes all automation when more regions begin to fail at once than the policy allows (I6).
 
 Simultaneous failures suggest a fault in the monitoring. Regions that fail one after another do not start a freeze, nor do
-regions that traffic has already left. A "wrong" region is one that appears to fail. Only failures that a vantage has seen
-count: missing data is no evidence (I1).
+regions that traffic has already left. Only failures that a vantage has seen count: missing data is no evidence (I1).
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -20,8 +19,9 @@ from failover.model.verdict import Freeze, Judgement, Verdict, VerdictKind
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WrongRegion:
-    """A region that looks wrong. `began`: first failures of its clusters (monotonic seconds), empty while its
-    vantages vote down and have their first successes again."""
+    """A region that appears to be failing. `began`: the first failures of its clusters (monotonic seconds); empty while its
+    vantages still vote down but have begun to succeed again.
+    """
 
     reason: str
     began: tuple[float, ...]
@@ -30,9 +30,9 @@ class WrongRegion:
 def wrong_regions(
     judgement: Judgement, policy: Policy, up_votes: Mapping[ClusterName, int]
 ) -> dict[RegionName, WrongRegion]:
-    """The regions that look wrong, each with the reason. A region counts once, however many of its clusters fail.
+    """The regions that appear to be failing, each with the reason. A region counts once, however many of its clusters fail.
 
-    `up_votes`: fresh "up" votes for each cluster; an UNKNOWN cluster with one of them does not count.
+    `up_votes`: fresh "up" votes for each cluster; an UNKNOWN cluster with such a vote does not count.
     """
     region_of = policy.fleet.region_of
     found: dict[RegionName, WrongRegion] = {}
@@ -47,7 +47,7 @@ def wrong_regions(
             if verdict.confirmed:
                 victims.setdefault(region, []).append(verdict)
         elif verdict.kind is VerdictKind.UNKNOWN and not up_votes.get(cluster) and _seen_to_fail(verdict):
-            reason = f"{cluster} fails for the few vantages that report on it"
+            reason = f"probes of {cluster} fail, but too few vantages report for a verdict"
             found[region] = _with(found.get(region), verdict, reason)
     suspects = _suspects(judgement, policy, victims) if victims else {}
     for verdict in judgement.verdicts if suspects else ():
@@ -63,7 +63,7 @@ def _seen_to_fail(verdict: Verdict) -> bool:
 
 
 def _with(region: WrongRegion | None, verdict: Verdict, reason: str) -> WrongRegion:
-    """The region with one more cluster that looks wrong. The first reason stays."""
+    """The region with one more failing cluster. Keeps the first reason."""
     first = () if verdict.first_failure_mono is None else (verdict.first_failure_mono,)
     if region is None:
         return WrongRegion(reason=reason, began=first)
@@ -128,7 +128,9 @@ def _recovering(
         answers = last is not None and now.mono - last <= policy.fleet.timing.evidence_max_age_s
         undecided = verdict.kind is VerdictKind.UNKNOWN and verdict.subject.application is None
         if region is not None and region in frozen and answers and undecided and not up_votes.get(cluster):
-            found[region] = WrongRegion(reason=f"{cluster} has only begun to answer again", began=())
+            found[region] = WrongRegion(
+                reason=f"{cluster} has only just begun to answer probes again", began=()
+            )
     return found
 
 
@@ -140,9 +142,9 @@ def update_freeze(
     now: Now,
     moved_away: Collection[RegionName] = (),
 ) -> HealthState:
-    """Freezes above the limit and thaws after one evidence limit at or below it. Does nothing during warm-up.
+    """Freezes above the limit, and unfreezes after `evidence_max_age_s` at or below it. Does nothing during warm-up.
 
-    Only regions that began to fail at once start a freeze; while it lasts, every region that looks wrong counts.
+    Only regions that began to fail at once start a freeze. During a freeze, every region that appears to be failing counts.
     `moved_away`: regions that runs have moved away from; they count only if they have been healthy since.
     """
     state = note_returned(state, judgement, policy, moved_away)
@@ -160,7 +162,7 @@ def update_freeze(
     if len(at_once) > limit:
         regions = tuple(sorted(at_once))
         grounds = "; ".join(f"{region} ({wrong[region].reason})" for region in regions)
-        sentence = f"{len(regions)} regions look wrong at once and the policy allows {limit}: {grounds}"
+        sentence = f"{len(regions)} regions appear to be failing at once, and the policy's `correlatedLimit` is {limit}: {grounds}"
         since = state.freeze.since if state.freeze else now.wall
         freeze = Freeze(since=since, regions=regions, sentence=sentence)
         return structs.replace(state, freeze=freeze, calm_since_mono=None)

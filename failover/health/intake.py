@@ -28,7 +28,7 @@ class Inputs:
 
     `definitions`: the hash of each current probe definition; observations of any other definition are ignored. `reports`: the
     latest self-check of each vantage. `cordoned`: vantages that may not vote. `heartbeats`: monotonic second of each cluster's
-    newest heartbeat. `readings`: monotonic second at which the controller began its newest complete reading of each cluster.
+    newest heartbeat. `readings`: monotonic second at which the controller began its newest complete inventory of each cluster.
     `moved_away`: regions that finished runs have moved away from.
     """
 
@@ -114,7 +114,7 @@ def _still_hidden(state: HealthState, fresh: SubjectLayout) -> dict[ClusterName,
 
 
 def note_reports(state: HealthState, reports: Iterable[VantageReport]) -> HealthState:
-    """Records which vantages distrust themselves. The current failures of such a vantage are dropped (I5)."""
+    """Records which vantages failed their self-check, and discards their current probe failures (I5)."""
     suspects = dict(state.suspects)
     turned: set[VantageName] = set()
     for report in reports:

@@ -1,8 +1,8 @@
 """Finds regions that flap or fail some of their requests. Each success resets the normal confirmation, so this module adds up the
 failures of ten minutes instead.
 
-A vantage "convicts" a cluster (finds it failing) if the cluster failed repeatedly for a third of that time, while every other
-region failed less than a tenth as much. A quorum must agree, and no outside vantage may see the cluster serve well.
+A vantage finds a cluster failing if the cluster failed repeatedly for a third of that time, while every other region failed
+less than a tenth as much. A quorum must agree, and no outside vantage may see the cluster serve well.
 """
 
 from collections.abc import Collection, Iterator, Mapping

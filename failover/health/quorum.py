@@ -49,12 +49,13 @@ class Sight(Struct, frozen=True):
 class Tally(Struct, frozen=True):
     """The vote count of one signal of one subject.
 
-    `confirm_floor`: earliest possible start of the confirm clock, None while it must not run. `first_failure`: of the current
-    outage. `last_success`: newest from an outside vantage. `voting_outside`: outside vantages with a fresh vote. `up_votes`:
-    fresh "up" votes. `fresh_until`: when the count changes even without new observations. `missed_percent`: share of recent
-    outside probes that failed or were slow; 0 unless a quorum of vantages saw such probes, because one bad path is not a bad
-    data plane. `lingering_percent`: the same where at least two saw them. `sights`: in the order of the seats. `read`: the
-    controller's own reading counts in place of vantages.
+    `confirm_floor`: earliest possible start of the confirm clock, None while it must not run. `first_failure`: the start of the
+    current outage. `last_success`: the newest success from an outside vantage. `voting_outside`: outside vantages with a fresh
+    vote. `up_votes`: fresh "up" votes. `fresh_until`: when the count changes even without new observations.
+
+    `missed_percent`: share of recent outside probes that failed or were slow; 0 unless a quorum of vantages saw such probes,
+    because one bad path is not a bad data plane. `lingering_percent`: the same, if at least two vantages saw them. `sights`:
+    each vantage's view, in voter order. `read`: the controller's own inventory request replaces the votes of some vantages.
     """
 
     view: SignalView
@@ -214,8 +215,8 @@ def _confirm_floor(
 ) -> float | None:
     """The earliest possible start of the confirm clock, None while it must not run.
 
-    In a large panel with a vantage to spare it starts with the first failures: the further ones that `fall` asks for run
-    beside the confirmation. Elsewhere it starts with the "down" votes.
+    With a large quorum and a spare vantage, the clock starts with the first failures, and the remaining `fall` failures are
+    counted during the confirmation. Otherwise it starts with the "down" votes.
     """
     if not failing and not downs:
         return None
