@@ -33,7 +33,7 @@ from failover.supervision import start_task
 
 FENCE_EVERY_S = 60.0
 SILENT_AFTER_S, SILENT_FOR_S = 2.0, 30.0
-"""A cluster is silent if a reading failed after `SILENT_AFTER_S`. Commands then skip it for `SILENT_FOR_S`."""
+"""A cluster is silent if a read failed after `SILENT_AFTER_S`. Commands then skip it for `SILENT_FOR_S`."""
 ZONE_RETRY_S, ZONE_RETRIES = 5.0, 24
 """A zone that has just become unreadable is read more often, so that its page does not outlast a short failure."""
 NEVER = float("-inf")
@@ -43,9 +43,10 @@ NEEDS_A_PERSON = (LocalFault, Rejected)
 PROOF_S = 6.0
 """How much longer than an interval a watch may take to prove an inventory current."""
 READS_PER_REGION = 4
-"""Inventories read at the same time in one region. It limits memory in large fleets, and waiting for a region that is down.
+"""Concurrent inventory reads per region. Limits memory use in large fleets, and the wait for a region that is down.
 
-First readings have as many places of their own."""
+First reads have a separate limit of the same size.
+"""
 
 
 def workloads_at(policy: Policy, cluster: ClusterName) -> tuple[WorkloadRef, ...]:
@@ -58,13 +59,13 @@ def workloads_signal(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> Pro
     """An application's workload signal (W). If a workload is unreadable, gives the cause and no replicas."""
     for ref in refs if seen.unread else ():
         if why := seen.why_unread(ref):
-            return result_of(LocalFault(f"{ref} is unknown: {why}"))
+            return result_of(LocalFault(f"the state of {ref} is unknown: {why}"))
     return workloads_result(refs, seen)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectTrouble:
-    """Why the objects of an application could not be read in a cluster. `right`: the missing one, if that is the cause."""
+    """Why an application's objects could not be read in a cluster. `right`: the missing permission, if that is the cause."""
 
     sentence: str
     right: str
@@ -87,27 +88,27 @@ class ObservedFleet:
         self._ports = ports
         self.inventories: dict[ClusterName, ClusterInventory] = {}
         self.read_at: dict[ClusterName, float] = {}
-        """When the newest complete reading of each cluster by this process began (monotonic seconds)."""
+        """When this process began its latest complete read of each cluster (monotonic seconds)."""
         self.zones: dict[ZoneName, ZoneState] = {}
         self._folded: dict[ClusterName, tuple[ClusterInventory, ClusterInventory]] = {}
         """Inventories that were updated with newer workload states, each with its original, which its node counts belong to."""
         self.inventory_errors: dict[ClusterName, str] = {}
         self._silent_at: dict[ClusterName, float] = {}
-        """When the latest reading of a cluster ended without any answer (monotonic seconds)."""
+        """When the latest read of a cluster ended without any answer (monotonic seconds)."""
         self.zone_reading_s: dict[ZoneName, float] = {}
-        """How long the last successful reading of each zone took."""
+        """How long the last successful read of each zone took."""
         self.zone_errors: dict[ZoneName, str] = {}
         self.refused_clusters: set[ClusterName] = set()
         """Clusters whose last read error needs a person: credentials, permissions, a certificate or a file."""
         self.throttling: set[ClusterName] = set()
-        """Clusters whose latest reading was answered with 429."""
+        """Clusters whose latest read was answered with 429."""
         self.unfenced: set[ClusterName] = set()
         """Clusters with `fence: policy` that would not refuse a controller which no longer leads."""
         self.refused_zones: set[ZoneName] = set()
         """Like `refused_clusters`, for zones."""
         self.workload_signals: dict[Subject, WorkloadSignal] = {}
         self.object_troubles: dict[tuple[ClusterName, ApplicationName], ObjectTrouble] = {}
-        """Where the latest reading of an application's objects failed."""
+        """Where the latest read of an application's objects failed."""
         self._changed_at: dict[ZoneName, float] = {}
         self.zone_health = ZoneHealth(ports)
         self.fallbacks = Fallbacks(ports)
@@ -142,7 +143,9 @@ class ObservedFleet:
         }
         self.read_at = {name: at for name, at in self.read_at.items() if name in self._ports.clusters}
         closed = {
-            entry.name: self._ports.closed.get(entry.name, "this cluster could not be opened")
+            entry.name: self._ports.closed.get(
+                entry.name, "the controller could not set up a connection to this cluster"
+            )
             for entry in policy.fleet.clusters
             if entry.name not in self._ports.clusters
         }
@@ -221,7 +224,9 @@ class ObservedFleet:
         """Read a whole inventory; None if that fails (see `inventory_errors`). `anew`: it is no older than this call."""
         cluster = self._ports.clusters.get(name)
         if cluster is None:
-            self.inventory_errors[name] = self._ports.closed.get(name, "this cluster could not be opened")
+            self.inventory_errors[name] = self._ports.closed.get(
+                name, "the controller could not set up a connection to this cluster"
+            )
             self.refused_clusters.add(name)
             return None
         began = self._ports.clock.now().mono
@@ -259,8 +264,9 @@ class ObservedFleet:
             self.identity_mismatches.pop(name, None)
             return True
         sentence = (
-            f"the kubeconfig of {name} reaches another cluster (kube-system has UID {seen.uid}, it had {known}): its "
-            f"data is ignored and nothing is changed there; if it was rebuilt: `failover ack cluster/{name} --identity`"
+            f"the kubeconfig of {name} now points to a different cluster (kube-system has UID "
+            f"{seen.uid}, expected {known}): its data is ignored and nothing is changed there; if the "
+            f"cluster was rebuilt, run `failover ack cluster/{name} --identity`"
         )
         self.inventory_errors[name] = sentence
         if self.identity_mismatches.get(name) != seen.uid:
@@ -317,7 +323,7 @@ class ObservedFleet:
         """Reads a zone's record sets that the policy names or failover manages. None on failure (see `zone_errors`)."""
         zone = self._ports.zones.get(name)
         if zone is None:
-            self.zone_errors[name] = "the zone could not be opened"
+            self.zone_errors[name] = "the controller could not set up a connection to this zone"
             self.refused_zones.add(name)
             self.zones.pop(name, None)
             return None
@@ -350,14 +356,14 @@ class ObservedFleet:
         self._changed_at |= dict.fromkeys(names, self._ports.clock.now().mono)
 
     def zones_since_changes(self) -> dict[ZoneName, ZoneState]:
-        """The zones whose latest reading began after the latest change there: an older one shows nothing of it."""
+        """Returns the zones whose latest read began after the latest change there. An older read would not show the change."""
         changed = self._changed_at
         return {
             name: state for name, state in self.zones.items() if state.read_mono > changed.get(name, NEVER)
         }
 
     def reads(self, cluster: ClusterName) -> bool:
-        """Whether the latest reading of a cluster succeeded."""
+        """Whether the latest read of a cluster succeeded."""
         return cluster in self.read_at and cluster not in self.inventory_errors
 
     def unread(self, cluster: ClusterName, refs: Iterable[WorkloadRef]) -> dict[WorkloadRef, str]:
@@ -396,7 +402,7 @@ class ObservedFleet:
         return cluster not in self.identity_mismatches and not self.is_silent(cluster)
 
     async def refresh_all(self, policy: Policy) -> None:
-        """Read everything now, but for clusters that were silent a moment ago."""
+        """Reads everything now, except clusters that have just failed to answer."""
         clusters = [name for name in self._ports.clusters if not self.is_silent(name)]
         await self.refresh(policy, clusters, self._ports.zones)
         if self.after_refresh is not None:
@@ -404,7 +410,7 @@ class ObservedFleet:
 
     @property
     def first_readings(self) -> int:
-        """The number of clusters whose first reading has neither ended nor failed."""
+        """The number of clusters whose first read has neither finished nor failed."""
         return sum(
             name not in self.read_at and name not in self.inventory_errors for name in self._ports.clusters
         )

@@ -29,5 +29,6 @@ class OwnWrites:
             behind = state.resource_version.isdecimal() and int(state.resource_version) < version
             if behind and 0 <= began_mono - at_mono < CACHE_LAG_MAX.total_seconds():
                 raise Unavailable(
-                    f"it answers with a state of {state.ref} from before our last change", target=cluster
+                    f"the API server returns a stale version of {state.ref}, from before failover's last change",
+                    target=cluster,
                 )

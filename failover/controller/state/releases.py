@@ -244,7 +244,9 @@ class Releases:
         return list(dict.fromkeys(once))
 
     def meant(self, deploying: Collection[ApplicationName] = ()) -> tuple[Release, ...]:
-        """The release that describes each application: the intended one, the one that it is `deploying`, or else that of its manifests."""
+        """Returns the release that describes each application: the one that it is `deploying`, else the desired one, else that of
+        its manifests.
+        """
         deployed = {name: one.release for name, one in self.not_deleted().items() if name in deploying}
         return tuple((self.wanted | self.intended() | deployed).values())
 

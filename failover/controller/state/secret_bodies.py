@@ -65,14 +65,14 @@ async def require_secrets(
         return
     if others:
         raise UsageError(
-            "a Secret in your folder has other values than the pushed policy: `failover policy push` first"
+            "a Secret in your folder has different values from the pushed policy: run `failover policy push` first"
         )
     for name in () if only_shown else wanted.applications:
         for one in releases.manifests[name].objects:
             if one.withheld and await body_of(context, one.ref, one.api_version, digest_in(one.body)) is None:
                 raise UsageError(
-                    f"a push holds no values of Secrets, and no cluster has {one.ref} as it was pushed: "
-                    f"`failover deploy {name} --policies FOLDER` sends it from the folder"
+                    "a pushed policy does not include the values of Secrets, and no cluster has the pushed version of "
+                    f"{one.ref}: `failover deploy {name} --policies FOLDER` sends it from the folder"
                 )
 
 

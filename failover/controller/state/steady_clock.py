@@ -14,14 +14,14 @@ NO_JUMP = timedelta()
 
 
 class JumpFreeWallClock:
-    """`origin`: the wall time of monotonic second 0 that is in use; None before the first reading."""
+    """A wall clock that ignores jumps. `origin`: the wall time of monotonic second 0; None before the first call."""
 
     def __init__(self) -> None:
         self.origin: datetime | None = None
         self._good: tuple[Now, datetime | None] | None = None
 
     def read(self, now: Now) -> Now:
-        """The reading, with a wall time that does not jump."""
+        """Returns `now`, with a wall time that does not jump."""
         good = self._good
         if good is not None and good[0] is now and good[1] is self.origin:
             return now

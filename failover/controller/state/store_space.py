@@ -24,15 +24,15 @@ class StoreSpace:
     def refusals(self) -> Iterator[Refusal]:
         """Refuses a deploy, push or drill when the store is nearly full: it could use up the space that an evacuation needs."""
         spaces = {f"the volume of controller {name}": one for name, one in self.others.items()}
-        spaces |= {"the volume of the acting controller": self.own} if self.own else {}
+        spaces |= {"the volume of the leader": self.own} if self.own else {}
         for one in self.members:
-            spaces[f"the quota of etcd's member {one.name or one.address}"] = quota_space(
+            spaces[f"the quota of etcd member {one.name or one.address}"] = quota_space(
                 one.used_bytes, one.in_use_bytes, one.quota_bytes
             )
         full = [(what, one) for what, one in spaces.items() if one.fullness is Fullness.RESERVE]
         for what, space in full[:1]:
             sentence = (
-                f"{what} is {space.share:.0%} full, and the rest is kept for evacuations: "
-                "enlarge it first (`failover runbook store-fills`)"
+                f"{what} is {space.share:.0%} full, and the remaining space is reserved for "
+                "evacuations: enlarge it first (`failover runbook store-fills`)"
             )
             yield Refusal(code="store-full", sentence=sentence)

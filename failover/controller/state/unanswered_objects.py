@@ -72,7 +72,8 @@ def _effect(intent: Intent, state: ObjectState, *, landed: bool) -> EffectRecord
         intent=intent.id,
         step=intent.step,
         result=EffectResult.APPLIED if landed else EffectResult.UNAVAILABLE,
-        detail=f"read back after the run had ended: {'it had been applied' if landed else 'it is not there'}",
+        detail="read back after the run had ended: "
+        f"{'it had been applied' if landed else 'the change was not found in the cluster'}",
         object_uid=state.uid if landed else "",
         object_version=state.resource_version if landed else "",
     )

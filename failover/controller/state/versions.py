@@ -18,7 +18,7 @@ from failover.model.snapshot import OtherVersion
 NEVER = datetime.max.replace(tzinfo=UTC)
 OtherVersions = Mapping[tuple[ClusterName, ApplicationName], OtherVersion]
 LiveDigests = Mapping[ClusterName, tuple[tuple[OwnedObject, str], ...]]
-"""By cluster: the rows of the ledger whose object carried another digest at the last reading, each with that digest."""
+"""By cluster: the ledger rows whose live object had a different digest at the last read, each with that digest."""
 
 
 def live_digests(
