@@ -40,9 +40,9 @@ def _allowance(application: Application, detection_s: float, pods_s: float | Non
     moving_s = (pods_s or 0.0) + ttl_s if application.traffic is waits else max(pods_s or 0.0, ttl_s)
     needed_s = round(detection_s + moving_s, 1)
     holds = needed_s <= application.rto_s
-    pods = "the start of pods was never measured, and is not counted"
+    pods = "pod startup was never measured, and is not counted"
     if pods_s is not None:
-        pods = f"the start of pods {pods_s:.0f} s as last measured{', meanwhile' * (application.traffic is not waits)}"
+        pods = f"pod startup {pods_s:.0f} s as last measured{', in parallel with the TTL' * (application.traffic is not waits)}"
     return {
         "application": application.name,
         "rto_s": application.rto_s,
@@ -51,7 +51,7 @@ def _allowance(application: Application, detection_s: float, pods_s: float | Non
         "ttl_s": ttl_s,
         "needed_s": needed_s,
         "holds": holds,
-        "sentence": f"{application.name} promises an rto of {application.rto_s:g} s, {'and' if holds else 'but'} needs "
+        "sentence": f"{application.name} has an rto objective of {application.rto_s:g} s, {'and' if holds else 'but'} needs "
         f"{needed_s:g} s: detection {detection_s:.0f} s as predicted, TTL {ttl_s} s, and {pods}",
     }
 

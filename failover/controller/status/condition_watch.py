@@ -80,7 +80,7 @@ class ConditionWatch:
         )
         for key, old in before.items():
             if key not in self.conditions:
-                self._emit(ENDED, old, f"{' of '.join(filter(None, key))} is over")
+                self._emit(ENDED, old, f"condition {' of '.join(filter(None, key))} is over")
         for key, new in self.conditions.items():
             if key not in before or before[key].severity is not new.severity:
                 commands = "".join(f" `{command}`" for command in new.commands if command not in new.sentence)

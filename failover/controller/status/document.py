@@ -182,7 +182,7 @@ def _cluster(
         "name": name,
         "verdict": verdict.kind.value if verdict else "UNKNOWN",
         "since": to_plain(verdict.since) if verdict else None,
-        "sentence": verdict.sentence if verdict else "not judged yet",
+        "sentence": verdict.sentence if verdict else "no health verdict yet",
         "confirmed": bool(verdict and verdict.confirmed),
         "hold_down_until": to_plain(verdict.hold_down_until) if verdict and verdict.hold_down_until else None,
         "signals": _signals(verdict, now),
@@ -242,7 +242,7 @@ def _wall(now: Now, mono: float | None) -> datetime | None:
 
 
 def _signal_row(observed: ObservedFleet, subject: Subject, now: Now) -> dict[str, Any] | None:
-    """The latest reading of nodes or workloads (signal W). No verdict depends on it."""
+    """Returns the latest state of nodes or workloads (signal W). No verdict depends on it."""
     signal = observed.workload_signals.get(subject)
     if signal is None:
         return None

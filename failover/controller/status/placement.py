@@ -123,7 +123,9 @@ def _given(application: Application, run: Run, scaled: _Scaled) -> Iterator[_Rea
             if (row.workload, row.cluster) in scaled:
                 number = row.before - row.after
                 verb = (
-                    f"gave up {number} for" if number > 0 else f"got back {-number} that it had given up for"
+                    f"scaled down by {number} to free capacity for"
+                    if number > 0
+                    else f"scaled back up by {-number} after having freed capacity for"
                 )
                 reason = f"{verb} {part.application}"
                 yield _Reason(row.workload, row.cluster, row.before, row.after, reason, "")

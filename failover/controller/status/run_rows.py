@@ -87,7 +87,7 @@ def waits_for(run: Run, world: "ObservedFleet | None", held: BlockedReasons) -> 
             said[sentence] = said.get(sentence, 0) + 1
     if run.abort is not None and is_stopping(run):
         said = {
-            f"stops at its next safe point, for {run.abort.actor}: {run.abort.reason or 'aborted'}": 1,
+            f"stops at its next safe point, as requested by {run.abort.actor}: {run.abort.reason or 'aborted'}": 1,
             **said,
         }
     lines = [f"{sentence} ({count} changes)" if count > 1 else sentence for sentence, count in said.items()]

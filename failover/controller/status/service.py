@@ -110,7 +110,11 @@ class ServiceRows:
                 ServiceState.FAILING.value if failure else found.state.value if expected else None
             )
             place["service_reason"] = (
-                failure["sentence"] if failure else found.sentence if expected else "it is meant to be empty"
+                failure["sentence"]
+                if failure
+                else found.sentence
+                if expected
+                else "this cluster is not expected to serve the application now"
             )
             has_clients = (
                 place.get("published") or place["cluster"] in empty
@@ -128,7 +132,7 @@ class ServiceRows:
         elif not with_clients or checks.duty(name).unchecked:
             state, reason = (
                 ServiceState.UNVERIFIED,
-                checks.duty(name).unchecked or "no cluster is meant to serve it",
+                checks.duty(name).unchecked or "no cluster is expected to serve the application now",
             )
         elif unverified is not None:
             state, reason = (
@@ -149,7 +153,7 @@ class ServiceRows:
             None,
         )
         if not place["serves"] and (expected or empty):
-            return self._row(row, cluster, "verdict", "vantages agree that it is down", now)
+            return self._row(row, cluster, "verdict", "vantages agree that the application is down", now)
         if empty:
             return self._row(
                 row, cluster, "no-replica", "DNS sends clients there, and no replica is ready", now

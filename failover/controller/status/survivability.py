@@ -90,25 +90,32 @@ def sentence_of(found: Survivability) -> str:
 
 def _promises(found: Survivability) -> str:
     if found.broken:
-        return f"promises are broken: {_told(found.broken, 'would not survive the loss of')}"
+        return f"`survives` objectives are not met: {_told(found.broken, 'would not survive the loss of')}"
     if found.unshown:
         told = _told(found.unshown, "may not survive the loss of")
-        return f"promises may be broken: {told}; {_doubts(found)}"
+        return f"`survives` objectives may not be met: {told}; {_doubts(found)}"
     if idle := [f"{item.workload} of {item.application}" for item in found.idle if item.promised]:
-        return f"promises cannot be kept: {', '.join(idle[:PROMISES_TOLD])} runs in no cluster"
+        return f"`survives` objectives cannot be met: {', '.join(idle[:PROMISES_TOLD])} runs in no cluster"
     lost = [str(item.domains[0]) for item in found.outcomes if item.survives is False]
     unknown = [str(item.domains[0]) for item in found.outcomes if item.survives is None]
-    told = f"; the loss of {', '.join(unknown[:DOMAINS_TOLD])} is unknown" if unknown else ""
+    told = f"; the effect of losing {', '.join(unknown[:DOMAINS_TOLD])} is unknown" if unknown else ""
     if stuck := [one.sentence for item in found.outcomes for one in item.names if one.certain]:
-        return f"every promise holds; clients would not be moved after the loss of {', '.join(lost[:DOMAINS_TOLD])}: {stuck[0]}"
+        return (
+            "all `survives` objectives are met, but clients would not be moved after the "
+            f"loss of {', '.join(lost[:DOMAINS_TOLD])}: {stuck[0]}"
+        )
     if waiting := [one.sentence for item in found.outcomes for one in item.databases if not one.automatic]:
         return (
-            f"every promise holds; the loss of {', '.join(lost[:DOMAINS_TOLD])} needs a person: {waiting[0]}"
+            "all `survives` objectives are met, but the loss of "
+            f"{', '.join(lost[:DOMAINS_TOLD])} needs manual action: {waiting[0]}"
         )
     if lost:
-        return f"every promise holds; replicas would be missing after the loss of {', '.join(lost[:DOMAINS_TOLD])}{told}"
+        return (
+            "all `survives` objectives are met, but replicas would be missing after "
+            f"the loss of {', '.join(lost[:DOMAINS_TOLD])}{told}"
+        )
     if unknown:
-        return f"every promise holds{told}: {_doubts(found)}"
+        return f"all `survives` objectives are met{told}: {_doubts(found)}"
     return f"any one of {len(found.outcomes)} domains can be lost without missing replicas"
 
 
@@ -121,7 +128,7 @@ def _told(promises: Sequence[tuple[ApplicationName, Domain]], verb: str) -> str:
 def _doubts(found: Survivability) -> str:
     unseen = sorted({str(name) for item in found.outcomes for name in item.unseen})
     names = [one.sentence for item in found.outcomes for one in item.names if not one.certain]
-    return "; ".join([*([f"{', '.join(unseen)} could not be read lately"] if unseen else []), *names[:1]])
+    return "; ".join([*([f"{', '.join(unseen)} could not be read recently"] if unseen else []), *names[:1]])
 
 
 def event_of(found: Survivability, at: datetime) -> TelemetryEvent:
