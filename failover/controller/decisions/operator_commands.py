@@ -97,7 +97,7 @@ class CheckedPlan:
     rights: DeployRights
 
     def require_allowed(self) -> None:
-        """Raises Refused."""
+        """Raise Refused if any rule refuses the plan."""
         if self.refusals:
             raise Refused(self.refusals, command=self.command, also_overridden=self.also_overridden)
 
@@ -142,7 +142,7 @@ class Commands:
         if route.name not in self.verbs:
             raise UsageError(f"there is no command {route.name!r}; there are {', '.join(sorted(self.verbs))}")
         if not caller.actor:
-            raise UsageError("a command names the person who gives it")
+            raise UsageError("the request does not name the user who sent the command")
         if isinstance(request, api.Said):
             if problem := api.reason_problem(request.reason):
                 raise UsageError(problem)
@@ -167,7 +167,7 @@ class Commands:
         }
 
     async def survivability(self, request: api.Surviving, caller: Caller) -> api.Data:
-        """What the loss of each domain would mean now."""
+        """Compute the effect of losing each domain, from the fleet's current state."""
         await self._refresh()
         asked = [find_domain(self._context.policy.fleet, text) for text in request.domains]
         judgement = await self._judgement()
@@ -212,7 +212,7 @@ class Commands:
         try:
             plan: Plan = from_plain(Plan, request.plan)
         except DecodeError as error:
-            raise UsageError(f"this is not a plan of this version: {error}") from None
+            raise UsageError(f"this version of failover cannot read the plan: {error}") from None
         if not caller.means(request.hash, plan.hash):
             raise UsageError(
                 "this plan was edited after it was made (its hash does not match); make a new one"
@@ -229,7 +229,8 @@ class Commands:
             inside = {entry.name for entry in context.policy.fleet.clusters_in(domain)}
         if not set(plan.sources) <= inside:
             raise UsageError(
-                f"this plan names {', '.join(plan.sources)} as {plan.domain}: it was made for another fleet"
+                f"this plan lists {', '.join(plan.sources)} as the clusters of {plan.domain}, which "
+                "does not match the policy: it was made for another fleet"
             )
         taken = taken_over_by(plan, context, request_of(plan))
         require_own(caller.user, plan, taken)
@@ -433,7 +434,7 @@ class Commands:
         """Approve a waiting run, after all checks are made again."""
         run, context = self._run(request), self._context
         if run.state is not RunState.AWAITING_APPROVAL:
-            raise UsageError(f"run {run.id} is {run.state}: only a waiting run can be approved")
+            raise UsageError(f"run {run.id} is {run.state}: only a run that awaits approval can be approved")
         if not caller.means(request.hash, run.plan.hash):
             raise Refused(
                 [refuse("stale-plan", "the run's plan has changed since it was shown; review it again")]
@@ -465,7 +466,7 @@ class Commands:
             sentence = f"run {run.id} is over ({run.state}), so there is nothing to abort"
             raise Refused([Refusal(code="run-ended", sentence=sentence, evidence=(run.sentence,))])
         if run.abort is not None and gives_way(run):
-            note = f"it stops already, for {run.abort.actor}: {run.abort.reason}"
+            note = f"the run is already stopping, at the request of {run.abort.actor}: {run.abort.reason}"
             return {"run": run.id, "state": "aborting", "note": note}
         events: list[Entry] = [AbortRequested(actor=caller.actor, reason=request.reason)]
         if run.state is RunState.AWAITING_APPROVAL:
@@ -473,11 +474,11 @@ class Commands:
         note = (
             "DNS has changed already, and the abort does not undo that: the run stops at its next safe point"
             if run.dns_written
-            else "the run stops waiting. The old writer keeps its new source, and may still become a copy"
+            else "the run stops waiting. The old writer keeps its new replication source, and may still become a standby database"
             if run.role_written and run.plan.run_kind is RunKind.REJOIN
-            else "a database's member was told to change its role: the move is completed, or ends at its deadline"
+            else "a database member was already told to change its role, so the run continues until that change completes or times out"
             if run.role_written
-            else "it stops before it changes DNS"
+            else "the run stops before it changes DNS"
         )
         return await self._move(run, caller, events, state="aborting", note=note)
 

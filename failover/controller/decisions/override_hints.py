@@ -93,7 +93,9 @@ def notes_on_overrides(plan: Plan) -> list[str]:
     notes = []
     for code in plan.overrides:
         if RULES[code].firmness is Firmness.AUTOMATION:
-            notes.append(f"`--override {code}` is not needed: this rule binds automation, never a person")
+            notes.append(
+                f"`--override {code}` is not needed: this rule applies only to automation, not to manual commands"
+            )
         elif code not in plan.overridden and code not in FLAGS:  # scripts pass a flag each time
             notes.append(
                 f"`--override {code}` is not needed now: nothing in this plan is refused by that rule"

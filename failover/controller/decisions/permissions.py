@@ -32,11 +32,11 @@ RESPONDERS_KINDS = frozenset(
 
 
 def require_route(user: User, route: api.Route[Any]) -> None:
-    """Raises NotPermitted."""
+    """Raise NotPermitted unless the user's role and application limits allow this route."""
     _require_role(user, route.role, f"`{route.name}`")
     if route.fleet and user.applications:
         raise NotPermitted(
-            f"{user.name} is limited to {some(user.applications)}, and `{route.name}` concerns the whole fleet"
+            f"{user.name} is limited to {some(user.applications)}, but `{route.name}` affects the whole fleet"
         )
 
 
@@ -78,7 +78,7 @@ def as_user(context: Context, user: User, route: api.Route[Any], request: api.Re
     )
     if not (own := [name for name in user.applications if name in known]):
         raise NotPermitted(
-            f"{user.name} is limited to {some(user.applications)}, and this concerns none of them"
+            f"{user.name} is limited to {some(user.applications)}, but this command applies to none of those applications"
         )
     return replace(request, applications=own)
 
@@ -109,5 +109,5 @@ def require_no_adoption(user: User | None, plan: Plan, policy: Policy) -> None:
 def _require_among(user: User, applications: Iterable[str]) -> None:
     if others := sorted(set(applications) - set(user.applications)):
         raise NotPermitted(
-            f"{user.name} is limited to {some(user.applications)}, and this would also concern {some(others)}"
+            f"{user.name} is limited to {some(user.applications)}, but this command would also affect {some(others)}"
         )

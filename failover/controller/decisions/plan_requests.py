@@ -22,14 +22,17 @@ from failover.policy.fields import DURATION_MAX_S
 
 
 def plan_request(context: Context, request: api.Planning, actor: str) -> PlanRequest:
-    """What a command asks the planner for. Raises UsageError."""
+    """Validate a command's request and convert it for the planner. Raises UsageError."""
     try:
         kind = RunKind(request.kind)
     except ValueError:
         kinds = ", ".join(RunKind)
         raise UsageError(f"there is no kind of run {request.kind!r}; there are {kinds}") from None
     if kind is RunKind.SUSPENSION:
-        raise UsageError("a CronJob that is due twice is suspended by itself, or by `failover sync`")
+        raise UsageError(
+            "a suspension cannot be started manually: a CronJob that is active in two "
+            "clusters is suspended automatically, or by `failover sync`"
+        )
     _check_connection_options(kind, request)
     if kind.about_database:
         return _of_database(context, kind, request, by_person=not is_automatic(actor))
@@ -50,7 +53,7 @@ def plan_request(context: Context, request: api.Planning, actor: str) -> PlanReq
     elif kind.removes_objects:
         if sources and domain.kind is not DomainKind.CLUSTER:
             raise UsageError(
-                f"{domain} is no cluster: only a single one is emptied, when it leaves the fleet"
+                f"{domain} is not a cluster: all objects can be pruned only from a single cluster, when it leaves the fleet"
             )
         names = removable(context, kind, tuple(request.applications), sources)
     else:
@@ -100,13 +103,16 @@ def _of_database(context: Context, kind: RunKind, request: api.Planning, *, by_p
     policy = context.policy
     name, known = request.domain.removeprefix("database/"), {str(one.name): one for one in policy.databases}
     if kind is RunKind.FENCING:
-        raise UsageError("an owed fence is sent by itself, as soon as the old writer answers")
+        raise UsageError(
+            "fencing cannot be started manually: the controller fences the old "
+            "writer automatically, as soon as it is reachable"
+        )
     if name not in known:
         raise UsageError(f"there is no database {name!r}; there are {', '.join(known) or 'none'}")
     database = known[name]
     deposed = [one.cluster for one in context.databases.state(database, context.now()).record.deposed]
     if kind is RunKind.REJOIN and not request.cluster and len(deposed) != 1:
-        several = f"has the old writers {', '.join(deposed)}: name one by --member"
+        several = f"has several old writers ({', '.join(deposed)}): choose one with --member"
         raise UsageError(
             f"{name} {several if deposed else 'has no old writer, so there is nothing to discard'}"
         )
@@ -136,7 +142,7 @@ def _with_beside(policy: Policy, database: Database) -> tuple[ApplicationName, .
 
 
 def _applications(context: Context, asked: Sequence[str]) -> tuple[ApplicationName, ...]:
-    """`database/NAME` stands for a database with the applications beside it."""
+    """Resolve application names. `database/NAME` expands to the database and the applications `beside` it."""
     databases = {
         str(part_name(one.name)): _with_beside(context.policy, one) for one in context.policy.databases
     }

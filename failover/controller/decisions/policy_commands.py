@@ -39,7 +39,7 @@ RECEIPT_ITEMS_MAX = 20
 
 
 class PolicyCommands:
-    """`source`: where the controller's policy comes from."""
+    """Handlers for the policy commands. `source`: where the controller's policy comes from."""
 
     def __init__(self, context: Context, source: PolicySource) -> None:
         self._context, self._source, self._store = context, source, context.ports.store
@@ -73,7 +73,7 @@ class PolicyCommands:
         return found
 
     async def suggest(self, request: api.OfApplication, caller: Caller) -> api.Data:
-        """Lists the protected namespaces anew, and compares them with the policy in force."""
+        """List the workloads in the protected namespaces, and suggest updates to the active policy."""
         context, lists = self._context, self._context.observed.workload_lists
         asked = {
             one.name: one for one in context.policy.applications if request.application in ("", one.name)
@@ -132,11 +132,12 @@ class PolicyCommands:
         return await asyncio.to_thread(bundle_of, source.result, source.directory, releases.key)
 
     async def _validated(self, request: api.Pushing) -> tuple[Bundle, LoadResult]:
-        """Raises UsageError, PolicyError, Refused."""
+        """Decode and validate a pushed bundle, and return it with its loaded policy. Raises UsageError, PolicyError, Refused."""
         source = self._source
         if not isinstance(source, StoredPolicySource):
             raise UsageError(
-                "this controller follows a folder on its own machine: change the files there, or start it with `--policies store:`"
+                "this controller reads its policy from a folder on its own machine: change "
+                "the files there, or start it with `--policies store:`"
             )
         if refusals := list(self._context.store_space.refusals()):
             raise Refused(refusals)
@@ -145,25 +146,28 @@ class PolicyCommands:
             last = (
                 f"{known[-1].by} pushed revision {known[-1].number} at {known[-1].at:%H:%M:%S} UTC"
                 if known
-                else "the store has none"
+                else "the store has no revision"
             )
-            raise _refused("stale-policy", f"another push came between: {last}; review the new difference")
+            raise _refused(
+                "stale-policy",
+                f"the stored policy has changed since this push was prepared: {last}; review the new diff",
+            )
         try:
             bundle: Bundle = await asyncio.to_thread(from_plain, Bundle, request.bundle)
         except DecodeError as error:
-            raise UsageError(f"this is no bundle of this controller's version: {error}") from None
+            raise UsageError(f"this controller's version cannot read the pushed policy: {error}") from None
         bundle = replace(bundle, teams=())
         result = await asyncio.to_thread(source.validate, bundle)
         before = self._context.policy
         if before.fleet.name and result.policy.fleet.name != before.fleet.name:
             raise _refused(
                 "other-fleet",
-                f"this is the policy of fleet {result.policy.fleet.name}, and the controller has {before.fleet.name}",
+                f"this is the policy of fleet {result.policy.fleet.name}, but the controller manages fleet {before.fleet.name}",
             )
         if self._has_admin(before) and not self._has_admin(result.policy):
             raise _refused(
                 "no-admin",
-                "this policy has no admin without `applications` whose token is valid, so nobody could push again",
+                "this policy has no admin who has a valid token and is not limited by `applications`, so nobody could push again",
             )
         returning = _digests(result.policy).keys() - _digests(before).keys()
         for revision in () if request.restores_tokens else reversed(known):
@@ -172,8 +176,8 @@ class PolicyCommands:
             ):
                 raise _refused(
                     "revoked-token",
-                    f"{revision.by} has revoked the token of {some(names)} in revision {revision.number}, and this would bring it back: "
-                    "your folder may be older. If you mean it, add --restore-tokens",
+                    f"{revision.by} has revoked the token of {some(names)} in revision {revision.number}, and this push would "
+                    "restore it: your folder may be out of date. To restore the token, add --restore-tokens",
                 )
         if result.teams or request.undoes or (known and known[-1].has_teams):
             result = await self._with_teams(source, bundle, request)
@@ -194,8 +198,8 @@ class PolicyCommands:
         refusals = [
             Refusal(
                 code="team-push",
-                sentence=f"this would undo the team's push of {name}: {stored[name].history[-1]}. Your files may be "
-                f"older. If you mean it, add --undo-team-push {name}",
+                sentence=f"this would undo the team's push of {name}: {stored[name].history[-1]}. Your files may "
+                f"be out of date. To undo that push, add --undo-team-push {name}",
                 evidence=reasons,
             )
             for name, reasons in undone.items()
@@ -296,17 +300,17 @@ class PolicyCommands:
 
 
 def _digests(policy: Policy) -> dict[str, str]:
-    """The user of each token."""
+    """Map each token digest to its user's name."""
     return {digest: one.name for one in policy.users for digest in one.token_sha256}
 
 
 def _lacking(before: Policy, after: Policy) -> tuple[list[str], list[str]]:
-    """(newly named files that are not here, changed clusters that cannot be opened). It reads files."""
+    """Return messages for newly referenced files that are missing, and for changed clusters that cannot be opened. Blocks on I/O."""
     from failover.kube.connection.kubeconfig import read_config
 
     new = sorted(set(named_files(after)) - set(named_files(before)) - {""})
     files = [
-        f"the controller has no file {one}: put it beside every controller first"
+        f"the controller has no file {one}: copy it to every controller first"
         for one in new
         if not Path(one).is_file()
     ]

@@ -32,7 +32,10 @@ class RemoteCommands:
         self._tasks: dict[RequestKey, tuple[str, asyncio.Task[api.Data]]] = {}
 
     async def execute(self, user: User, route: api.Route[Any], fields: api.Data, request_id: str) -> api.Data:
-        """`fields`: as they arrived, for the digest. Raises NotLeader, NotPermitted, and the command's errors."""
+        """Authorize and execute a remote command. Raises NotLeader, NotPermitted, and the command's errors.
+
+        `fields`: the request as received, whose digest identifies a retry.
+        """
         request = read_request(route, fields)
         try:
             if route.leader:
@@ -90,9 +93,12 @@ class RemoteCommands:
 
 
 def require_leader(context: Context) -> None:
-    """Raises NotLeader."""
+    """Raise NotLeader unless this controller is the leader."""
     if not context.leadership.acting(context.now()):
-        why = without_store(context) or f"stands by: {context.leadership.standby or 'it is taking the lease'}"
+        why = (
+            without_store(context)
+            or f"is on standby: {context.leadership.standby or 'it is taking the lease'}"
+        )
         raise NotLeader(f"controller {context.ports.identity.holder} {why}", holder="")
 
 
@@ -101,8 +107,11 @@ def without_store(context: Context) -> str:
     if context.ports.shared_store is None or not (trouble := context.ports.shared_store.trouble):
         return ""
     if trouble == LEFT_BEHIND:
-        return f"can change nothing: {trouble} (runbooks/store-without-quorum.md)"
-    return f"can change nothing: {trouble}. Bring etcd back, or see `failover store detach` in runbooks/store-without-quorum.md"
+        return f"cannot make changes: {trouble} (runbooks/store-without-quorum.md)"
+    return (
+        f"cannot make changes: {trouble}. Bring etcd back, or see `failover "
+        "store detach` in runbooks/store-without-quorum.md"
+    )
 
 
 def _require_same(first: str, again: str) -> None:

@@ -73,8 +73,8 @@ def removable(
         raise UsageError("name the applications to delete")
     known = owned | releases.not_deleted().keys()
     if missing := [name for name in asked if name not in known]:
-        there = f"; there are {', '.join(sorted(known))}" if known else ""
-        raise UsageError(f"failover has created nothing of {missing[0]!r}{there}")
+        there = f"; the deployed applications are {', '.join(sorted(known))}" if known else ""
+        raise UsageError(f"failover has created no objects for {missing[0]!r}{there}")
     return tuple(map(ApplicationName, asked))
 
 
@@ -88,7 +88,10 @@ def left_behind(
         )
     outside = {one.name for one in context.policy.applications if cluster not in placed_in(one)}
     if wrong := [name for name in asked if name not in outside]:
-        raise UsageError(f"{wrong[0]} is no application whose placement leaves {cluster} out")
+        raise UsageError(
+            f"cannot prune {wrong[0]} from {cluster}: the application is not in the "
+            "policy, or its placement still includes that cluster"
+        )
     there = {row.application for row in context.ledger.rows(cluster)}
     return tuple(map(ApplicationName, asked)) or tuple(sorted(outside & there))
 
@@ -230,7 +233,7 @@ async def _listings(port: Cluster, refs: Sequence[ObjectRef], only: str = "") ->
         async with asyncio.timeout(READ_S):
             return await port.contents_of(refs, only) if refs else ()
     except (TargetError, TimeoutError) as error:
-        return (Listing(unknown=(str(error) or "the cluster did not list them in time",)),) * len(refs)
+        return (Listing(unknown=(str(error) or "the cluster did not list the objects in time",)),) * len(refs)
 
 
 def is_news(context: Context, plan: Plan) -> bool:

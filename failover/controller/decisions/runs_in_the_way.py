@@ -58,11 +58,17 @@ def _orphaned(refusal: Refusal, run: Run) -> Refusal:
 
 
 def came_between(context: Context, plan: Plan, last_run: str | None) -> str:
-    """Names the latest run for the plan's applications that opened after `last_run`; "" if there is none. None: unknown."""
+    """Describe the latest run for the plan's applications that opened after `last_run`. Empty if none, or if `last_run` is
+    unknown.
+    """
     ids = list(context.runs)
     later = ids[ids.index(RunId(str(last_run))) + 1 :] if last_run in ids else ids if last_run == "" else []
     run = _latest(plan, [context.runs[name] for name in later])
-    return f": run {run.id} ({run.plan.title}, by {run.actor}) came between" if run is not None else ""
+    return (
+        f": run {run.id} ({run.plan.title}, by {run.actor}) started in the meantime"
+        if run is not None
+        else ""
+    )
 
 
 def with_last_run(stale: Refusal, context: Context, plan: Plan) -> Refusal:
@@ -71,7 +77,8 @@ def with_last_run(stale: Refusal, context: Context, plan: Plan) -> Refusal:
     if run is None:
         return stale
     return replace(
-        stale, sentence=f"{stale.sentence} (the last run there: {run.id}, {run.plan.title}, by {run.actor})"
+        stale,
+        sentence=f"{stale.sentence} (the last run for these applications: {run.id}, {run.plan.title}, by {run.actor})",
     )
 
 

@@ -51,9 +51,9 @@ def yields_to(run: Run, wanted: PlanRequest) -> bool:
 def as_after(
     taken: Iterable[Run], context: Context, wanted: PlanRequest, judgement: Judgement
 ) -> tuple[Snapshot, GuardContext]:
-    """What planner and guards see: the fleet as it is once all runs that yield to this request have stopped.
+    """Return the planner's and guards' view of the fleet, assuming that all runs superseded by this request have stopped.
 
-    `taken`: those that have stopped already.
+    `taken`: the runs that have stopped already.
     """
     ids = {run.id for run in (*taken, *_yielding(context, wanted))}
     snapshot, situation = context.snapshot(judgement), context.guard_context(judgement)
@@ -78,8 +78,8 @@ def announced(plan: Plan, taken: Collection[Run]) -> Plan:
     """The plan, with a note for each run that it supersedes."""
     runs = {run.id: run for run in taken}.values()
     reasons = tuple(
-        f"supersedes run {run.id} ({run.plan.title}, by {run.actor}), which stops at its next safe "
-        "point; the rest is then planned again from there"
+        f"supersedes run {run.id} ({run.plan.title}, by {run.actor}), which stops at its next "
+        "safe point; the remaining changes are then planned again"
         for run in runs
     )
     if not reasons:
@@ -120,7 +120,9 @@ async def superseding(
         return
     wanted = changed_applications(plan)
     for name in sorted(wanted & set(context.claims)):
-        sentence = f"another run is beginning for {name} at this moment; look at `failover status`, then give the command again"
+        sentence = (
+            f"another run is just starting for {name}; check `failover status`, then run the command again"
+        )
         raise Refused([refuse("busy", sentence, context.claims[name], application=name)])
     mine = {name: run.id for run in taken for name in wanted}
     context.claims |= mine
@@ -156,8 +158,8 @@ async def _stop(
         if context.now().mono >= until:
             run, names = held[0]
             sentence = (
-                f"run {run.id} is stopping, but still brings {', '.join(sorted(names))} to a safe point (`failover status`); "
-                "give the command again in a moment"
+                f"run {run.id} is stopping, but has not yet reached a safe point for "
+                f"{', '.join(sorted(names))} (`failover status`); run the command again in a moment"
             )
             raise Refused([refuse("busy", sentence, run.id)])
         await context.ports.clock.sleep(POLL_S)
