@@ -33,7 +33,7 @@ from failover.planner.objects.residents import servers_of, wait_for_servers
 from failover.planner.objects.standing import rows_of
 
 OF_OUR_JOBS = (ObjectStanding.MISSING, ObjectStanding.SAME, ObjectStanding.DIFFERS, ObjectStanding.FAILED)
-UNSEEN_END = Readiness(progress=Progress.UNKNOWN, detail="it has cleaned itself up, and its end was not seen")
+UNSEEN_END = Readiness(progress=Progress.UNKNOWN, detail="the Job was cleaned up before its result was seen")
 
 
 def wait_until_served(
@@ -111,7 +111,7 @@ def _work(
     state: ObjectState,
     owned: OwnedObject | None,
 ) -> ObjectWork | None:
-    """The work for an object that is no Job; None if it stays as it is."""
+    """Return the work for an object other than a Job; None if the object needs no change."""
     if row.standing is ObjectStanding.REFUSED and may_replace(fleet, item, state):
         change = object_step(application.name, row, item, reason=_replaced(state))
         return ObjectWork(wanted=item, change=change, replaces=state.uid)
@@ -126,7 +126,7 @@ def _work(
 
 
 def _replaced(state: ObjectState) -> str:
-    return f"deleted and created again, for {some(state.immutable)}"
+    return f"deleted and created again, because immutable fields change: {some(state.immutable)}"
 
 
 def _with_result(
@@ -149,17 +149,17 @@ def _why(fleet: FleetView, row: ObjectRow, *, outdated: bool) -> str:
     """Why an object is applied; "" if it is not. `outdated`: it was last applied in another version."""
     match row.standing:
         case ObjectStanding.MISSING:
-            return "it is missing"
+            return "the object is missing"
         case _ if fleet.request.creates_only and not fleet.request.renews:
             return ""
         case ObjectStanding.DIFFERS:
-            return f"it differs: {row.detail}"
+            return f"the object differs from its manifest: {row.detail}"
         case ObjectStanding.SAME if outdated and row.object.kind != "Namespace":
-            return "it has the values of this version, and the mark of another"
+            return "the object already matches this version, but is recorded as another version"
         case ObjectStanding.NOT_OURS if _asked(fleet, ADOPT):
-            return "it is adopted"
+            return "the existing object is adopted, so that failover manages it"
         case ObjectStanding.CONFLICT if _asked(fleet, FORCE):
-            return f"it differs, and its fields are adopted: {row.detail}"
+            return f"the object differs from its manifest, and failover takes ownership of the conflicting fields: {row.detail}"
     return ""
 
 

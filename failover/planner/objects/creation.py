@@ -85,7 +85,8 @@ def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_
             place = (seen.cluster, release.application)
             if why or (lacking and not proven):
                 impossible[place] = (
-                    why or f"version {release.version} of {release.application} is ready nowhere"
+                    why
+                    or f"version {release.version} of {release.application} has a workload that is not ready in any cluster"
                 )
             elif lacking:
                 missing[place] = lacking
@@ -112,7 +113,7 @@ def _webhooks(
     states: States,
     lacking: Iterable[tuple[ObjectRow, WantedObject]],
 ) -> WebhookServers:
-    """Leaves out workloads that the cluster neither has nor can get."""
+    """Return the application's webhook servers in one cluster, without workloads that neither exist nor can be created there."""
     coming = {item.ref for _, item in lacking}
 
     def replicas(item: WantedObject, ref: WorkloadRef) -> int | None:
@@ -166,9 +167,16 @@ def _lacking(
     gone = {ref.name for ref in refs if ref.kind == "Namespace"}
     unread = (ObjectStanding.UNKNOWN, ObjectStanding.OWED)
     if unknown := [row.object for row in rows if row.standing in unread and row.object.namespace in gone]:
-        return lacking, f"{seen.cluster} has lost its namespace, and {unknown[0]} is not at hand"
+        return (
+            lacking,
+            f"the namespace is missing in {seen.cluster}, and {unknown[0]} cannot be "
+            "recreated because its state or contents are unavailable",
+        )
     if lacking and foreign and not adopts:
-        return lacking, f"{some(str(row.object) for row in foreign)} in {seen.cluster} is not ours"
+        return (
+            lacking,
+            f"{some((str(row.object) for row in foreign))} in {seen.cluster} is not managed by failover",
+        )
     return lacking, ""
 
 
@@ -230,7 +238,8 @@ def create_before_scale(
             continue
         work = [
             ObjectWork(
-                wanted=item, change=object_step(part.application, row, item, reason=f"{cluster} lacks it")
+                wanted=item,
+                change=object_step(part.application, row, item, reason=f"the object is missing in {cluster}"),
             )
             for row, item in lacking
         ]
@@ -249,7 +258,7 @@ def _start_first(
     lacking: Iterable[tuple[ObjectRow, WantedObject]],
     residents: Collection[WorkloadRef],
 ) -> bool:
-    """Whether a server or its registration has yet to come. A single writer starts in an order of its own."""
+    """Whether a webhook server or its registration must be started or created first. Single writers have their own start order."""
     refs = [ref for item in webhooks.servers if (ref := item.ref.workload) is not None]
     comes = any(item.traits.serves or item.ref.kind in REGISTRATION_KINDS for _, item in lacking)
     stopped = any(ref in webhooks.stopped for ref in refs)

@@ -141,7 +141,10 @@ def _move(
     # The controller reads a returning cluster before the vantages confirm that its API server answers.
     back = [name for name in lost if (name, release.application) in fleet.snapshot.away and fleet.fresh(name)]
     if home not in due and (open_ := [name for name in silent if name not in lost or name in back]):
-        sentence = f"{ref} may be due in {some(open_)}, which cannot be asked, so it is resumed nowhere else"
+        sentence = (
+            f"{ref} may still be enabled in {some(open_)}, whose API server is not known to "
+            "be up, so the CronJob is not resumed in another cluster"
+        )
         # A plan that leaves other clusters than its home lacks nothing by that.
         concerned = any(name in fleet.sources for name in unsure)
         return CronJobMove(ref=ref, held=sentence, lacks=concerned)
@@ -154,7 +157,7 @@ def _suspended_by_hand(fleet: FleetView, states: dict[ClusterName, CronJobState 
     where = [name for name, state in states.items() if state and state.suspended and state.by_others]
     if not where or (fleet.request.run_kind is RunKind.SYNC and fleet.request.by_person):
         return ""
-    return f"somebody has suspended it in {some(where)}, and `failover sync` resumes it"
+    return f"somebody has suspended it in {some(where)}; run `failover sync` to resume it"
 
 
 def _has_lost(fleet: FleetView, release: Release, cluster: ClusterName) -> bool:
@@ -256,7 +259,7 @@ def _start(fleet: FleetView, part: ApplicationSteps, home: ClusterName) -> tuple
 
 
 def _in_order(steps: Sequence[Step]) -> tuple[Step, ...]:
-    """Each step after those that it needs."""
+    """Sort the steps so that each follows its dependencies."""
     by_id, found = {one.id: one for one in steps}, dict[StepId, Step]()
     for step in steps:
         path = [step]
@@ -270,15 +273,18 @@ def _in_order(steps: Sequence[Step]) -> tuple[Step, ...]:
 
 def _sentence(fleet: FleetView, move: CronJobMove) -> str:
     if not move.resumes:
-        return f"{move.ref} stays due in {move.home}, and is suspended in {some(move.leaves)}"
-    sentence = f"{move.ref} is due in {move.home} alone"
+        return f"{move.ref} stays enabled in {move.home}, and is suspended in {some(move.leaves)}"
+    sentence = f"{move.ref} will run only in {move.home}"
     if move.leaves:
         sentence += f": it is suspended in {some(move.leaves)} first"
         states = (_state(fleet, name, move.ref) for name in move.leaves)
         forbids = not fleet.unplanned and any(one and one.forbids_overlap for one in states)
-        sentence += ", and a Job that runs there is awaited" * forbids
+        sentence += ", and any Job running there must finish" * forbids
     if move.despite:
-        sentence += f"; it could run twice if {some(move.despite)} is only cut off by a partition, and is suspended there once that answers"
+        sentence += (
+            f"; it could run twice if {some(move.despite)} is only cut off by a partition, "
+            "and is suspended there once that cluster is reachable"
+        )
     return sentence
 
 
@@ -307,7 +313,7 @@ def owed_suspensions(fleet: FleetView, application: Application) -> ApplicationS
                         object=ref,
                         suspend=True,
                         others=(home,),
-                        reason=f"suspends {ref} in {cluster}, since it is due in {home}",
+                        reason=f"suspends {ref} in {cluster}, because it is already enabled in {home}",
                     )
                 )
     notes = tuple(one.reason for one in steps)

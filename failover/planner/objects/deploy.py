@@ -94,7 +94,8 @@ def _refusal(fleet: FleetView, application: Application, with_release: Collectio
     )
     if newer and is_older:
         sentence = (
-            f"{some(newer)} got a version of {name} after the store's backup, which this would take back"
+            f"this deploy would roll back a version of {name} that was deployed to "
+            f"{some(newer)} after the backup that the store was restored from"
         )
         refusal = Refusal(code="version", sentence=sentence, application=name, overridable=request.by_person)
         return None if fleet.overridden(refusal) else refusal
@@ -142,7 +143,9 @@ def _part(
     added = sum(max(0, item.after[name] - item.before[name]) for item in divisions for name in item.after)
     wanted_more = added + sum(item.unplaced for item in divisions)
     if added < wanted_more:
-        notes.append(f"{wanted_more - added} of {wanted_more} new replicas have no place yet")
+        notes.append(
+            f"{wanted_more - added} of {wanted_more} new replicas cannot be placed in any cluster yet"
+        )
     notes += (*notes_of(fleet, application, divisions), *_rewritten(release, rows))
     notes += (refusal.sentence for refusal in sized)
     part = ApplicationPlan(
@@ -292,11 +295,14 @@ def _of_replacements(fleet: FleetView, rows: Sequence[ObjectRow]) -> Iterator[st
         return
     replaced = {row.object for row in rows if row.applied and row.standing is ObjectStanding.REFUSED}
     if pods := sorted(str(ref) for ref in replaced if ref.workload or ref.kind == "DaemonSet"):
-        yield f"{some(pods)}: each cluster in turn has no such pod from the deletion until the new ones are ready"
+        yield (
+            f"{some(pods)}: replaced in one cluster at a time, which runs none of these "
+            "pods from the deletion until the new pods are ready"
+        )
     for name in fleet.request.replace:
         named = [row for row in rows if is_named(row.object, [name])]
         if named and not any(row.standing is ObjectStanding.REFUSED for row in named):
-            yield f"`--replace {name}` is not needed: no immutable field of it changes"
+            yield f"`--replace {name}` is not needed: no immutable field of that object changes"
 
 
 def _keep_their_pods(steps: Iterable[Step]) -> list[str]:
@@ -334,11 +340,14 @@ def _owed(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> list[str]:
         return []
     if reading.taken_mono is not None:
         return [
-            f"{reading.cluster} keeps what it has of {some(owed)}: it did not answer for these, or the controller lacks their contents. `failover deploy` from their folder sends the values of a pushed Secret"
+            f"{some(owed)} cannot be updated in {reading.cluster}: the cluster did not answer for "
+            "these objects, or the controller lacks their contents. For a pushed Secret, run "
+            "`failover deploy` from the manifests' folder to send its values"
         ]
     lacks = counted(len(owed), "object")
     return [
-        f"{reading.cluster} cannot be asked now: it is owed {lacks}, and gets what it lacks once it is back and stable"
+        f"{reading.cluster} cannot be read now: the deploy of {lacks} is pending, and "
+        "completes once the cluster is reachable and stable"
     ]
 
 
@@ -360,7 +369,7 @@ def _row(fleet: FleetView, item: Division, cluster: ClusterName) -> Placement:
     word = (
         f"gets {after - before} more"
         if after > before
-        else f"gives up {before - after}"
+        else f"removes {before - after}"
         if after < before
         else "stays"
     )

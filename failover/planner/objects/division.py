@@ -71,17 +71,22 @@ class Division:
 
     @property
     def meaning(self) -> str:
-        """Describes the desired count, for example `9 in all clusters`."""
+        """Describes the desired count, for example `9 across all clusters`."""
         if self.written is None:
             return "as many as its autoscaler wants"
         if self.each:
             return f"{self.written} in each cluster"
         if self.waits_for:
-            return f"{self.written} in all clusters, but {self.total} until a later deploy can change {some(self.waits_for)}"
+            return f"{self.written} across all clusters, but {self.total} until a later deploy can change {some(self.waits_for)}"
         if self.standby:
-            return f"{self.written} in all clusters, and one for the API server of each that has no share"
-        raised = f", raised to {self.total} so that each has one" if self.total > self.written > 0 else ""
-        return f"{self.written} in all clusters{raised}"
+            return (
+                f"{self.written} across all clusters, plus one to answer API server calls "
+                "in each cluster that would otherwise have none"
+            )
+        raised = (
+            f", raised to {self.total} so that each cluster has one" if self.total > self.written > 0 else ""
+        )
+        return f"{self.written} across all clusters{raised}"
 
 
 def divide(
@@ -285,8 +290,8 @@ def _case(
     found = {name: one for name, one in found.items() if name in homes or not homes}
     left_behind = [name for name in runs_in if name not in item.before]
     told = (
-        f"{workload.ref} has a single writer, which may still run in {name}; no second is started. "
-        f"`failover evacuate {name} --override single-writer` moves it"
+        f"{workload.ref} is a single writer and may still run in {name}; no second instance is "
+        f"started. `failover evacuate {name} --override single-writer` moves it"
         for name in left_behind[: 1 if more else 0]
     )
     return PlacementRequest(
@@ -330,7 +335,9 @@ def _writer_runs_in(fleet: FleetView, application: Application, workload: Worklo
 
 
 def _for_writer(running: Sequence[ClusterName], found: Candidates, *, first: bool) -> Candidates:
-    """A single writer grows where it runs. One that runs nowhere may start anywhere, or in the `first` cluster alone."""
+    """Limit a single writer's candidates to the cluster where it runs. If it runs nowhere, allow all, or with `first` only the
+    first.
+    """
     if running:
         return {name: found[name] for name in running if name in found and len(running) == 1}
     order = sorted(found, key=lambda name: (found[name][0].group, -found[name][0].weight))
@@ -344,7 +351,7 @@ def _settled(
     case: PlacementRequest | None,
     placed: JointPlacement,
 ) -> Division:
-    """The division with the replicas that found a place, and without those that are too many."""
+    """Return the final division, with the placed replicas added and surplus replicas removed."""
     if case is not None:
         totals = placed.totals.get(case.key, {})
         after = {
@@ -456,9 +463,14 @@ def _pressure(rule: PlacementRule, replicas: int) -> tuple[int, float]:
 def notes_of(fleet: FleetView, application: Application, divisions: Sequence[Division]) -> Iterator[str]:
     """Yields notes on defaults, on empty clusters, and on clusters that will run only part of the application."""
     yield from dict.fromkeys(note for item in divisions for note in item.notes)
-    yield from (f"{item.workload.ref} is to run {item.meaning}" for item in divisions if item.waits_for)
+    yield from (
+        f"desired replicas of {item.workload.ref}: {item.meaning}" for item in divisions if item.waits_for
+    )
     if drained := sorted(drained_without(fleet, application)):
-        yield f"{some(drained)} is drained, and gets no replicas: after its failback, `failover rebalance` gives it a share"
+        yield (
+            f"{some(drained)} is drained, and gets no replicas: after its failback, "
+            "run `failover rebalance` to move replicas there"
+        )
     yield from new_nodes_note([item.on_new_nodes for item in divisions])
     by_default = [
         item
@@ -467,8 +479,9 @@ def notes_of(fleet: FleetView, application: Application, divisions: Sequence[Div
     ]
     if by_default:
         yield (
-            f"each serving cluster runs its own {some((item.workload.ref.name for item in by_default), 3)} (`replicas: each`, the "
-            "default for one replica). To keep a scheduler to one copy in the fleet, list it under `workloads` with `writers: single`"
+            f"each serving cluster runs its own {some((item.workload.ref.name for item in by_default), 3)} "
+            "(`replicas: each`, the default for one replica). If a workload such as a scheduler must run only "
+            "once in the fleet, list it under `workloads` with `writers: single`"
         )
     after = {(name, item.workload.ref): number for item in divisions for name, number in item.after.items()}
 

@@ -20,7 +20,7 @@ from failover.model.objects import (
 from failover.model.plan import ObjectRow, RunKind
 from failover.planner.objects.proof import owners_of_data, why_it_stays
 
-NOT_LISTED = Listing(unknown=("they were not listed",))
+NOT_LISTED = Listing(unknown=("no list of its objects is available",))
 KEPT_BY_CHART = "it has the annotation `helm.sh/resource-policy: keep`"
 
 
@@ -81,7 +81,7 @@ def _going(fates: list[Fate]) -> set[str]:
 
 
 def _by_itself(reading: ClusterObjects, row: OwnedObject, state: ObjectState, kind: RunKind) -> Fate:
-    """The fate of an object, whatever becomes of the others."""
+    """Decide what happens to one object, without considering the other objects."""
     lets_go = kind is RunKind.HANDOVER or row.adopted
     fate = Fate(owned=row, state=state, action=ObjectAction.RELEASE if lets_go else ObjectAction.DELETE)
     if fate.is_gone:
@@ -89,12 +89,16 @@ def _by_itself(reading: ClusterObjects, row: OwnedObject, state: ObjectState, ki
     if kind is RunKind.HANDOVER:
         return fate
     if (heir := reading.removal.heirs.get(row.ref)) is not None:
-        detail = f"passes to {heir}, whose manifests name it"
+        detail = f"handed over to application {heir}, whose manifests include it"
         return replace(fate, action=ObjectAction.RELEASE, heir=heir, detail=detail)
     if row.adopted:
-        return replace(fate, detail="it was adopted")
+        return replace(fate, detail="it was adopted, not created by failover")
     if state.keep and kind is RunKind.PRUNE:
-        return replace(fate, action=ObjectAction.RELEASE, detail=f"let go, because {KEPT_BY_CHART}")
+        return replace(
+            fate,
+            action=ObjectAction.RELEASE,
+            detail=f"kept and no longer managed by failover, because {KEPT_BY_CHART}",
+        )
     if state.keep:
         return replace(fate, action=None, detail=KEPT_BY_CHART)
     if holds_data(row.ref) or state.deletes_claims:
