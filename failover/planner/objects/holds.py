@@ -67,7 +67,9 @@ def with_servers_down(fleet: FleetView, release: Release, reading: ClusterObject
         return reading
     for item in wanted:
         if (state := states.get(item.ref)) is not None and UNANSWERED in state.refused:
-            differs = (f"it is tried once {servers[0].ref} runs",) if state.exists else None
+            differs = (
+                (f"not validated until the webhook server {servers[0].ref} runs",) if state.exists else None
+            )
             states[item.ref] = replace(state, refused="", differs=differs)
     return replace(reading, states=tuple(states.values()))
 
@@ -98,7 +100,7 @@ def held_back(
         fleet, application, release, changed, lacking, one_by_one=bool(fleet.request.replace)
     ):
         if first is not None:
-            sentence = f"it comes after {first} in the rollout, and gets the version once {first} takes it (or with `--all-at-once`)"
+            sentence = f"it comes after {first} in the rollout, and gets the version once {first} accepts it (or with `--all-at-once`)"
             later = [Refusal(code="earlier-cluster", sentence=sentence)]
             holds |= {name: _refusal(application, name, later) for name in wave if name not in holds}
         first = first or next((name for name in wave if name in causes), None)
@@ -110,7 +112,7 @@ def _refusal(application: Application, cluster: ClusterName, causes: Sequence[Re
     more = f" (and {len(causes) - 1} more)" if len(causes) > 1 else ""
     return replace(
         causes[0],
-        sentence=f"{cluster} gets nothing of this version: {causes[0].sentence}{more}",
+        sentence=f"this version is not deployed to {cluster}: {causes[0].sentence}{more}",
         evidence=(f"cluster={cluster}",),
         application=application.name,
     )
@@ -160,17 +162,19 @@ def _of_object(fleet: FleetView, row: ObjectRow, item: WantedObject, state: Obje
     if row.standing is ObjectStanding.NOT_OURS and ADOPT not in overrides:
         if ref.kind == "Namespace" or (state.differs == () and not state.refused):
             return None  # it serves as it is
-        return Refusal(code="not-ours", sentence=f"{ref} is not ours: {row.detail}", overridable=True)
+        return Refusal(
+            code="not-ours", sentence=f"{ref} is not managed by failover: {row.detail}", overridable=True
+        )
     if row.standing is ObjectStanding.REFUSED and may_replace(fleet, item, state):
         return None
     if state.immutable and item.traits.serves and row.standing is ObjectStanding.REFUSED:
         remedy = "give the new workload another name, and prune the old one afterwards"
-        sentence = f"{ref} needs to be replaced, and {item.traits.serves[0]} calls it meanwhile: {remedy}"
+        sentence = f"{ref} needs to be replaced, but cannot be deleted while {item.traits.serves[0]} calls it: {remedy}"
         return Refusal(code="refused", sentence=sentence)
     if row.standing is ObjectStanding.REFUSED or (row.standing is ObjectStanding.NOT_OURS and state.refused):
         return Refusal(code="refused", sentence=f"{ref} is refused: {state.refused}")
     if row.standing is ObjectStanding.CONFLICT and FORCE not in overrides:
-        sentence = f"{ref} has a conflict: {row.detail}; `--override conflict` takes the fields"
+        sentence = f"{ref} has a conflict: {row.detail}; `--override conflict` takes ownership of the fields"
         return Refusal(code="conflict", sentence=sentence, overridable=True)
     return None
 
@@ -184,11 +188,14 @@ def _of_servers(
         if workload is None:
             continue
         if item.replicas == 0:
-            why = ", and has 0 replicas: give it one, or first remove and prune the registration"
+            why = (
+                ", but has 0 replicas: give it a replica, or first remove the webhook "
+                "or APIService from the manifests and prune it"
+            )
         elif all(rule.cluster != cluster for rule in workload.placement):
-            why = ", and its placement leaves this cluster out: add it"
+            why = ", but its placement leaves this cluster out: add the cluster to the placement"
         elif is_single_writer(fleet, workload) and len(release.clusters) > 1:
-            why = " in every cluster, and counts as a single writer: list it under `workloads` with `writers: many`"
+            why = " in every cluster, but counts as a single writer: list it under `workloads` with `writers: many`"
         else:
             continue
         yield Refusal(code="no-server", sentence=f"{item.ref} serves {item.traits.serves[0]}{why}")

@@ -91,7 +91,7 @@ def _unproven(ref: ObjectRef) -> Refusal:
 def _unknown(application: ApplicationName, ref: ObjectRef, cluster: ClusterName) -> Refusal:
     return Refusal(
         code="job-unknown",
-        sentence=f"{ref} was started in {cluster}, and its outcome is unknown. Look at what it should have done: "
+        sentence=f"{ref} was started in {cluster}, and its outcome is unknown. Check whether the Job completed its work: "
         "`--override job-unknown` runs it again, `--override job-unproven` counts it as succeeded",
         evidence=(f"cluster={cluster}",),
         application=application,
@@ -149,10 +149,14 @@ def job_work(
         )
     if row.standing is not ObjectStanding.MISSING and not fleet.request.by_person:
         return None
-    reason = "it is missing" if row.standing is ObjectStanding.MISSING else f"it runs again: {row.detail}"
+    reason = (
+        "the Job is missing"
+        if row.standing is ObjectStanding.MISSING
+        else f"the Job runs again: {row.detail}"
+    )
     return ObjectWork(
         wanted=item,
         change=object_step(application, row, item, reason=reason),
         replaces=state.uid if state.exists else "",
-        wait=replace(wait, reason="the earlier one must end first") if once and running else None,
+        wait=replace(wait, reason="the previous Job must finish first") if once and running else None,
     )

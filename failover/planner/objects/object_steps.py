@@ -65,7 +65,9 @@ def wait_step(application: ApplicationName, cluster: ClusterName, ref: ObjectRef
         phase=Phase.CAPACITY,
         cluster=cluster,
         object=ref,
-        reason="it must succeed" if ref.is_job else "it must hold for the first pod",
+        reason="the Job must succeed"
+        if ref.is_job
+        else "the quota must be in effect before the first pod starts",
     )
 
 
@@ -220,12 +222,18 @@ class _Order:
         return bool(picked)
 
     def try_the_rest(self, name: str) -> None:
-        """Appends a dry run if the steps so far may have made objects triable: a refusal then stops all further changes."""
+        """Append a dry run of the remaining objects if the steps so far may have made one possible. A rejection stops all further
+        changes.
+        """
         rest = [one for one in (*self.left, *self.hooks) if one.change is not None]
         replaces = name == "first" and any(one.replaces and not one.wanted.ref.is_job for one in rest)
         if replaces or (self.steps and any(one.untried for one in rest)):
             assert rest[0].change is not None
-            self._dry_run(rest[0].change, name, "one refusal holds the whole version back")
+            self._dry_run(
+                rest[0].change,
+                name,
+                "if the dry run rejects any object, the rest of the version is not applied",
+            )
 
     def _dry_run(self, beside: ObjectStep, name: str, reason: str, *, webhooks: bool = False) -> None:
         step = DryRunStep(

@@ -38,10 +38,14 @@ def kept_by_autoscalers(
         found.append(replace(item, after={**item.after, **{name: item.before[name] for name in scalers}}))
         if scalers:
             cluster, scaler = next(iter(scalers.items()))
-            head = f"{ref} keeps its replicas in {some(scalers)}: {autoscaler_text(ref.namespace, scaler.name)} would set them again"
+            head = (
+                f"{ref} keeps its replicas in {some(scalers)}: "
+                f"{autoscaler_text(ref.namespace, scaler.name)} would undo a scale-down"
+            )
             ours = _is_ours(scaler, ref.namespace, readings.get(cluster))
             remedy = (
-                f". It has left the manifests: `failover prune {application.name}` deletes it, and the next deploy sets the replicas"
+                ". The autoscaler is no longer in the manifests: `failover prune "
+                f"{application.name}` deletes it, and the next deploy sets the replicas"
                 if ours
                 else ". Take `replicas` out of the manifest, or delete the autoscaler"
             )

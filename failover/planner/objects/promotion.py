@@ -17,7 +17,7 @@ UNPROMOTED = "unpromoted"
 
 
 def _with_steps(release: Release) -> Iterator[tuple[WorkloadRef, set[ObjectRef | None]]]:
-    """Each Rollout that tries a version first, with the objects that can hold its template."""
+    """Yield each Argo Rollout that needs a promotion, with the objects that can hold its pod template."""
     for item in next(iter(release.clusters.values()), ()):
         if item.traits.has_steps and (ref := item.ref.workload) is not None:
             yield ref, {item.ref, item.traits.template}
@@ -70,8 +70,8 @@ def held_until_promoted(
             one for one in empty if trying and readings[one].taken_mono is not None and changes(one, holders)
         ):
             sentence = (
-                f"{name} has no replicas of {ref}, so it keeps its version until this one is promoted in {some(trying)}. "
-                "The controller then brings it"
+                f"{name} has no replicas of {ref}, so it keeps its version until the new version is "
+                f"promoted in {some(trying)}. The controller then updates {name}"
             )
             found[name] = Refusal(code="unpromoted", sentence=sentence, application=release.application)
     return found

@@ -45,7 +45,7 @@ def strangers(listing: Listing, going: Collection[str], *, with_data: bool) -> l
 def why_it_stays(listing: Listing, going: Collection[str], *, with_data: bool) -> str:
     """Returns why a namespace or CRD must not be deleted, or "" if all its contents are deleted anyway."""
     if found := strangers(listing, going, with_data=with_data):
-        return f"it holds {some((str(one.ref) for one in found), 3)}"
+        return f"it still contains {some((str(one.ref) for one in found), 3)}"
     return f"its contents are unknown: {'; '.join(listing.unknown)}" if listing.unknown else ""
 
 

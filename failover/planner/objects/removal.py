@@ -53,7 +53,7 @@ def plan_removal(fleet: FleetView) -> list[ApplicationSteps]:
 
 
 def _fates(fleet: FleetView, applications: Collection[ApplicationName]) -> Fates:
-    """The fates of these applications' objects in each cluster that can be asked."""
+    """Return the removal decisions for these applications' objects in each reachable cluster."""
     request = fleet.request
     return {
         reading.cluster: fates_of(
@@ -80,7 +80,8 @@ def _part(fleet: FleetView, name: ApplicationName, fates: Fates) -> ApplicationP
             continue
         if reading.cluster not in fates:
             notes.append(
-                f"{reading.cluster} cannot be asked now: {counted(len(owned), 'object')} there will be removed once it is back and stable"
+                f"{reading.cluster} cannot be read now: {counted(len(owned), 'object')} "
+                "there will be removed once it is back and stable"
             )
             rows += [
                 ObjectRow(cluster=reading.cluster, object=row.ref, standing=ObjectStanding.OWED)
@@ -141,7 +142,7 @@ def _unanswered(fleet: FleetView, name: ApplicationName) -> tuple[Refusal, ...]:
 def _data_stays(name: ApplicationName, kept: list[str]) -> Refusal:
     return Refusal(
         code="data",
-        sentence=f"{some(kept, 3)}: data would be lost, so it stays",
+        sentence=f"{some(kept, 3)}: not deleted, because data would be lost",
         application=name,
         overridable=True,
     )
@@ -176,7 +177,7 @@ def _refusal_if_operator_goes(name: ApplicationName, fates: Fates) -> Refusal | 
             if fate.data and fate.action is None and fate.state.finalizers and not holds_data(fate.owned.ref):
                 sentence = (
                     f"{fate.owned.ref} in {cluster} would stay, because {fate.detail}, and its finalizer "
-                    f"{fate.state.finalizers[0]} may need a workload that would go: `--with-data` deletes both"
+                    f"{fate.state.finalizers[0]} may need a workload that would be deleted: `--with-data` deletes both"
                 )
                 return Refusal(code="data", sentence=sentence, application=name, overridable=True)
     return None
@@ -205,9 +206,7 @@ def _refusal_if_behind(fleet: FleetView, name: ApplicationName, rows: list[Objec
     ]
     if not facts:
         return None
-    sentence = (
-        f"pods of an earlier version may need these objects: {some(facts, 2)}; `failover deploy {name}` first"
-    )
+    sentence = f"pods of an earlier version may need these objects: {some(facts, 2)}; run `failover deploy {name}` first"
     return _needed(fleet, name, sentence)
 
 
@@ -234,7 +233,10 @@ def _published(fleet: FleetView, application: Application, clusters: set[Cluster
             found.append(f"{name.label} (to {where})")
     if not found:
         return None
-    sentence = f"clients are still sent there by {'; '.join(found)}: remove these records from the policy and the zone first"
+    sentence = (
+        f"DNS still sends clients to the application through {'; '.join(found)}: "
+        "remove these records from the policy and the zone first"
+    )
     refusal = Refusal(code="published", sentence=sentence, application=application.name, overridable=True)
     return None if fleet.overridden(refusal) else refusal
 
@@ -251,7 +253,7 @@ def _refusal_if_still_needed(
     }
     if not users:
         return None
-    sentence = f"{some(sorted(users), 2)}: change or delete that first"
+    sentence = f"{some(sorted(users), 2)}: change or delete the dependent objects first"
     return _needed(fleet, name, sentence)
 
 
@@ -273,7 +275,7 @@ def backwards(steps: Iterable[ObjectStep]) -> tuple[ObjectStep, ...]:
 
 
 def _stage(ref: ObjectRef) -> float:
-    """The highest stage goes first."""
+    """Return the object's deletion stage. The highest stage is deleted first."""
     if ref.kind in WEBHOOKS:
         return float("inf")
     if ref.kind in JUST_BEFORE:

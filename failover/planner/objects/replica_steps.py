@@ -31,14 +31,14 @@ def grow_steps(
             if state is None:
                 continue
             if object_of(ref) in replaced.get(cluster, ()) and (number := max(before, after)):
-                needs, reason = steps.before_replicas(ref), "it was replaced, and keeps its replicas"
+                needs, reason = steps.before_replicas(ref), "restores the replicas of the recreated workload"
                 rows.append(
                     Resize(cluster=cluster, workload=ref, before=0, after=number, reason=reason, needs=needs)
                 )
             elif after > before:
                 early = resident and steps.served is not None
                 needs = steps.before_replicas(ref, resident=True) if early else steps.objects
-                rows.append(Resize.of(cluster, state, after, f"it is to run {item.meaning}", needs))
+                rows.append(Resize.of(cluster, state, after, f"desired replicas: {item.meaning}", needs))
     return Builder(application=application.name).grow(rows)
 
 
@@ -65,7 +65,7 @@ def shrink_steps(
             before=division.before[cluster],
             after=after,
             needs=objects.get(cluster, ClusterSteps()).objects,
-            reason="fewer replicas are wanted in all clusters",
+            reason="the fleet runs more replicas than desired",
         )
         for division in divisions
         for cluster, after in sorted(division.after.items())

@@ -16,7 +16,7 @@ from failover.model.steps import Phase, ScaleField, ScaleStep, Step, WaitReadySt
 
 WorkloadAt = tuple[ClusterName, WorkloadRef]
 StatesByPlace = Mapping[WorkloadAt, WorkloadState]
-WHY = "the API server calls it"
+WHY = "the API server needs this workload for a webhook or APIService"
 
 
 def is_resident(workload: Workload) -> bool:
@@ -72,7 +72,7 @@ def keep_residents(
         return part, steps
     dropped = {name: step.needs for name, step in last.items() if step.before <= 1}
     kept = tuple(
-        replace(step, after=1, reason=f"{step.reason}; one stays, because {WHY}")
+        replace(step, after=1, reason=f"{step.reason}; one replica stays, because {WHY}")
         if isinstance(step, ScaleStep) and step.id in last
         else step
         for step in steps
@@ -127,7 +127,7 @@ def wait_for_servers(
         targets=tuple((cluster, ref, 1) for item in servers if (ref := item.ref.workload) is not None),
         objects=daemons,
         rollout=changed or bool(daemons),
-        reason=f"the servers of its webhooks must run in {cluster} first",
+        reason=f"the application's webhook servers must run in {cluster} first",
     )
 
 

@@ -175,11 +175,14 @@ def sentence_of(waves: Waves, waits: Sequence[WaitReadyStep], watched: Mapping[C
     order = ", then ".join(" and ".join(wave) if len(wave) < 4 else f"{len(wave)} clusters" for wave in waves)
     soak_s = waits[0].soak_s
     if not soak_s:
-        return f"the new version goes to {order}, each time once it is rolled out"
+        return f"the new version goes to {order}; each wave starts once the previous wave has rolled out"
     if not any(watched[name].running or watched[name].objects or watched[name].daemons for name in waves[0]):
-        fact = f"nothing of it runs in {' and '.join(waves[0])}, so there is nothing to observe"
-        return f"the new version goes to {order}, each time after {soak_s:g} s: {fact} (`--all-at-once` does not wait)"
-    return f"the new version goes to {order}, each time once it has served for {soak_s:g} s (`--all-at-once` does not wait)"
+        fact = f"the application runs nothing in {' and '.join(waves[0])}, so there is nothing to observe"
+        return f"the new version goes to {order}, with {soak_s:g} s between waves; {fact} (`--all-at-once` does not wait)"
+    return (
+        f"the new version goes to {order}; each wave starts once the previous wave has "
+        f"served for {soak_s:g} s (`--all-at-once` does not wait)"
+    )
 
 
 def _proving(

@@ -38,7 +38,9 @@ def serving_clusters(
     part: ApplicationPlan,
     refs: Sequence[WorkloadRef],
 ) -> list[ClusterName]:
-    """The clusters of the first group that runs any of `refs` afterwards, in order of preference. Later ones are standbys."""
+    """Return the clusters of the first group that runs any of `refs` afterwards, in order of preference. Later groups are standby
+    clusters.
+    """
     replicas = replicas_after(fleet, part)
     placed = (*application.placement, *(rule for one in application.workloads for rule in one.placement))
     rules = {rule.cluster: rule for rule in reversed(placed)}

@@ -52,9 +52,9 @@ def _of_job(
             ObjectStanding.FAILED if found.progress is Progress.FAILED else ObjectStanding.SAME
         ), found.detail
     if owned.outcome is Progress.FAILED:
-        return ObjectStanding.FAILED, "it failed, and has cleaned itself up"
+        return ObjectStanding.FAILED, "the Job failed, and has been cleaned up"
     if owned.outcome is Progress.UNKNOWN or (owned.outcome is None and wanted.traits.job is JobScope.ONCE):
-        return ObjectStanding.FAILED, "it is gone, and its outcome is unknown"
+        return ObjectStanding.FAILED, "the Job no longer exists, and its outcome is unknown"
     return ObjectStanding.SAME, ""
 
 
@@ -138,7 +138,7 @@ def _detail(application: ApplicationName, standing: ObjectStanding, state: Objec
         return f"it existed already; `failover deploy {application} --adopt` sets {some(state.differs or ())}"
     if standing is ObjectStanding.NOT_OURS:
         if state.application == application:
-            why = "it has our label, and the journal does not know it, as if that was lost"
+            why = "it has failover's label but is not recorded in the journal, possibly because the journal was lost"
         else:
             why = f"it belongs to {state.application}" if state.application else "failover did not create it"
         return f"{why}; `failover deploy {application} --adopt` adopts it{_adoption(state)}"
