@@ -26,7 +26,7 @@ def load_key(path: Path) -> dns.tsig.Key:
     try:
         text = read_private_file(path, "TSIG key").decode("ascii")
     except UnicodeDecodeError:
-        raise LocalFault(f"{path}: this is no TSIG key file: it holds other than ASCII text") from None
+        raise LocalFault(f"{path}: this is not a TSIG key file: it contains non-ASCII characters") from None
     return parse_key(text, origin=str(path))
 
 
@@ -48,7 +48,7 @@ def parse_key(text: str, *, origin: str) -> dns.tsig.Key:
     for place in range(0, len(body), 3):
         statement = body[place : place + 3]
         if len(statement) != 3 or statement[2] != ";" or statement[0] not in ("algorithm", "secret"):
-            raise LocalFault(f"{origin}: a key holds `algorithm NAME;` and `secret STRING;`, nothing else")
+            raise LocalFault(f"{origin}: a TSIG key may contain only `algorithm NAME;` and `secret STRING;`")
         if statement[0] in settings:
             raise LocalFault(f"{origin}: the key has {statement[0]} twice")
         settings[statement[0]] = statement[1]

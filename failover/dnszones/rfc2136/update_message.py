@@ -110,7 +110,7 @@ def build_removal(zone: Zone, held: Sequence[dns.rrset.RRset]) -> dns.update.Upd
 def too_large(zone: Zone, change: ZoneChange) -> Rejected:
     """The error for a change that does not fit one message."""
     return Rejected(
-        f"zone {zone.name}, application {change.application}: {len(change.changes)} names do not fit one update of "
-        f"64 KiB, which holds about {ATOMIC_NAMES}; split the application, or the zone",
+        f"zone {zone.name}, application {change.application}: {len(change.changes)} DNS names do not fit in one "
+        f"update of 64 KiB, which holds about {ATOMIC_NAMES}; split the application, or the zone",
         target=zone.name,
     )

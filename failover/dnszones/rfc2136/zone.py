@@ -232,7 +232,7 @@ class RFC2136Zone(ZoneAdapter):
                 await self.close()
                 if not self.entry.tsig_key_file:
                     raise LocalFault(
-                        f"zone {self.name}: `tsigKeyFile` is missing: updates are always signed",
+                        f"zone {self.name}: `tsigKeyFile` is missing: DNS updates must be signed with a TSIG key",
                         target=self.name,
                     )
                 self._key = load_key(Path(self.entry.tsig_key_file))
@@ -249,7 +249,7 @@ class RFC2136Zone(ZoneAdapter):
         ours = translate(error, target=self._target, key=self._key_name(), sent_changes=sent_changes)
         if isinstance(ours, LocalFault) and self._connection is not None:
             # A new connection reads the key file again: somebody may correct it.
-            self._connection.abort(NoDnsAnswer("the primary does not accept the key"))
+            self._connection.abort(NoDnsAnswer("the primary name server does not accept the TSIG key"))
         return ours
 
     async def _exchange_signed(self, message: dns.message.Message) -> dns.message.Message:
@@ -381,7 +381,8 @@ class RFC2136Zone(ZoneAdapter):
         )
         if rcode in PRECONDITION_RCODES:
             raise Conflict(
-                f"{self.where}: the scratch records have changed since they were read", target=self.name
+                f"{self.where}: the selftest's scratch records have changed since they were read",
+                target=self.name,
             )
         if rcode != dns.rcode.NOERROR:
             raise refused_update(rcode, zone=self.name, apex=self.entry.apex, key=self._key_name())
@@ -436,7 +437,7 @@ class RFC2136Zone(ZoneAdapter):
             state = await self.read([item.after for item in change.changes], [change.application])
         except TargetError as error:
             raise OutcomeUnknown(
-                f"{where}: the primary accepted the update, and it cannot be read back: {error}",
+                f"{where}: the primary accepted the update, but the records cannot be read back: {error}",
                 target=self.name,
             ) from None
         fence = state.fence(change.application)
@@ -444,7 +445,8 @@ class RFC2136Zone(ZoneAdapter):
             foreign = foreign_fence(fence, change.fence_after) if fence is not None else ""
             kind = FencedOff if foreign else OutcomeUnknown
             raise kind(
-                f"{where}: the primary accepted the update, and then the fence was {fence_text(fence) or 'gone'}",
+                f"{where}: the primary accepted the update, but the fence record does not match it: "
+                f"when read back, the fence was {fence_text(fence) or 'gone'}",
                 target=self.name,
             )
         self._serial = state.serial
@@ -453,8 +455,8 @@ class RFC2136Zone(ZoneAdapter):
         ignored = [item.name for item in wanted if not item.same_data(actual.get(item.key))]
         if ignored:
             raise Rejected(
-                f"{where}: the primary accepted the update and did not apply it to {', '.join(ignored[:5])} "
-                f"({len(ignored)} of {len(wanted)} names); look for records of other types at these names",
+                f"{where}: the primary accepted the update but did not apply it to {', '.join(ignored[:5])} "
+                f"({len(ignored)} of {len(wanted)} names); look for records of other types at these DNS names",
                 target=self.name,
             )
 

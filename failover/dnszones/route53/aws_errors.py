@@ -21,23 +21,22 @@ OURS = {
     "RequestExpired": "the request arrived too late; set this machine's clock by NTP",
     "InvalidClientTokenId": "AWS does not know the access key; check the credentials file and the profile",
     "UnrecognizedClientException": "AWS does not know the access key; check the credentials file and the profile",
-    "MissingAuthenticationToken": "no credentials were sent; name a credentials file or a profile",
-    "SignatureDoesNotMatch": "the secret does not fit the access key, or this machine's clock is wrong",
-    "AccessDenied": "the credentials lack a right; grant route53:ChangeResourceRecordSets, ListResourceRecordSets, "
-    "GetHostedZone and GetChange on this hosted zone, and for health checks also ListHealthChecks and CreateHealthCheck",
-    "AccessDeniedException": "the credentials lack a right; grant them access to the hosted zone",
+    "MissingAuthenticationToken": "no credentials were sent; specify a credentials file or a profile",
+    "SignatureDoesNotMatch": "the secret does not match the access key, or this machine's clock is wrong",
+    "AccessDenied": "the credentials lack a permission; grant route53:ChangeResourceRecordSets, "
+    "ListResourceRecordSets, GetHostedZone and GetChange on this hosted zone, and for "
+    "health checks also ListHealthChecks and CreateHealthCheck",
+    "AccessDeniedException": "the credentials lack a permission; grant them access to the hosted zone",
 }
-LOGIN_AGAIN = (
-    "the single sign-on has ended; run `aws sso login`, or name a `credentialsFile` with an access key"
-)
+LOGIN_AGAIN = "the single sign-on session has expired; run `aws sso login`, or specify a `credentialsFile` with an access key"
 NO_CREDENTIALS = {
-    "NoCredentialsError": "found none; name a shared credentials file under `credentialsFile` (and `profile`), or set "
+    "NoCredentialsError": "found none; specify a shared credentials file under `credentialsFile` (and `profile`), or set "
     "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY for the process that runs failover",
     "PartialCredentialsError": "the profile is incomplete; it needs aws_access_key_id and aws_secret_access_key",
     "ProfileNotFound": "the credentials file has no such profile; check `profile`",
-    "CredentialRetrievalError": "the program or service that provides them failed; check `credential_process` or the role",
-    "ConfigParseError": "the file under `credentialsFile` is no shared credentials file. It has a line [default], or [NAME] for a "
-    "profile, then aws_access_key_id = … and aws_secret_access_key = …",
+    "CredentialRetrievalError": "the program or service that provides the credentials failed; check `credential_process` or the role",
+    "ConfigParseError": "the file under `credentialsFile` is not an AWS shared credentials file. It must have a line [default], or "
+    "[NAME] for a profile, then aws_access_key_id = … and aws_secret_access_key = …",
     "TokenRetrievalError": LOGIN_AGAIN,
     "SSOTokenLoadError": LOGIN_AGAIN,
     "UnauthorizedSSOTokenError": LOGIN_AGAIN,
@@ -77,7 +76,7 @@ def translate(error: Exception, *, where: str, target: str, sent_changes: bool) 
         said = f"{NO_CREDENTIALS[name]} (the SDK says: {first_line(error)})"
         return LocalFault(f"{where}: no usable AWS credentials: {said}", target=target)
     if name in ("ParamValidationError", "InvalidEndpoint", "InvalidRegionError"):
-        return Rejected(f"{where}: Route 53 cannot take this request: {first_line(error)}", target=target)
+        return Rejected(f"{where}: the request to Route 53 is invalid: {first_line(error)}", target=target)
     if isinstance(error, ValueError) and "endpoint" in str(error).lower():
         return LocalFault(f"{where}: the URL under `endpoint` is not usable: {error}", target=target)
     return error_without_answer(
@@ -92,7 +91,7 @@ def _answered(response: dict[str, Any], *, where: str, target: str, sent_changes
         return Throttled(f"{where}: Route 53 throttles this account ({code}: {said})", target=target)
     if code == "PriorRequestNotComplete":
         return Throttled(
-            f"{where}: Route 53 is still making an earlier change of the hosted zone",
+            f"{where}: Route 53 is still applying an earlier change to the hosted zone",
             target=target,
             account=False,
         )
@@ -107,7 +106,8 @@ def _answered(response: dict[str, Any], *, where: str, target: str, sent_changes
     if status >= 500 or not code or not 400 <= status < 500:
         if sent_changes:
             return OutcomeUnknown(
-                f"{where}: Route 53 answers {status or 'nonsense'} to a change, so it may have been made",
+                f"{where}: Route 53 answers {status or 'with an invalid response'} to a change, so "
+                "the outcome is unknown: the change may have been made",
                 target=target,
             )
         return Unavailable(f"{where}: Route 53 answers {status} {code}", target=target)

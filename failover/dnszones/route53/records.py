@@ -16,12 +16,13 @@ IDENTIFIER, IDENTIFIER_MAX = "failover:", 128
 
 OCTAL = re.compile(r"\\([0-3][0-7]{2})")
 _ROUTINGS = {"Weight": Routing.WEIGHTED, "Region": Routing.LATENCY, "Failover": Routing.FAILOVER}
-_BY_PLACE = "routed by geography, where Route 53 does not send all clients of a lost member elsewhere"
+_BY_PLACE = "routed by geography, where Route 53 does not redirect all clients of a lost cluster to another routing record"
 _OTHERS = {
-    "TrafficPolicyInstanceId": "made by a traffic policy, which only that policy may change",
+    "TrafficPolicyInstanceId": "managed by a Route 53 traffic policy, and only that policy may change its records",
     "GeoLocation": _BY_PLACE,
     "GeoProximityLocation": _BY_PLACE,
-    "CidrRoutingConfig": "routed by the clients' addresses, where Route 53 does not send all clients of a lost member elsewhere",
+    "CidrRoutingConfig": "routed by the clients' addresses, where Route 53 does not redirect all "
+    "clients of a lost cluster to another routing record",
     "MultiValueAnswer": "routed by multivalue answers",
 }
 Item = Mapping[str, Any]

@@ -19,7 +19,8 @@ def latency_items(zone: Zone, record_set: RecordSet, partition: str) -> tuple[An
     """A record for each of two values. Raises Rejected for any name but a scratch name."""
     if not is_scratch(record_set.name, zone.apex):
         raise Rejected(
-            f"zone {zone.name}: {record_set.name} is no scratch name, and gets no latency records",
+            f"zone {zone.name}: refusing to create latency records for "
+            f"{record_set.name}, which is not a scratch name of a selftest",
             target=zone.name,
         )
     plain = {"Name": record_set.name, "Type": record_set.record_type.value, "TTL": record_set.ttl}

@@ -69,7 +69,7 @@ def _check_answer(parsed: dict[str, Any], region: str) -> None:
         return
     error, status = parsed.get("Error", {}), parsed.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
     code, message = str(error.get("Code") or ""), str(error.get("Message") or "no message")[:300]
-    said = f"AWS STS in {region} gives no credentials for the role ({code or status}: {message})"
+    said = f"AWS STS in {region} returned no credentials for the role ({code or status}: {message})"
     if code in THROTTLED | PASSING or status == 429 or not code or not 400 <= status < 500:
         raise StsFailed(said, Unavailable)
     raise StsFailed(f"{said}; {REMEDIES.get(code, REMEDY)}", LocalFault)

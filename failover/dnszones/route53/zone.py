@@ -135,7 +135,9 @@ class Route53Zone(ProviderZone):
             if number:
                 return number
         raise Rejected(
-            f"{self.where}: health checks for {endpoint.value} were deleted {ATTEMPTS_MAX} times; change its probe",
+            f"{self.where}: cannot create a health check for {endpoint.value}: identical checks "
+            f"were deleted {ATTEMPTS_MAX} times, and Route 53 does not allow their caller "
+            "references to be reused; change the endpoint's probe",
             target=self.name,
         )
 
@@ -295,7 +297,7 @@ class Route53Zone(ProviderZone):
     # -- changing ------------------------------------------------------------------------------------------------------
 
     def objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
-        """A weighted record that exists keeps its identifier."""
+        """Builds the API objects of a record set. An existing weighted record keeps its set identifier."""
         if record_set.routing is Routing.LATENCY:
             return latency_items(self.entry, record_set, self._open().meta.partition)
         plain = {"Name": record_set.name, "Type": record_set.record_type.value, "TTL": record_set.ttl}
@@ -351,8 +353,9 @@ class Route53Zone(ProviderZone):
         ]
         if len(values) > ELEMENTS_MAX or sum(map(len, values)) > CHARACTERS_MAX:
             raise Rejected(
-                f"{self.where}, application {change.application}: {len(change.changes)} names do not fit one "
-                f"batch: {len(values)} values with the deletions, and at most {ELEMENTS_MAX} are allowed",
+                f"{self.where}, application {change.application}: {len(change.changes)} DNS names do not fit in "
+                f"one batch: it would have {len(values)} values including the deletions, and at most "
+                f"{ELEMENTS_MAX} values and {CHARACTERS_MAX} characters are allowed",
                 target=self.name,
             )
 
@@ -426,8 +429,7 @@ class Route53Zone(ProviderZone):
             for item in page.get("ResourceRecordSetProtections", ()):
                 if (key := (name_of(item["RecordName"]), item["RecordType"])) in keys:
                     found.append(
-                        f"{key[0]} {key[1]} has a record set protection, so that Route 53 refuses every change of it: delete "
-                        "the protection"
+                        f"{key[0]} {key[1]} has a record set protection, so Route 53 refuses every change to it: delete the protection"
                     )
             if not page.get("NextToken"):
                 return found
@@ -447,7 +449,8 @@ class Route53Zone(ProviderZone):
             return Quota(what=RECORD_SETS, used=int(found["Count"]), limit=int(found["Limit"]["Value"]))
         except MALFORMED as error:
             raise Unavailable(
-                f"{self.where}: the answer is not a limit ({why_malformed(error)})", target=self.name
+                f"{self.where}: Route 53's response about the record set limit cannot be parsed ({why_malformed(error)})",
+                target=self.name,
             ) from None
 
 

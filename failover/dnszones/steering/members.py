@@ -182,10 +182,10 @@ def _read(record: RoutingRecord, line: RememberedValue | None, checks: HealthChe
 
 
 def _of_routing(records: Sequence[RoutingRecord], checks: HealthCheckIds) -> Iterator[str]:
-    """Kinds of records that cannot be switched."""
+    """Yields a message for each kind of routing that failover cannot steer."""
     for record in records:
         if record.other:
-            yield f"it is {record.other}: give it a weighted record for each cluster"
+            yield f"the DNS name is {record.other}: give the DNS name a weighted record for each cluster"
         elif record.routing is None:
             what = (
                 f"a plain alias of {record.targets[0]}"
@@ -193,16 +193,16 @@ def _of_routing(records: Sequence[RoutingRecord], checks: HealthCheckIds) -> Ite
                 else f"a plain {record.record_type} record"
             )
             yield (
-                f"it is {what}, and has no members to switch: give it a weighted record for each cluster"
-                f"{'' if record.alias else ', or publish it without `steer`'}"
+                f"the DNS name is {what}, and has no routing records to steer: give it a weighted record for "
+                f"each cluster{'' if record.alias else ', or publish it without `steer`'}"
             )
         elif record.check in checks.controls:
             yield (
-                f"member {record.identifier} follows a routing control of ARC: steer the name in a DNSZone with `provider: arc`, "
-                "or give the members ordinary health checks"
+                f"routing record {record.identifier} follows a routing control of ARC: steer the DNS name in a "
+                "DNSZone with `provider: arc`, or give the routing records ordinary health checks"
             )
     if len({record.routing for record in records}) > 1:
-        yield "its A and AAAA records are routed differently: route both alike"
+        yield "its A and AAAA records are routed differently: use the same routing policy for both"
 
 
 def _of_members(
@@ -216,14 +216,15 @@ def _of_members(
         there = {one for target in record.targets for one in steering.endpoints.get(endpoint_key(target), ())}
         if there and there.isdisjoint(named := owners[record.identifier]):
             yield (
-                f"`steer` names member {record.identifier} for {named[0]}, but it leads to the endpoint of {min(there)}: "
-                "correct the set identifiers"
+                f"`steer` assigns {record.identifier} to cluster {named[0]}, but {record.identifier} "
+                f"leads to the endpoint of {min(there)}: correct the set identifiers"
             )
     for identifier, clusters in owners.items():
         if len(clusters) > 1:
             yield (
-                f"member {identifier} leads to {' and '.join(clusters)}, which cannot be switched apart: give each cluster "
-                "an endpoint and a member of its own"
+                f"{identifier} leads to {' and '.join(clusters)}, so traffic cannot be moved away from just one "
+                "of these clusters: give each cluster its own endpoint and its own "
+                f"{'load balancer target' if found.routing is Routing.SWITCHED else 'routing record'}"
             )
     if lacking := [cluster for cluster in steering.clusters if cluster not in found.values]:
         yield _lacking(lacking, found, steering)
@@ -232,14 +233,24 @@ def _of_members(
         own = [one.record_type for one in member.records]
         if len(set(own)) < len(own):
             names = " and ".join(dict.fromkeys(one.identifier for one in member.records))
-            yield f"{member.value} has several members ({names}): keep one, with all of its addresses"
+            yield (
+                f"{member.value} has several "
+                f"{'load balancer targets' if found.routing is Routing.SWITCHED else 'routing records'} ({names}): "
+                "keep only one, with all of the cluster's addresses"
+            )
         elif own != kinds:
             other = next(kind for kind in kinds if kind not in own)
-            yield f"{member.value} has an {own[0]} member and no {other} member: give both types the same members"
+            yield (
+                f"{member.value} has an {own[0]} routing record but no {other} routing "
+                "record: give both record types the same clusters"
+            )
         elif len({(bool(one.weight), _is_secondary(one, records)) for one in member.records}) > 1:
-            yield f"{member.value} gets the clients of only one of A and AAAA: give both types the same members"
+            yield f"{member.value} gets traffic through only one of its A and AAAA routing records: configure both records alike"
     if not any(found.weights) or not any(map(found.resting_weight, found.values)):
-        yield "all of its weights are 0, which gives every member an equal share: set the weights that you mean"
+        yield (
+            "all of its weights are 0, which gives every routing record an equal "
+            "share of the traffic: set the intended weights"
+        )
 
 
 def _is_secondary(member: MemberRecord, records: Sequence[RoutingRecord]) -> bool:
@@ -251,10 +262,16 @@ def _lacking(clusters: Sequence[str], found: RecordSet, steering: Steering) -> s
     free = [member.value for member in found.members if member.foreign]
     others = f" (these lead to no cluster: {some(free, 3)})" if free else ""
     if clusters[0] in named:
-        return f"it has no member {named[clusters[0]]}, which `steer` names for {clusters[0]}{others}: correct the set identifier"
+        return (
+            "there is no "
+            f"{'load balancer target or routing control' if found.routing is Routing.SWITCHED else 'routing record'} "
+            f"{named[clusters[0]]}, which `steer` names for {clusters[0]}{others}: correct the "
+            "set identifier"
+        )
     return (
-        f"no member leads to the endpoint of {some(clusters)}{others}: add one, name it by "
-        f"`steer: {{{clusters[0]}: SET-IDENTIFIER}}`, or list the clusters that have one under `clusters`"
+        f"no {'load balancer target' if found.routing is Routing.SWITCHED else 'routing record'} leads to the "
+        f"endpoint of {some(clusters)}{others}: add one, identify an existing one with `steer: {{{clusters[0]}: "
+        f"SET-IDENTIFIER}}`, or list only the clusters that have one under `clusters`"
     )
 
 
@@ -262,8 +279,11 @@ def _of_checks(found: RecordSet, steering: Steering, checks: HealthCheckIds) -> 
     if found.routing not in (Routing.LATENCY, Routing.FAILOVER) or checks.off:
         return ""
     if checks.unknown:
-        return f"its members are switched by health checks, which cannot be listed: {checks.unknown}"
+        return (
+            "failover uses health checks to disable these routing records, but the "
+            f"health checks cannot be listed: {checks.unknown}"
+        )
     return (
-        f"a {found.routing} member is switched off by a health check that always fails, and there is none yet: "
-        f"`failover dns prepare {steering.zone}` creates it"
+        f"disabling a {found.routing} routing record requires a health check that always fails, and "
+        f"there is none yet: `failover dns prepare {steering.zone}` creates it"
     )

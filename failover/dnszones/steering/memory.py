@@ -67,7 +67,7 @@ def txt_values(lines: Iterable[RememberedValue]) -> tuple[str, ...]:
 
 
 def parse_memory(values: Iterable[str]) -> Memory:
-    """Raises ValueError for a value that failover did not write."""
+    """Parses the values of a baseline TXT record. Raises ValueError for a value that failover did not write."""
     lines = [_line(value.replace('" "', "").strip('"')) for value in values]
     return {(line.record_type, line.identifier): line for line in lines}
 
@@ -104,8 +104,9 @@ def _weight(text: str) -> Weight:
 def unreadable(name: str, record_type: str, error: ValueError) -> str:
     """Why a record set whose TXT record was edited cannot be changed."""
     return (
-        f"the TXT record {memory_name(name, record_type)} holds {str(error)!r}, which failover did not write: correct it, or "
-        "give the records their resting weights and checks and delete it"
+        f"the TXT record {memory_name(name, record_type)} holds {str(error)!r}, which failover "
+        "did not write: correct the TXT record, or restore the routing records' baseline "
+        "weights and health checks and then delete the TXT record"
     )
 
 
