@@ -36,11 +36,11 @@ REFUSALS: dict[str, type[TargetError]] = {
 
 
 class RoutingControls(Switches):
-    """A member is a routing control. The records that follow it are not read, so their TTL is taken to be an alias's."""
+    """Reads and sets ARC routing controls. The records that follow them are not read, so an alias's TTL is assumed."""
 
     per_call = 10
     by_name = restates = True
-    touched = "the present state of each control"
+    touched = "the current state of each routing control"
     requests_per_s = 2.0
 
     def __init__(self, entry: Zone, before_change: Callable[[], None]) -> None:
@@ -110,7 +110,7 @@ class RoutingControls(Switches):
             if not answer.get("NextToken"):
                 return tuple(found)
             page = {"NextToken": answer["NextToken"]}
-        raise ValueError("the list of routing controls does not end")
+        raise ValueError(f"the list of routing controls has more than {PAGES_MAX} pages")
 
     def _anywhere(self, call: Callable[[Any], Answer], *, changes: bool) -> Answer:
         """Tries the regional endpoints in turn, moving failed ones to the end. A change with an unknown outcome is not retried."""

@@ -44,7 +44,7 @@ def _fault(pool: Json) -> str:
         why = "has fewer enabled origins than its `minimum_origins`"
     else:
         return ""
-    return f"{why}, so it gets no clients, and no loss switches it on"
+    return f"{why}, so it gets no clients, and failover will not enable it during an outage"
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ class _Balancer:
 
     @property
     def live(self) -> Layout:
-        """Without the weights of deleted pools."""
+        """The current layout, without the weights of deleted pools."""
         held = pool_layout.layout_of(self.held)
         return held | {WEIGHTS: pool_layout.existing(held, self.pools, held[FALLBACK])[WEIGHTS]}
 
@@ -124,8 +124,10 @@ class _Balancer:
             key for key in pool_layout.fields_with(noted, gone) if key in self.live and key not in mended
         ]
         names = ", ".join(sorted(remembered.known.get(key, (key,))[0] for key in gone))
-        said = f"the pool {names} was deleted while it was off, and no new pool has its name or origins"
-        return f"{said}. No failback restores {', '.join(fields)}: set them at Cloudflare" if fields else ""
+        said = f"the pool {names} was deleted while it was out of rotation, and no new pool has its name or origins"
+        return (
+            f"{said}. Failback cannot restore {', '.join(fields)}: set them at Cloudflare" if fields else ""
+        )
 
     def board(self, remembered: Remembered) -> Board:
         successors = self.successors(remembered)
@@ -162,20 +164,23 @@ class _Balancer:
         steers = {DEFAULT, FALLBACK, WEIGHTS, "steering_policy", *pool_layout.MAPS}
         for rule in self.held.get("rules") or ():
             if not rule.get("disabled") and any((rule.get("overrides") or {}).get(one) for one in steers):
-                return f"its rule {rule.get('name')!r} chooses pools itself, and would keep clients at a lost one: remove that override"
+                return (
+                    f"the load balancer's rule {rule.get('name')!r} chooses pools itself, and would "
+                    "keep sending clients to a failed pool: remove that override"
+                )
         if self.held.get("pool_sets"):
-            return "it has pool sets, which failover does not change: use default, region or country pools"
+            return "the load balancer has pool sets, which failover does not change: use default, region or country pools"
         return "" if self.held.get("enabled", True) else "its load balancer is disabled: enable it"
 
 
 class LoadBalancers(Switches):
-    """A member is a pool."""
+    """Enables and disables pools in the load balancers of one Cloudflare zone."""
 
     per_call = 10_000
     hides_off = True
-    touched = "the present description of each balancer"
+    touched = "the current description of each load balancer"
     requests_per_s = 0.5
-    """Of listings, which are two requests."""
+    """The rate counts listings, each of which takes two requests."""
     burst = 100.0
     terraform = (
         "cloudflare_load_balancer",
@@ -236,7 +241,7 @@ class LoadBalancers(Switches):
             found += answer["result"]
             if page >= (answer.get("result_info") or {}).get("total_pages", 1):
                 return found
-        raise ValueError("the list does not end")
+        raise ValueError(f"the list of load balancers or pools has more than {PAGES_MAX} pages")
 
 
 SWITCHES = LoadBalancers

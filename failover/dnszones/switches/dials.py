@@ -22,7 +22,7 @@ def resting_dial(value: str, position: Position, remembered: Remembered) -> Rest
 def planned_dials(
     after: RecordSet, positions: dict[str, Position], old: Remembered
 ) -> tuple[Remembered, Remembered, dict[str, Weight]]:
-    """The memory during and after a change, and the dials to set: those that rise come first."""
+    """Returns the baselines to save during and after a change, and the traffic dials to set, increases first."""
     during = {one.key: one for one in old.dials}
     ended, rises, states = dict(during), dict[str, Weight](), dict[str, Weight]()
     own = {one.value: positions[one.value] for one in after.members if not one.foreign}

@@ -28,10 +28,10 @@ _LOAD_BALANCER = re.compile(r"arn:[^:]+:elasticloadbalancing:([^:]+):\d*:loadbal
 
 
 class Accelerator(Switches):
-    """A member is an endpoint group, named by its AWS region."""
+    """Reads and sets the traffic dials of a listener's endpoint groups, each named by its AWS region."""
 
     restates = True
-    touched = "the present dial of each endpoint group"
+    touched = "the current traffic dial of each endpoint group"
     terraform = ("aws_globalaccelerator_endpoint_group", "traffic_dial_percentage")
 
     def __init__(self, entry: Zone, before_change: Callable[[], None]) -> None:
@@ -51,7 +51,7 @@ class Accelerator(Switches):
                 board = Board(key="listener", positions=positions, ttl=SETTLING_S, raw=arns, by_place=True)
                 return {ANY_NAME: board}
             page = {"NextToken": answer["NextToken"]}
-        raise ValueError("the list of endpoint groups does not end")
+        raise ValueError(f"the list of endpoint groups has more than {PAGES_MAX} pages")
 
     def set(self, board: Board, states: Mapping[str, Weight]) -> None:
         ((region, dial),) = states.items()
@@ -60,7 +60,7 @@ class Accelerator(Switches):
         )
 
     def touch(self, board: Board, keys: Sequence[str]) -> None:
-        """It names the dial, because the API reference gives a dial that is left out the default of 100."""
+        """Rewrites the current traffic dial. The value must be sent, because the API documents a default of 100 if it is omitted."""
         self.set(board, {key: board.states[key] for key in keys})
 
     def _ask(self, operation: str, **parameters: object) -> Any:
@@ -89,7 +89,7 @@ class Accelerator(Switches):
 
 
 def _position(group: Mapping[str, Any], hosts: Collection[str]) -> Position:
-    """Its key is the region: a listener has one group in each, and a group that is created again has another ARN."""
+    """Converts an endpoint group. The key is its region: a listener has one group in each, and a recreated group has a new ARN."""
     dial, endpoints = (
         round(group["TrafficDialPercentage"], DIAL_DIGITS),
         group.get("EndpointDescriptions", ()),

@@ -23,7 +23,7 @@ def with_cluster_names(steering: Steering, clusters: Collection[str]) -> Steerin
 
 
 def positions_of(held: RecordSet, board: Board) -> dict[str, Position]:
-    """The member behind each value."""
+    """Maps each value of the record set to its pool, endpoint or routing control."""
     by_name = {one.name: one for one in board.positions}
     return {one.value: by_name[one.records[0].identifier] for one in held.members}
 
@@ -78,7 +78,8 @@ def switched_set(name: str, board: Board, remembered: Remembered, steering: Stee
         or (
             ""
             if any(weights)
-            else "all of its members are off or cannot serve: switch on those that shall serve"
+            else "all of its load balancer targets or routing controls are off or cannot "
+            "serve: enable those that should get traffic"
         ),
     )
 

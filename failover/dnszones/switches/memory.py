@@ -20,12 +20,14 @@ Documents = Callable[[str], Awaitable[Any]]
 
 async def no_documents(key: str) -> Any:
     """For a command that has no store."""
-    raise StoreError("this command has no store")
+    raise StoreError("this command has no access to the store")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Memory:
-    """`boards`: by key. `fences`: the text of each application's fence."""
+    """One zone's stored state. `boards`: the saved baselines, by load balancer key. `fences`: the text of each application's
+    fence.
+    """
 
     boards: dict[str, Remembered] = field(default_factory=dict)
     fences: dict[str, str] = field(default_factory=dict)
@@ -50,21 +52,26 @@ class StoredMemory:
         self._key = f"switches-{digest((entry.provider, entry.subscription, entry.resource_group, entry.hosted_zone))[:16]}"
 
     async def read(self) -> tuple[int, Memory]:
-        """Its version and content. Raises Unavailable."""
+        """Returns the stored document's version and content. Raises Unavailable."""
         if self.store is None:
             return 0, await self._look()
         try:
             found = await self.store.get(self._key)
             return (found[0], from_newer(Memory, json.loads(found[1]))) if found else (0, Memory())
         except (StoreError, ValueError) as error:
-            said = f"zone {self._zone}: the store does not say what failover has switched: {error}"
+            said = (
+                f"zone {self._zone}: cannot read from the store which load balancer targets "
+                f"or routing controls failover has changed: {error}"
+            )
             raise Unavailable(said, target=self._zone) from None
 
     async def _look(self) -> Memory:
         try:
             found: Memory = from_newer(Memory, await self.documents(self._key) or {})
         except (StoreError, ValueError) as error:
-            self.unknown = f"it is unknown which members failover has switched: {error}"
+            self.unknown = (
+                f"it is unknown which load balancer targets or routing controls failover has changed: {error}"
+            )
             return Memory()
         self.unknown = ""
         return found
@@ -72,11 +79,14 @@ class StoredMemory:
     async def write(self, version: int, memory: Memory, epoch: Epoch) -> int:
         """Returns the new version. Raises FencedOff once another controller leads, Conflict, Unavailable, LocalFault."""
         if self.store is None:
-            raise LocalFault(f"zone {self._zone}: no member is switched without the store", target=self._zone)
+            raise LocalFault(
+                f"zone {self._zone}: cannot change the load balancer or routing control: the state store is unavailable",
+                target=self._zone,
+            )
         try:
             return await self.store.cas(self._key, version, canonical_json(memory), epoch=epoch)
         except StaleEpoch as error:
             raise FencedOff(f"zone {self._zone}: {error}", target=self._zone) from None
         except StoreError as error:
-            said = f"zone {self._zone}: the store cannot keep the resting state: {error}"
+            said = f"zone {self._zone}: cannot save the baseline state for failback in the store: {error}"
             raise Unavailable(said, target=self._zone) from None

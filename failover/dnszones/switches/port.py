@@ -92,7 +92,7 @@ class Remembered:
     dials: tuple[Dial, ...] = later(())
 
     def under(self, successors: Mapping[str, str]) -> "Remembered":
-        """The same, with these new keys for old ones. The note is JSON."""
+        """Returns a copy with the old keys replaced by their successors, also inside the JSON of `note`."""
         note = self.note
         for old, new in successors.items():
             note = note.replace(f'"{old}"', f'"{new}"')

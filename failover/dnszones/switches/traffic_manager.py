@@ -20,9 +20,9 @@ FAULTS = UNANSWERED | {"Degraded": "is Degraded, so it gets clients only while n
 
 
 class TrafficManager(Switches):
-    """A member is an endpoint."""
+    """Enables and disables the endpoints of one Traffic Manager profile."""
 
-    touched = "each endpoint, with no property"
+    touched = "each endpoint, with an empty update"
     requests_per_s = 2.0
     terraform = ("", "enabled")
 
@@ -86,10 +86,13 @@ def _position(endpoint: Mapping[str, Any], method: str) -> Position:
 def _obstacle(profile: Mapping[str, Any]) -> str:
     if (method := profile["trafficRoutingMethod"]) not in SUBSTITUTING:
         return (
-            f"its profile routes by the method {method}, which has no substitute for the clients of a disabled endpoint: "
-            "nest a Priority profile in each of its endpoints, and steer that"
+            f"the Traffic Manager profile routes by the method {method}, which does not send "
+            "the clients of a disabled endpoint elsewhere: nest a Priority profile in each of "
+            "its endpoints, and steer the nested profile"
         )
-    return "its profile is disabled: enable it" if profile["profileStatus"] != "Enabled" else ""
+    return (
+        "its Traffic Manager profile is disabled: enable it" if profile["profileStatus"] != "Enabled" else ""
+    )
 
 
 SWITCHES = TrafficManager

@@ -61,7 +61,7 @@ def vendor_of(zone: Zone) -> type[Switches]:
 
 
 class SwitchZone(ZoneAdapter):
-    """A switch as a zone. Counts as private, because no name server is queried."""
+    """Presents a global load balancer or routing control panel as a zone. Counts as private, because no name server is queried."""
 
     def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
         super().__init__(zone, mono=mono)
@@ -118,18 +118,25 @@ class SwitchZone(ZoneAdapter):
             boards = await self.boards(stored[1], urgent=is_urgent())
             if stored == await self.memory.read():
                 return boards, stored[1]
-        raise Unavailable(f"{self.where}: its members were switched during every reading", target=self.name)
+        raise Unavailable(
+            f"{self.where}: cannot read a consistent state: failover changed the load "
+            "balancer or routing controls during every attempt",
+            target=self.name,
+        )
 
     async def boards(self, memory: Memory, *, urgent: bool = False) -> Boards:
         """Everything that the vendor lists. Raises TargetError."""
         try:
             return await self._requests.call(self.vendor.boards, memory.boards, urgent=urgent)
         except MALFORMED as error:
-            said = f"{self.where}: the API's answer is not a list of members ({why_malformed(error)})"
+            said = (
+                f"{self.where}: the API's answer is not a list of load balancer targets "
+                f"or routing controls ({why_malformed(error)})"
+            )
             raise Unavailable(said, target=self.name) from None
 
     def record_set(self, name: str, boards: Boards, memory: Memory) -> RecordSet | None:
-        """None if the name has no members."""
+        """Builds a steered DNS name's record set. None if the name has no pools, endpoints or routing controls."""
         board = self._board(name, boards)
         if board is None or not board.positions:
             return None
@@ -138,7 +145,8 @@ class SwitchZone(ZoneAdapter):
             theirs = self._board(other, boards)
             if theirs and theirs.key == board.key and not theirs.states.keys().isdisjoint(board.states):
                 shared = (
-                    f"{other} has the same members, and would be switched with it: steer only one of the two"
+                    f"{other} uses the same load balancer targets or routing controls, so its "
+                    "traffic would move too: steer only one of the two DNS names"
                 )
                 board = replace(board, obstacle=board.obstacle or shared)
         remembered, steering = memory.of(board), self._steerings.get(name, self._others)
@@ -146,7 +154,7 @@ class SwitchZone(ZoneAdapter):
             board = with_standbys_in_turn(board, remembered, steering)
         held = switched_set(name, board, remembered, steering)
         if self.memory.unknown and self.vendor.hides_off and held.unwritable and not board.obstacle:
-            hidden = "but a member that failover has switched off is listed only with the store"
+            hidden = "however, this command cannot read the store, so it does not see pools that failover has taken out of rotation"
             return replace(held, unwritable=f"{held.unwritable}; {hidden}")
         return held
 
@@ -158,7 +166,7 @@ class SwitchZone(ZoneAdapter):
         return replace(board, positions=tuple(one for one in board.positions if one.name in named))
 
     def warnings(self, held: RecordSet, boards: Boards) -> list[str]:
-        """The faults of its clusters' members, and what no failback will undo."""
+        """Returns warnings about the clusters' pools or endpoints, and about settings that failback cannot restore."""
         board = self._board(held.name, boards)
         assert board is not None
         own = [positions_of(held, board)[one.value] for one in held.members if not one.foreign]
@@ -184,11 +192,15 @@ class SwitchZone(ZoneAdapter):
         except TargetError as error:
             return (ServerAnswer(server=server, answered=False, matches=False, detail=str(error)),)
         wrong = [one.name for one in record_sets if _on(one) != _on(state.find(one.name, one.record_type))]
-        detail = f"other members of {', '.join(wrong)} are on" if wrong else "read back at the API alone"
+        detail = (
+            f"the load balancer targets or routing controls of {', '.join(wrong)} are not in the expected state"
+            if wrong
+            else "verified through the provider's API only"
+        )
         return (ServerAnswer(server=server, answered=True, matches=not wrong, detail=detail),)
 
     async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
-        """None: a proxy's answers do not show its members."""
+        """Returns no answers, because a proxy's DNS answers do not show which pools or endpoints are enabled."""
         return ()
 
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
@@ -200,7 +212,7 @@ class SwitchZone(ZoneAdapter):
         return await self._requests.call(self.vendor.spare_ways)
 
     async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
-        """Whether the members can be listed. No vendor tells whether they may be switched, short of doing it."""
+        """Checks read access, and warns of targets that cannot serve. No vendor can confirm write access without a write."""
         try:
             boards, memory = await self.look()
         except TargetError as error:
@@ -212,13 +224,13 @@ class SwitchZone(ZoneAdapter):
         return right_problems(self.entry, (), [*unknown, *stuck, *away, *check_expiry(self.entry)])
 
     async def quotas(self) -> tuple[Quota, ...]:
-        """None: switching creates nothing."""
+        """Returns no quotas, because steering creates no resources."""
         return ()
 
     # -- changing ------------------------------------------------------------------------------------------------------
 
     def turn(self) -> AbstractAsyncContextManager[None]:
-        """A change reads, writes and reads again."""
+        """Reserves the three requests of a change: read, write and read back."""
         return self._requests.turn(3)
 
     async def change(self, permit: Permit, change: ZoneChange) -> None:
@@ -227,14 +239,18 @@ class SwitchZone(ZoneAdapter):
         """
         refuse_unsafe_change(self.entry, permit, change)
         if not all(one.after.steered for one in change.changes):
-            raise Rejected(f"{self.where}: {self.entry.provider} has only steered names", target=self.name)
+            raise Rejected(
+                f"{self.where}: {self.entry.provider} supports only DNS names with `steer`", target=self.name
+            )
         async with self._writing:
             version, memory = await self.memory.read()
             boards = await self.boards(memory, urgent=True)
             state = self._state(
                 [one.after.name for one in change.changes], [change.application], boards, memory
             )
-            if not isinstance(differs := explain_conflict(state, change, "read before writing"), Unexplained):
+            if not isinstance(
+                differs := explain_conflict(state, change, "checked just before writing"), Unexplained
+            ):
                 raise differs
             begun, ended, calls = self._planned(change, boards, memory)
             self._require_valid(permit)
@@ -264,7 +280,7 @@ class SwitchZone(ZoneAdapter):
     def _planned(
         self, change: ZoneChange, boards: Boards, memory: Memory
     ) -> tuple[Memory, Memory, list[tuple[str, dict[str, Weight]]]]:
-        """The memory during and after the change, and its calls in their order, each with its name."""
+        """Returns the baselines to save during and after the change, and the API calls in order, each with its DNS name."""
         begun, ended = memory, memory
         calls: list[tuple[str, dict[str, Weight]]] = []
         for after in (one.after for one in change.changes):
@@ -286,7 +302,7 @@ class SwitchZone(ZoneAdapter):
     def _planned_states(
         self, after: RecordSet, board: Board, begun: Remembered, ended: Remembered
     ) -> tuple[Remembered, Remembered, dict[str, Weight]]:
-        """The same for one name whose members are on or off. Those that go on come first."""
+        """Like `_planned`, for one DNS name whose targets are either on or off. Targets to enable come first."""
         positions = positions_of(after, board)
         own = {positions[one.value].key for one in after.members if not one.foreign}
         unable = tuple(one.key for one in board.positions if not one.weight)
@@ -310,16 +326,22 @@ class SwitchZone(ZoneAdapter):
         )
 
     def _parts(self, keys: Sequence[str]) -> list[Sequence[str]]:
-        """The members of each call."""
+        """Splits the keys into batches that each fit one API call."""
         return [keys[at : at + self.vendor.per_call] for at in range(0, len(keys), self.vendor.per_call)]
 
     def _serving(self, name: str, boards: Boards, states: dict[str, Weight]) -> Board:
         """The board as it was read last. Raises unless it has these members, and one that serves afterwards."""
         board = self._board(name, boards)
         if board is None or not states.keys() <= board.states.keys():
-            raise NotFound(f"{self.where}: a member of {name} was deleted meanwhile", target=self.name)
+            raise NotFound(
+                f"{self.where}: a load balancer target or routing control of {name} was deleted meanwhile",
+                target=self.name,
+            )
         if not any(one.weight and states.get(one.key, one.on) for one in board.positions):
-            raise Conflict(f"{self.where}: the last member of {name} that serves stays on", target=self.name)
+            raise Conflict(
+                f"{self.where}: refusing to disable the last load balancer target or routing control that serves {name}",
+                target=self.name,
+            )
         return board
 
     def _set(self, permit: Permit, board: Board, states: Mapping[str, Weight]) -> None:
@@ -347,9 +369,14 @@ class SwitchZone(ZoneAdapter):
         boards, memory = await self._look()
         board = self._board(name, boards)
         if board is None or not board.states.keys() >= set(keys):
-            raise Conflict(f"{self.where}: a member of {name} was deleted meanwhile")
+            raise Conflict(
+                f"{self.where}: a load balancer target or routing control of {name} was deleted meanwhile"
+            )
         if self.vendor.restates and memory.of(board).pending:
-            raise Conflict(f"{self.where}: nothing was written, because a change of failover may still land")
+            raise Conflict(
+                f"{self.where}: nothing was written, because an earlier change by "
+                "failover is still pending and may yet take effect"
+            )
 
         def send() -> None:
             with self._last_check.of(lambda: None):
@@ -359,13 +386,11 @@ class SwitchZone(ZoneAdapter):
         boards, later = await self._look()
         shown = self._board(name, boards)
         if later != memory or shown is None or shown.positions != board.positions:
-            said = (
-                f"{name} changed during the write: check its members with `failover dns discover {self.name}`"
-            )
+            said = f"{name} changed during the write: check its current routing with `failover dns discover {self.name}`"
             raise Conflict(f"{self.where}: {said}")
 
     def forget(self) -> None:
-        """Nothing is held outside the store."""
+        """Does nothing, because all state is in the store."""
 
     async def close(self) -> None:
         """End the threads. The zone may be used again afterwards."""

@@ -70,8 +70,8 @@ def read_found(
         raise Unavailable(f"{what}: the answer is truncated", target=target)
     if not answer.flags & dns.flags.AA:
         raise Rejected(
-            f"{what}: the server has no authority over this name (no AA flag). `primary` must name the zone's "
-            "primary server, and the name must not be delegated to another zone",
+            f"{what}: the server is not authoritative for this DNS name (no AA flag). `primary` must name the "
+            "zone's primary server, and the DNS name must not be delegated to another zone",
             target=target,
         )
     alias = answer.get_rrset(answer.answer, name, dns.rdataclass.IN, dns.rdatatype.CNAME)
@@ -81,7 +81,7 @@ def read_found(
     if alias is not None:
         return Found(rrset=None, alias=alias)
     if answer.answer:
-        raise Unavailable(f"{what}: the answer is about other names", target=target)
+        raise Unavailable(f"{what}: the answer contains only records that were not asked for", target=target)
     proof = next((item for item in answer.authority if item.rdtype == dns.rdatatype.SOA), None)
     if proof is None:
         raise Unavailable(
@@ -98,7 +98,8 @@ def refused_read(rcode: dns.rcode.Rcode, *, what: str, target: str) -> TargetErr
     text = dns.rcode.to_text(rcode)
     if rcode == dns.rcode.REFUSED:
         return Rejected(
-            f"{what}: the server answers REFUSED: it does not serve the zone, or does not allow our key or address",
+            f"{what}: the server answers REFUSED: it does not serve the zone, or does "
+            "not allow failover's TSIG key or source address",
             target=target,
         )
     if rcode in (dns.rcode.NOTAUTH, dns.rcode.NOTIMP, dns.rcode.FORMERR):
@@ -110,11 +111,11 @@ def refused_update(rcode: dns.rcode.Rcode, *, zone: str, apex: str, key: str) ->
     """The error for a signed response code to an update. Codes about prerequisites are handled by the caller."""
     if rcode == dns.rcode.NOTAUTH:
         return Rejected(
-            f"zone {zone}: the primary does not serve {apex} as its primary (NOTAUTH); check `apex` and `primary`",
+            f"zone {zone}: the configured server is not the primary for {apex} (NOTAUTH); check `apex` and `primary`",
             target=zone,
         )
     if rcode == dns.rcode.NOTZONE:
-        return Rejected(f"zone {zone}: a name of the change lies outside {apex} (NOTZONE)", target=zone)
+        return Rejected(f"zone {zone}: a DNS name in the change lies outside {apex} (NOTZONE)", target=zone)
     if rcode == dns.rcode.REFUSED:
         return Rejected(
             f"zone {zone}: the primary refuses updates of these names by the key {key} (REFUSED); its allow-update or "
@@ -168,7 +169,7 @@ def _key_fault(error: dns.tsig.PeerError, *, target: str, key: str) -> TargetErr
             target=target,
         )
     if isinstance(error, dns.tsig.PeerBadSignature):
-        return LocalFault(f"{target} has another secret for the TSIG key {key} (BADSIG)", target=target)
+        return LocalFault(f"{target} has a different secret for the TSIG key {key} (BADSIG)", target=target)
     if isinstance(error, dns.tsig.PeerBadTime):
         return LocalFault(
             f"{target} says that this machine's clock is more than 5 minutes wrong (BADTIME); set both clocks by NTP",

@@ -116,10 +116,9 @@ def fence_rdata(fence: FenceRecord) -> dns.rdata.Rdata:
 
 
 def fence_of(rrset: dns.rrset.RRset, application: ApplicationName) -> FenceRecord:
-    """The fence in a TXT RRset. Its owner is UNREADABLE_OWNER if the text is not exactly one of ours.
+    """The fence in a TXT RRset. Its owner is UNREADABLE_OWNER if the text is not exactly as failover writes it.
 
-    An unreadable fence counts as present, and is no error of the zone: one broken application must not block the
-    others.
+    An unreadable fence counts as present, and is not an error of the zone: one broken application must not block the others.
     """
     if len(rrset) == 1:
         raw = b"".join(rrset[0].strings)
