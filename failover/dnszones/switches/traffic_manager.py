@@ -22,7 +22,7 @@ FAULTS = UNANSWERED | {"Degraded": "is Degraded, so it gets clients only while n
 class TrafficManager(Switches):
     """Enables and disables the endpoints of one Traffic Manager profile."""
 
-    touched = "each endpoint, with an empty update"
+    touched = "an empty update to each endpoint"
     requests_per_s = 2.0
     terraform = ("", "enabled")
 
