@@ -42,7 +42,7 @@ ExportedFields = dict[str, Any]
 
 
 def without_server_fields(objects: Sequence[Written]) -> tuple[list[Written], list[Problem]]:
-    """The objects as a person would have written them, and warnings of what was left out."""
+    """Returns the objects without server-written fields and generated objects, and warnings about what was removed."""
     names = {(str(one.get("kind")), str(one.get("metadata", "name"))): one for one in objects}
     kept, warnings = list[Written](), list[Problem]()
     made_by_clusters: dict[str, list[Written]] = {}
@@ -56,7 +56,9 @@ def without_server_fields(objects: Sequence[Written]) -> tuple[list[Written], li
     for left in made_by_clusters.values():
         listed = some([f"{one.get('kind')}/{one.get('metadata', 'name')}" for one in left], 3)
         warnings.append(
-            left[0].problem((), f"left out, because each cluster makes its own: {listed}", warning=True)
+            left[0].problem(
+                (), f"skipped objects that each cluster creates by itself: {listed}", warning=True
+            )
         )
     return kept, warnings
 
@@ -117,11 +119,11 @@ def _cleaned(written: Written, warnings: list[Problem]) -> Written:
     _drop_marks(metadata, _OUR_MARKS)
     if data.pop("status", None) and not exported and written.origin is None:
         warnings.append(
-            written.problem(("status",), "is left out: the cluster writes it", key=True, warning=True)
+            written.problem(("status",), "is ignored: the cluster writes this field", key=True, warning=True)
         )
     if not exported:
         if data.get("kind") == "Service" and written.get("spec", "clusterIP") not in (None, "", "None"):
-            sentence = "is a fixed address, which every cluster must have free in its range: leave it out unless you need it"
+            sentence = "is a fixed address, which must be free in the Service IP range of every cluster: remove it unless you need it"
             warnings.append(written.problem(("spec", "clusterIP"), sentence, warning=True))
         return replace(written, data=data)
     _drop(metadata, "ownerReferences", "finalizers", "generateName")
@@ -132,7 +134,10 @@ def _cleaned(written: Written, warnings: list[Problem]) -> Written:
     kind = str(data.get("kind"))
     known = kind in KINDS and KINDS[kind].group == group_of(str(data.get("apiVersion")))
     if known and kind in _BY_KIND and (gone := list(dict.fromkeys(_BY_KIND[kind](data, applied) or ()))):
-        sentence = f"is an export, and each cluster chooses its own {', '.join(gone)}; to fix one, write the object by hand"
+        sentence = (
+            "was exported from a cluster, so its cluster-assigned values are dropped and each cluster chooses "
+            f"its own {', '.join(gone)}; to pin a value, write the manifest by hand"
+        )
         warnings.append(written.problem((), sentence, warning=True))
     return replace(written, data=data)
 
@@ -159,7 +164,7 @@ def _entries(data: Any, *path: str) -> list[ExportedFields]:
 
 
 def _drop(fields: ExportedFields, *names: str) -> list[str]:
-    """Takes fields out, and returns the names of those that had a value."""
+    """Removes fields, and returns the names of those that had a value."""
     return [name for name in names if fields.pop(name, None)]
 
 
@@ -207,7 +212,7 @@ def _claim(data: ExportedFields, applied: ExportedFields | None) -> Iterator[str
 
 
 def _admitted(data: ExportedFields, applied: ExportedFields | None, field: str) -> list[str]:
-    """Drops a field that admission fills with the cluster's default, where the applied object shows that it did."""
+    """Drops a field that admission filled with the cluster's default, as shown by its absence from the last-applied object."""
     return _drop(_part(data, "spec"), field) if applied and field not in _part(applied, "spec") else []
 
 

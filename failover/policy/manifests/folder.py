@@ -29,18 +29,18 @@ def wrong_folder(item: Parsed) -> Problem | None:
     try:
         real = folder.resolve()
         if Path(name).is_absolute() or ".." in Path(name).parts:
-            sentence = f"{shown(name)} does not lie beside this file: name a folder in {beside}"
+            sentence = f"{shown(name)} must be a relative path without `..`: name a folder in {beside}"
         elif real == beside:
-            sentence = "is the folder of the policies: give the manifests one of their own, such as `web/`"
+            sentence = "is the folder of the policies: put the manifests in a separate folder, such as `web/`"
         elif not folder.exists():
             others = [one.name for one in beside.iterdir() if one.is_dir() and not one.name.startswith(".")]
             near = closest(name.rstrip("/"), others)
-            remedy = f"did you mean {near!r}?" if near else "create it, or leave manifests out"
+            remedy = f"did you mean {near!r}?" if near else "create it, or remove the `manifests` field"
             sentence = f"there is no folder {shown(name)} in {beside}; {remedy}"
         elif not folder.is_dir():
-            sentence = f"{shown(name)} is a file: put it in a folder, and name that"
+            sentence = f"{shown(name)} is a file: put it in a folder, and set `manifests` to that folder"
         elif not real.is_relative_to(beside):
-            sentence = f"{shown(name)} is a link that leads out of {beside}: copy the folder instead"
+            sentence = f"{shown(name)} is a symlink that points outside {beside}: copy the folder instead"
     except (OSError, ValueError, RuntimeError) as error:  # RuntimeError: a link to itself
         sentence = f"{shown(name)} cannot be read: {getattr(error, 'strerror', None) or error}"
     return item.marked.problem(_AT, sentence) if sentence else None
@@ -60,14 +60,12 @@ def files_below(paths: Iterable[Path]) -> Iterator[Path]:
 
 
 def files_of(item: Parsed) -> tuple[list[Path], list[Problem]]:
-    """The manifests of a folder that exists, in the order of their names, and everything that is wrong with them as files."""
+    """Returns the manifest files of an existing folder, sorted by name, and any problems found while listing them."""
     folder = folder_of(item)
     listing = _Listing(root=item.folder)
     listing.walk(folder)
     if not listing.files and not listing.problems:
-        sentence = (
-            f"{folder} holds no *.yaml, *.yml or *.json file: put the manifests there, or leave manifests out"
-        )
+        sentence = f"{folder} holds no *.yaml, *.yml or *.json file: put the manifests there, or remove the `manifests` field"
         listing.problems.append(item.marked.problem(_AT, sentence))
     if len(listing.files) > FILES_MAX:
         sentence = f"{folder} holds more than {FILES_MAX:,} files: split it into several applications"
@@ -77,7 +75,7 @@ def files_of(item: Parsed) -> tuple[list[Path], list[Problem]]:
 
 @dataclass(slots=True)
 class _Listing:
-    """A walk through folders. Links are followed within `root`, as those of a mounted ConfigMap."""
+    """Lists manifest files recursively. Follows symlinks within `root`, such as those of a mounted ConfigMap."""
 
     root: Path
     files: list[Path] = field(default_factory=list)
@@ -85,7 +83,7 @@ class _Listing:
     seen: set[Path] = field(default_factory=set)
 
     def walk(self, folder: Path) -> None:
-        """Take in the files of a folder and of those inside it. Hidden ones are left out."""
+        """Adds the files of a folder and its subfolders, except hidden ones."""
         real = folder.resolve()
         if real in self.seen or len(self.files) > FILES_MAX:
             return
@@ -98,7 +96,8 @@ class _Listing:
         if (marker := marker_of(folder)) is not None:
             self._refuse(
                 marker,
-                f"is rendered only where `manifests` names its own folder: name {folder}, or move it out",
+                "a Helm chart or Kustomize folder is not rendered when it is nested among plain "
+                f"manifests: set `manifests` to {folder}, or move that folder elsewhere",
             )
             return
         for entry in entries:
@@ -111,12 +110,12 @@ class _Listing:
                 self.files.append(path)
 
     def _within(self, path: Path, entry: os.DirEntry[str]) -> bool:
-        sentence = f"is a link that leads out of {self.root}: copy what it leads to"
+        sentence = f"is a symlink that points outside {self.root}: replace it with a copy of its target"
         try:
             if not entry.is_symlink() or path.resolve(strict=True).is_relative_to(self.root.resolve()):
                 return True
         except (OSError, RuntimeError):  # it does not exist, or leads to itself
-            sentence = "is a link that leads nowhere: take it away"
+            sentence = "is a broken symlink: remove it"
         self._refuse(path, sentence)
         return False
 

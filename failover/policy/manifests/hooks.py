@@ -27,7 +27,7 @@ def is_never_deployed(written: Written) -> bool:
 
 
 def hook_of(written: Written) -> Hook | None:
-    """None for an ordinary object. As in Helm, a weight that is no whole number counts as 0."""
+    """Returns the object's deploy hook, or None for an ordinary object. As in Helm, a non-integer weight counts as 0."""
     events = _events(written) & _OF_A_DEPLOY
     if not events:
         return None

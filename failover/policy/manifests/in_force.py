@@ -110,7 +110,11 @@ def _refuse_shared(read: Sequence[Assembled], kept: Mapping[ApplicationName, Man
     """
     while refused := list(_shared(read, kept)):
         for one, ref, owner in refused:
-            _refuse(one, ref, f"belongs to the application {owner} already: keep it in one of them")
+            _refuse(
+                one,
+                ref,
+                f"belongs to the application {owner} already: keep the object in only one of the two applications",
+            )
 
 
 def _shared(
@@ -155,7 +159,7 @@ def _share_namespaces(read: Sequence[Assembled], kept: Mapping[ApplicationName, 
 
 
 def _same_namespace(one: Manifest, other: Manifest) -> bool:
-    """Applications may share a namespace: whichever comes first creates it, and the others use it."""
+    """Whether both manifests define an identical Namespace, which applications may share."""
     return one.ref.kind == "Namespace" and (one.body, one.varied) == (other.body, other.varied)
 
 

@@ -11,7 +11,9 @@ from failover.policy.parsing import did_you_mean
 
 OTHERS = "*"
 _AT = ("spec", "jobs")
-_CHOICE = "`each` runs a Job in every cluster, `once` in one cluster of the fleet, as a migration needs it"
+_CHOICE = (
+    "`each` runs a Job in every cluster, `once` in one cluster of the fleet, for example for a migration"
+)
 
 
 def job_scopes(
@@ -29,18 +31,21 @@ def job_scopes(
     problems = []
     names = {ref.name for ref in jobs}
     for name in sorted(told.keys() - {OTHERS, *names, *jobs.values()}) if whole else ():
-        near = did_you_mean(name, jobs.values() if "/" in name else names) or ", which hold none: take it out"
+        near = (
+            did_you_mean(name, jobs.values() if "/" in name else names)
+            or ", which contain none: remove this entry"
+        )
         problems.append(
             item.marked.problem(
-                (*_AT, name), f"{shown(name)} is no Job or CronJob of the manifests{near}", key=True
+                (*_AT, name), f"{shown(name)} is not a Job or CronJob in the manifests{near}", key=True
             )
         )
     if untold := [full for ref, full in jobs.items() if ref.is_job and ref not in scopes]:
         left = some(untold, 3)
         sentence = (
-            f"is missing, and the manifests hold Jobs ({left}): {_CHOICE}"
+            f"is missing, but required because the manifests contain Jobs ({left}): {_CHOICE}"
             if written is None
-            else f'says nothing of {left}: add each Job by name, or "*" for the others'
+            else f'has no entry for {left}: add each Job by name, or "*" for the others'
         )
         problems.append(item.marked.problem(_AT, sentence))
     return scopes, problems

@@ -31,7 +31,7 @@ _SPACE = re.compile(r"\s*")
 
 
 def read_documents(name: str, text: str) -> tuple[list[Marked], list[Problem], list[Problem]]:
-    """The documents of a text, its problems and its warnings. No sentence quotes a value."""
+    """Returns the documents in a text, its problems and its warnings. Messages never quote a value."""
     text = _from_json(text)
     # kubectl ends every line with a break, which a block scalar at the end of a file then keeps.
     reader = _KubectlReader(name, text if text.endswith("\n") else f"{text}\n")
@@ -87,7 +87,7 @@ class _KubectlReader(TextReader):
         at = self._base + event.start_mark.index
         if event.anchor not in self._anchors:
             sentence = "an alias (*name) has no anchor (&name) before it in its document: add one"
-            self._hole(at, f"{sentence}, or put a text that begins with * in quotes")
+            self._hole(at, f"{sentence}, or use quotes if this is a string that begins with *")
             return None, (at, key, None)
         value, spot = self._anchors[event.anchor]
         return self._copied(value, len(self._path), event.start_mark.index), (at, key, spot[2])
@@ -98,7 +98,7 @@ class _KubectlReader(TextReader):
         if self._bytes_left < 0:
             self.stop(
                 self._base + index,
-                "aliases (*name) expand to far more than the file holds: use fewer of them",
+                "aliases (*name) expand beyond the size limit for this file: use fewer of them",
             )
         if not isinstance(value, dict | list):
             return value
@@ -120,7 +120,7 @@ class _KubectlReader(TextReader):
             self._hole(at, self._tag(tag))
             return None
         if type(value) is float and not math.isfinite(value):
-            self._hole(at, "is no finite number, and JSON has no other: put it in quotes")
+            self._hole(at, "is not a finite number, so JSON cannot represent it: put it in quotes")
             return None
         return value
 
@@ -130,7 +130,10 @@ class _KubectlReader(TextReader):
             try:
                 return base64.b64decode(re.sub("[\r\n]", "", text), validate=True).decode()
             except ValueError:
-                self._hole(at, "!!binary holds no base64 of a UTF-8 text: leave the tag out under binaryData")
+                self._hole(
+                    at,
+                    "the !!binary value is not base64-encoded UTF-8 text: for values under binaryData, remove the tag",
+                )
                 return None
         if kind not in _TYPES:
             return text
@@ -141,7 +144,7 @@ class _KubectlReader(TextReader):
         return value
 
     def _mapping(self, parser: Any) -> tuple[dict[str, Any], dict[str, Spot]]:
-        """The last value of a key counts, also where it comes from a merge."""
+        """Reads a mapping. The last value of a key wins, even if it comes from a merge key."""
         found: dict[str, Any] = {}
         spots: dict[str, Spot] = {}
         merged: set[str] = set()
@@ -163,24 +166,24 @@ class _KubectlReader(TextReader):
             value, spots[name] = self._value(parser, next_event(), at)
             path.pop()
             if name in found and name not in merged and found[name] != value:
-                self._warn(at, f"the key {shown(name)} is listed twice: the last value counts")
+                self._warn(at, f"the key {shown(name)} is listed twice: the last value is used")
             found[name] = value
         return found, spots
 
     def _key(self, parser: Any, event: Any, at: int) -> str | None:
         """The key as JSON has it; None for one that was refused."""
         if isinstance(event, yaml.CollectionStartEvent):
-            self.refuse(at, "a key must be a plain name (a template, {{ … }}, is rendered first)")
+            self.refuse(at, "a key must be a plain name (if this is a {{ … }} template, render it first)")
             self._read_for_problems(parser, event)
             return None
         told = len(self.problems)
         name = kubernetes_key(self._value(parser, event, at)[0])
         if name is None and len(self.problems) == told:
-            self.refuse(at, "a key must be a name: put it in quotes")
+            self.refuse(at, "a key must be a string: put it in quotes")
         return name
 
     def _merged(self, parser: Any, at: int) -> list[tuple[Any, Any]]:
-        """The mappings of a merge key and their spots. The first one wins, so it comes last."""
+        """Returns the mappings of a merge key and their positions, in reverse order so that the first mapping wins."""
         told = len(self.problems)
         value, spot = self._value(parser, parser.get_event(), at)
         parts: Any = spot[2]

@@ -32,7 +32,8 @@ _FILES = (
 _HOLDERS = ("patches", "patchesjson6902", "replacements", "openapi", "configmapgenerator", "secretgenerator")
 """Fields in lower case, since Kustomize takes any case. `_FILES` name files; `_HOLDERS` have entries with such fields."""
 _NO_CHARTS = (
-    "inflates a Helm chart, which takes a plugin and a network: name the chart's own folder in `manifests`"
+    "inflates a Helm chart, which is not supported because it requires a plugin and "
+    "network access: name the chart's own folder in `manifests`"
 )
 
 
@@ -51,7 +52,7 @@ class References:
         self._folder(folder, plugins=False)
 
     def _folder(self, folder: Path, *, plugins: bool) -> None:
-        """`plugins`: its resources configure generators and transformers."""
+        """Checks a folder's kustomization file. `plugins` means that its resources configure generators and transformers."""
         self._seen.add((folder.resolve(), plugins))
         self.folders.append(folder)
         for name in KUSTOMIZATIONS:
@@ -83,10 +84,13 @@ class References:
         elif not any(os.path.lexists(path / name) for name in KUSTOMIZATIONS):
             self.missing.append(path)
             self.problems.append(
-                marked.problem(at, f"{shown(text)} has no kustomization.yaml: add one, or name its files")
+                marked.problem(
+                    at,
+                    f"{shown(text)} has no kustomization.yaml: add one, or list the folder's files individually",
+                )
             )
         elif len(self.folders) >= FOLDERS_MAX:
-            self.problems.append(marked.problem(at, f"is one of more than {FOLDERS_MAX} bases: use fewer"))
+            self.problems.append(marked.problem(at, f"exceeds the limit of {FOLDERS_MAX} bases: use fewer"))
         else:
             self._folder(path, plugins=plugins)
 
@@ -97,7 +101,10 @@ class References:
         if marked.get("kind") == "HelmChartInflationGenerator":
             self.problems.append(marked.problem(("kind",), _NO_CHARTS))
         elif marked.get("apiVersion") != "builtin":
-            sentence = "configures a plugin, and failover runs none: render the folder yourself, and name the output in `manifests`"
+            sentence = (
+                "configures a plugin, but failover runs only Kustomize's built-in plugins: render "
+                "the folder yourself, and name the output in `manifests`"
+            )
             self.problems.append(marked.problem(("kind",), sentence))
         else:
             self._files(folder, marked, (), marked.data, exist=False)
@@ -118,16 +125,19 @@ class References:
     def _local(
         self, folder: Path, marked: Marked, at: Path_, text: str, *, exist: bool = True
     ) -> Path | None:
-        """The path of a reference; None for one that is refused. An address is never quoted: it may hold a token."""
+        """Returns the local path of a reference, or None if it is rejected. Errors never quote a URL, which may contain a token."""
         try:
             real = (folder.resolve() / text).resolve()
             there = real.exists()
         except (OSError, ValueError, RuntimeError):
             real, there = folder.resolve(), False
         if _REMOTE.match(text) or (not there and re.search(r"\?(ref|version)=|\.git(/|$)|\.\w+/.*//", text)):
-            sentence = "is on a network, and rendering uses none: copy it into the policy folder (`kustomize localize` does that)"
+            sentence = (
+                "is a remote reference, but failover renders without network access: copy it "
+                "into the policy folder (`kustomize localize` does that)"
+            )
         elif not real.is_relative_to(self._root):
-            sentence = f"{shown(text)} leads out of the policy folder {self._root}: copy it into that folder"
+            sentence = f"{shown(text)} is outside the policy folder {self._root}: copy it into that folder"
         elif exist and not there:
             self.missing.append(real)
             sentence = f"there is no {shown(text)} in {folder}: add it, or correct the name"

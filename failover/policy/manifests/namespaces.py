@@ -29,7 +29,7 @@ def added_namespace(item: Parsed, refs: Collection[ObjectRef]) -> list[Manifest]
 
 
 def is_added(item: Parsed, manifest: Manifest) -> bool:
-    """Whether the policy's `namespace` made this object, and no file of the manifests."""
+    """Whether this object was generated from the policy's `namespace` field rather than read from a manifest file."""
     return manifest.ref.kind == "Namespace" and manifest.place.rpartition(":")[0] == item.marked.file
 
 
@@ -59,8 +59,8 @@ def missed_accounts(
     for number, one in enumerate(subjects):
         if _is_account(one) and one.get("namespace") == "default" and str(one.get("name")) in moved:
             sentence = (
-                f"the ServiceAccount {one['name']} lies in {namespace}, so this binding gives it no rights: "
-                f"write {namespace} here, or `namespace: default` in the policy"
+                f"the ServiceAccount {one['name']} is in namespace {namespace}, so this binding grants it no "
+                f"permissions: write {namespace} here, or `namespace: default` in the policy"
             )
             yield written.problem(("subjects", number, "namespace"), sentence, warning=True)
 

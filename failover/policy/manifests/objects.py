@@ -27,8 +27,10 @@ _WARNED = {
     (
         "",
         "Pod",
-    ): "runs in every cluster, cannot be changed, and is not replaced when its node fails: prefer a Deployment",
-    ("", "ReplicationController"): "runs all of its replicas in every cluster: a Deployment has them divided",
+    ): "a bare Pod runs in every cluster, cannot be changed, and is not "
+    "replaced when its node fails: prefer a Deployment",
+    ("", "ReplicationController"): "a ReplicationController runs all of its replicas in every cluster: use a "
+    "Deployment to divide the replicas among the clusters",
 }
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
 _ANY_NAME = re.compile(r"(?!\.\.?$)[^/%\x00-\x1f\x7f]{1,253}")
@@ -38,7 +40,7 @@ _FREELY_NAMED = frozenset(
         "ClusterTrustBundle", "IPAddress", "PodDisruptionBudget", "Role", "RoleBinding",
     }
 )  # fmt: skip
-"""These kinds and custom resources have names that others may not have, such as `system:reader`. The server judges them."""
+"""Kinds that, like custom resources, may have names such as `system:reader`. The API server validates those names."""
 _TEXTS: tuple[tuple[str, Path_], ...] = (
     ("", ("metadata", "labels")),
     ("", ("metadata", "annotations")),
@@ -51,7 +53,7 @@ _TEXTS: tuple[tuple[str, Path_], ...] = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Read:
-    """One valid object. `data`: with its namespace."""
+    """One validated object. `data` has its namespace filled in."""
 
     written: Written
     ref: ObjectRef
@@ -87,7 +89,9 @@ def read_object(
     namespaced = _has_namespace(group, kind, scopes, usual=bool(named) or not looks_cluster_wide(group, kind))
     if named and not namespaced and written.origin is None:
         problems.append(
-            written.problem(("metadata", "namespace"), f"is left out: a {kind} has none", warning=True)
+            written.problem(
+                ("metadata", "namespace"), f"is ignored: a {kind} is cluster-scoped", warning=True
+            )
         )
     namespace = (named or usual_namespace) if namespaced else ""
     ref = ObjectRef(group=group, kind=kind, namespace=namespace, name=metadata["name"])
@@ -98,7 +102,7 @@ def read_object(
 
 
 def _named(written: Written) -> Written:
-    """A Job with `generateName` gets that as its name: each run replaces the last one."""
+    """Uses a Job's `generateName` as its fixed name, so that each run replaces the previous Job."""
     prefix = written.get("metadata", "generateName")
     if written.get("kind") != "Job" or not isinstance(prefix, str) or written.get("metadata", "name"):
         return written
@@ -128,12 +132,10 @@ def _type_problems(written: Written) -> Iterator[Problem]:
     """Checks kind and apiVersion."""
     version, kind = written.get("apiVersion"), written.get("kind")
     if isinstance(written.get("sops"), dict):
-        sentence = (
-            "is encrypted by SOPS: decrypt it where failover reads it, by `sops --decrypt --in-place FILE`"
-        )
+        sentence = "is encrypted by SOPS: decrypt the file before failover reads it, with `sops --decrypt --in-place FILE`"
         yield written.problem(("sops",), sentence, key=True)
     elif not isinstance(kind, str) or not kind:
-        yield written.problem(("kind",), "is missing: it says what the object is, such as `kind: ConfigMap`")
+        yield written.problem(("kind",), "is missing: every object needs a kind, such as `kind: ConfigMap`")
     elif not isinstance(version, str) or not version:
         usual = KINDS[kind].api_version if kind in KINDS else "v1"
         yield written.problem(("apiVersion",), f"is missing: write `apiVersion: {usual}`")
@@ -142,10 +144,13 @@ def _type_problems(written: Written) -> Iterator[Problem]:
     elif version == "v1" and kind == "Config":
         yield written.problem((), "is a kubeconfig: move it out of the folder of manifests")
     elif group_of(version) == "kustomize.config.k8s.io":
-        sentence = "belongs to Kustomize, which reads only a file named kustomization.yaml: rename it, or move it out"
+        sentence = (
+            "belongs to Kustomize, which reads only a file named kustomization.yaml: "
+            "rename it, or move it out of the folder of manifests"
+        )
         yield written.problem((), sentence)
     elif kind in KINDS and group_of(version) in GROUPS and group_of(version) != KINDS[kind].group:
-        sentence = f"a {kind} is of {KINDS[kind].api_version}, not of {shown(version)}"
+        sentence = f"a {kind} requires apiVersion {KINDS[kind].api_version}, not {shown(version)}"
         yield written.problem(("apiVersion",), sentence)
 
 
@@ -157,7 +162,7 @@ def _problems(
         yield written.problem(("kind",), sentence, warning=True)
     metadata = written.get("metadata")
     if not isinstance(metadata, dict):
-        yield written.problem(("metadata",), "is missing: it holds the object's name")
+        yield written.problem(("metadata",), "is missing: every object needs `metadata` with a `name`")
         return
     yield from _name(written, kind, metadata)
     namespace = metadata.get("namespace")
@@ -166,7 +171,7 @@ def _problems(
             sentence = f"is missing, and a {kind} needs one: add `namespace: …` to the spec of the Application, or here"
             yield written.problem(("metadata", "namespace"), sentence)
     elif not _is(namespace, namespaces.NAME):
-        sentence = f"{shown(namespace)} is no namespace: lower-case letters, digits and - (at most 63)"
+        sentence = f"{shown(namespace)} is not a valid namespace: use lower-case letters, digits and - (at most 63 characters)"
         yield written.problem(("metadata", "namespace"), sentence)
     for only, path in _TEXTS:
         if not only or (only == kind and not group):
@@ -182,16 +187,16 @@ def _is(value: Any, pattern: re.Pattern[str]) -> bool:
 def _name(written: Written, kind: str, metadata: dict[str, Any]) -> Iterator[Problem]:
     name = metadata.get("name")
     if name is None and metadata.get("generateName"):
-        sentence = "makes another object each time: write `name` instead"
+        sentence = "would create a new object on every deploy: write `name` instead"
         yield written.problem(("metadata", "generateName"), sentence, key=True)
     elif name is None:
         yield written.problem(("metadata", "name"), "is missing")
     elif isinstance(name, bool):
-        yield written.problem(("metadata", "name"), "is true or false to Kubernetes: put it in quotes")
+        yield written.problem(("metadata", "name"), "is read as a boolean by Kubernetes: put it in quotes")
     elif isinstance(name, int | float):
         yield written.problem(("metadata", "name"), "is a number: put it in quotes")
     elif not _is(name, _NAME if kind in KINDS and kind not in _FREELY_NAMED else _ANY_NAME):
-        sentence = f"{shown(name)} is no name: lower-case letters, digits, - and . (at most 253)"
+        sentence = f"{shown(name)} is not a valid name: use lower-case letters, digits, - and . (at most 253 characters)"
         yield written.problem(("metadata", "name"), sentence)
 
 
@@ -205,9 +210,7 @@ def _texts(written: Written, path: Path_) -> Iterator[Problem]:
         return
     for key, value in held.items():
         if value is not None and not isinstance(value, str):
-            what = {bool: "true or false", int: "a number", float: "a number"}.get(
-                type(value), "not a string"
-            )
+            what = {bool: "a boolean", int: "a number", float: "a number"}.get(type(value), "not a string")
             yield written.problem(
-                (*path, key), f"is {what}, and Kubernetes takes texts here: put it in quotes"
+                (*path, key), f"is {what}, but Kubernetes requires a string here: put it in quotes"
             )

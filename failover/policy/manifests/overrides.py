@@ -22,25 +22,29 @@ def parts_of(path: str) -> list[str]:
     while at < len(path):
         match = _PART.match(path, at)
         if match is None:
-            raise PathNotFound("is no path; write it as `spec.template.spec.containers[nginx].image`")
+            raise PathNotFound(
+                "is not a valid path; use the form `spec.template.spec.containers[nginx].image`"
+            )
         parts.append(match[1] or match[2].strip("\"'"))
         at = match.end()
     return parts
 
 
 def refused(path: str, *, workload: bool) -> str:
-    """Why a path must be the same in every cluster; "" where it may differ."""
+    """Returns why a path cannot be overridden, or "" if it can."""
     if path in _IDENTITY:
-        return f"{path} names the object: write another manifest instead"
+        return f"{path} identifies the object and cannot be overridden: write another manifest instead"
     if path.partition(".")[0] == "status":
-        return "status is written by the cluster"
+        return "status is written by the cluster and cannot be overridden"
     if workload and path == "spec.replicas":
-        return "replicas are divided by `placement`: use weight, min and max there"
+        return (
+            "cannot be overridden, because replicas are divided by `placement`: use weight, min and max there"
+        )
     return ""
 
 
 def set_value(data: dict[str, Any], path: str, value: Any) -> None:
-    """Put a value into an object, or take it out (None). Raises PathNotFound."""
+    """Sets the value at `path`, or removes the field if `value` is None. Raises PathNotFound."""
     parts = parts_of(path)
     node: Any = data
     for number, part in enumerate(parts[:-1]):
@@ -79,10 +83,12 @@ def _key(node: Any, part: str, path: str) -> Any:
         if part.isdecimal() and int(part) < len(node):
             return int(part)
     else:
-        raise PathNotFound(f"meets nothing: what is above {shown(part)} in {path} has no parts")
+        raise PathNotFound(
+            f"path not found in the object: the parent of {shown(part)} in {path} is not a mapping or a list"
+        )
     near = closest(part, names)
     there = f"; did you mean {near!r}?" if near else f" (there are: {', '.join(names[:12]) or 'none'})"
-    raise PathNotFound(f"meets nothing: there is no {shown(part)}{there}")
+    raise PathNotFound(f"path not found in the object: there is no {shown(part)}{there}")
 
 
 def _named(item: Any, name: str) -> bool:

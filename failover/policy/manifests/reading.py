@@ -17,7 +17,7 @@ OBJECTS_MAX = 1000
 PROBLEMS_MAX = 100
 """Reading stops after this many problems in one application, because a longer list would not help."""
 READ_MAX = 10 * OBJECTS_MAX
-"""Reading stops at so many objects. An export holds many that are left out."""
+"""Reading stops at this many objects. It exceeds `OBJECTS_MAX` because an export contains many objects that are skipped."""
 NOT_RENDERED = "is a template ({{ … }}): name the folder of its Chart.yaml in `manifests`, or render it first"
 _OF_TOOLS = frozenset({"skaffold", "kind.x-k8s.io", "k3d.io", "kpt.dev", "backstage.io", "eksctl.io"})
 """API groups of tool configuration files that only look like Kubernetes objects."""
@@ -99,7 +99,7 @@ class FileObjects:
                 self.warnings.append(odd_space_warning(name, text, odd))
         if documents and not problems and all(_is_foreign(marked.data) for marked in documents):
             self.warnings.append(
-                Problem(file=name, sentence="is not read: it holds no Kubernetes object", warning=True)
+                Problem(file=name, sentence="is skipped: it holds no Kubernetes object", warning=True)
             )
             return
         self.warnings += warnings
@@ -123,7 +123,7 @@ class FileObjects:
 
 def _in_output(problem: Problem) -> Problem:
     return replace(
-        problem, line=0, column=0, sentence=f"line {problem.line} of its output: {problem.sentence}"
+        problem, line=0, column=0, sentence=f"line {problem.line} of the rendered output: {problem.sentence}"
     )
 
 
@@ -147,9 +147,9 @@ def _is_of_a_tool(data: Any) -> bool:
 
 
 def _objects_of(marked: Marked, at: Path_, data: Any) -> Iterator[Written | Problem]:
-    """The object, or those of a list of objects."""
+    """Yields the object, or each item if the object is a `List`."""
     if not isinstance(data, dict):
-        yield marked.problem(at, "is no object: it needs apiVersion, kind and metadata")
+        yield marked.problem(at, "is not a Kubernetes object: it needs apiVersion, kind and metadata")
         return
     kind, items = data.get("kind"), data.get("items")
     if not data or (kind == "List" and items is None):  # a template that had nothing to say
@@ -168,7 +168,9 @@ def _objects_of(marked: Marked, at: Path_, data: Any) -> Iterator[Written | Prob
 
 
 def _templated(data: dict[str, Any]) -> Path_ | None:
-    """Where an object holds a text of a Helm template, outside the contents of ConfigMaps, Secrets and custom resources."""
+    """Returns the path of a string with Helm template syntax, or None. Ignores the contents of ConfigMaps, Secrets and custom
+    resources.
+    """
     if group_of(str(data.get("apiVersion"))) not in GROUPS:
         data = {"metadata": data.get("metadata")}
     found: list[tuple[Path_, Any]] = [

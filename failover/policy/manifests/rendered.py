@@ -32,7 +32,7 @@ class Rendering:
 
 
 def read_rendered(item: Parsed, marker: Path, root: Path, render: Render) -> Rendering:
-    """`marker`: the folder's Chart.yaml or kustomization.yaml. `root`: the policy folder, resolved."""
+    """Checks, renders and reads a folder. `marker` is its Chart.yaml or kustomization.yaml; `root` is the resolved policy folder."""
     folder, reading = marker.parent, FileObjects()
     folders, missing = [folder], list[Path]()
     values: tuple[Path, ...] = ()
@@ -77,7 +77,10 @@ def _of_chart(
 ) -> RenderOrder:
     remote = None if reading.problems else schema_from_elsewhere(sources.files)
     if remote is not None:
-        sentence = "has a schema that refers to another document, and rendering uses no network: the values are not checked"
+        sentence = (
+            "has a schema that refers to another document, but failover renders without "
+            "network access: the values are not checked against the schema"
+        )
         reading.warnings.append(
             _as_spelled(Problem(file=str(remote), sentence=sentence, warning=True), [folder])
         )
@@ -103,7 +106,7 @@ def _take(rendered: Rendered, marker: Path, sources: Sources, reading: FileObjec
 
 
 def _read_output(text: str, marker: Path, reading: FileObjects) -> None:
-    """Helm names the template before each document; further documents of a file in `crds/` have no such line."""
+    """Adds the rendered documents to `reading`, each attributed to the template in Helm's latest `# Source:` comment."""
     source = marker
     for document in _SEPARATOR.split(text):
         if marker.name == CHART and (named := _SOURCE.match(document)):
@@ -124,8 +127,8 @@ def _unsteady(first: list[Written], second: list[Written]) -> Iterator[Problem]:
         if data[0] != data[1]:
             fields = [dotted(path[1:]) for path in _differences(data[0], data[1], ()) if path[1:]]
             sentence = (
-                f"differs each time that the chart is rendered ({some(fields or ['its name'], 3)}), so every deploy would change "
-                "it: set a fixed value in a file of `values`, or name an existing Secret there"
+                f"differs each time that the chart is rendered ({some(fields or ['its name'], 3)}), so every deploy would "
+                "change it: set a fixed value in a `values` file, or name an existing Secret there"
             )
             yield found[0].problem((), sentence)
 

@@ -39,9 +39,9 @@ def replicas_of(read: Read, scaled: dict[WorkloadRef, Read]) -> tuple[int | None
     if workload in scaled and (told != 0 or _scales_from_zero(scaled[workload])):
         if told is None:
             return None, []
-        sentence = f"is left out: {scaled[workload].ref} decides it"
+        sentence = f"is ignored: {scaled[workload].ref} controls the replica count"
         if told == 0 and scaled[workload].ref.kind == "ScaledObject":
-            sentence += '. To stop the workload, annotate that with autoscaling.keda.sh/paused-replicas: "0"'
+            sentence += '. To stop the workload, annotate the ScaledObject with autoscaling.keda.sh/paused-replicas: "0"'
         return None, [read.written.problem(path, sentence, key=True, warning=True)]
     if told is None:
         return 1, list(_of_other_field(read, workload))
@@ -70,7 +70,7 @@ def _of_other_field(read: Read, workload: WorkloadRef) -> Iterator[Problem]:
     )
     if workload.custom is not None and numbers:
         sentence = (
-            f"{read.ref} has no spec.{field}. If its replicas are in {some(numbers)}, name that key as `replicasField` "
-            f"under workloads; otherwise write `{field}`"
+            f"{read.ref} has no spec.{field}. If its replica count is in {some(numbers)}, name that key as "
+            f"`replicasField` under workloads; otherwise add `{field}` to the manifest"
         )
         yield read.written.problem(("spec",), sentence, key=True)

@@ -1,4 +1,4 @@
-"""Defines the request ("order") to render a Helm chart or Kustomize folder and its result, and lists the source files."""
+"""Defines the request to render a Helm chart or Kustomize folder and its result, and lists the source files."""
 
 import hashlib
 import os
@@ -78,7 +78,10 @@ class Sources:
             elif sentence := self._take(folder):
                 self.problems.append(Problem(file=str(folder), sentence=sentence))
             if self._is_full():
-                sentence = f"holds more than {FILES_MAX:,} files or {BYTES_MAX >> 20} MiB: keep only what is rendered in it"
+                sentence = (
+                    f"holds more than {FILES_MAX:,} files or {BYTES_MAX >> 20} MiB: keep only "
+                    "the files needed for rendering in this folder"
+                )
                 self.problems.append(Problem(file=str(folder), sentence=sentence))
                 break
 
@@ -119,17 +122,17 @@ class Sources:
         """Adds a file or folder. Returns an error message, or "" on success."""
         try:
             if path.is_symlink() and not path.resolve(strict=True).is_relative_to(self._root):
-                return f"is a link that leads out of {self._root}: copy what it leads to"
+                return f"is a symlink that points outside {self._root}: replace it with a copy of its target"
             found = path.stat()
         except (OSError, RuntimeError):
-            return "is a link that leads nowhere: take it away"
+            return "is a broken symlink: remove it"
         if stat.S_ISDIR(found.st_mode):
             self._walk(path)
             return ""
         self.files.append(path)
         self._bytes += found.st_size
         if not stat.S_ISREG(found.st_mode):
-            return "is not a regular file: take it away"
+            return "is not a regular file: remove it"
         if found.st_mode & 0o002:
-            return "may be written by everybody; `chmod o-w` it first"
+            return "is world-writable; run `chmod o-w` on it first"
         return "" if os.access(path, os.R_OK) else "cannot be read by this user"
