@@ -40,11 +40,11 @@ ROUNDS_MAX = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JointPlacement:
-    """Placement of all cases, computed together.
+    """The placement of all cases, computed together.
 
-    `totals`: replicas by cluster, by the case's key. `sheds`: by the application that they make room for.
-    `placed_elsewhere`: shed replicas that found a place in another cluster, likewise, as (case, cluster, total).
-    `findings`: sentences by key. `solution`: the engine's answer, for reasons; None if nothing had to be placed.
+    `totals`: replicas per cluster, by the case's key. `sheds`: keyed by the application that needs the capacity.
+    `placed_elsewhere`: shed replicas that fit in another cluster, keyed likewise, as (case, cluster, total).
+    `findings`: messages by key. `solution`: the engine's result, used for explanations; None if nothing had to be placed.
     """
 
     totals: Mapping[str, Mapping[ClusterName, int]] = field(default_factory=dict)
@@ -57,7 +57,7 @@ class JointPlacement:
     on_new_nodes: Mapping[str, Mapping[ClusterName, int]] = field(default_factory=dict)
     """Those of the added replicas that need nodes which do not exist yet."""
     spares_new_nodes: bool = False
-    """Clusters could have added nodes, and everything fits without them."""
+    """True if clusters could have added nodes, but everything fits on the existing ones."""
 
 
 def place_jointly(
@@ -251,7 +251,7 @@ def held_there(fleet: FleetView, case: PlacementRequest, cluster: ClusterName, *
 def demand_of(
     fleet: FleetView, case: PlacementRequest, room: NodeRoom, *, survey: bool
 ) -> joint.EngineDemand:
-    """The workload as the engine's demand: what it keeps, what it wants in all, where it may go."""
+    """Converts a workload to an engine demand: its current replicas, its desired total and its allowed clusters."""
     on_shortage = case.application.on_shortage
     if on_shortage is OnShortage.HOLD and (not survey or case.application.floor < 100):
         on_shortage = OnShortage.PARTIAL
@@ -311,8 +311,10 @@ def _pending(fleet: FleetView, workload: Workload, current: Mapping[str, int]) -
 def _asked(
     fleet: FleetView, case: PlacementRequest, current: Mapping[str, int]
 ) -> tuple[dict[str, int], dict[str, int] | None]:
-    """(request of a new replica, resources that a removed one frees): the largest among the candidates, the smallest
-    among the clusters that run it.
+    """Returns the resources that a new replica requests and the resources that a removed replica frees.
+
+    The request is the largest among the candidate clusters. The freed amount is the smallest among the clusters that run the
+    workload.
     """
     states = [
         state

@@ -12,7 +12,11 @@ from failover.planner.fleet_view import FleetView
 def target_refusals(fleet: FleetView) -> dict[ClusterName, Refusal | None]:
     """For every cluster of the fleet: None if it is eligible, else the reason why not."""
     return {
-        name: Refusal(code="source", sentence=f"{name} is a source of this plan", overridable=False)
+        name: Refusal(
+            code="source",
+            sentence=f"{name} is a source of this plan: replicas are being moved out of it",
+            overridable=False,
+        )
         if name in fleet.sources
         else target_refusal(fleet, entry)
         for name, entry in fleet.entries.items()
@@ -152,14 +156,14 @@ def _inventory(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
     if age is None:
         return Refusal(
             code="no-inventory",
-            sentence=f"there is no inventory of {entry.name}",
+            sentence=f"there is no inventory of {entry.name} (its nodes and workloads have not been read)",
             overridable=False,
         )
     if not fleet.fresh(entry.name):
         limit = fleet.policy.fleet.timing.inventory_max_age_s
         return Refusal(
             code="inventory-too-old",
-            sentence=f"the inventory of {entry.name} is {age:.0f} s old, more than {limit:g} s",
+            sentence=f"the inventory of {entry.name} is {age:.0f} s old, more than the limit of {limit:g} s",
             evidence=(f"age_s={age:.0f}",),
             overridable=True,
         )

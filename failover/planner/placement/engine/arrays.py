@@ -37,7 +37,7 @@ STRATEGIES = tuple(EngineStrategy)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Prepared:
-    """Everything about a problem that no plan changes. For D, S, R and P see the top of this module."""
+    """A problem's constant data as arrays. The module docstring explains the shapes D, S, R and P."""
 
     problem: EngineProblem
     sites: tuple[EngineSite, ...]
@@ -186,13 +186,13 @@ def _pending(demands: Sequence[EngineDemand], site_index: Mapping[str, int], sit
 
 
 def tie_breakers(keys: Iterable[str]) -> Floats:
-    """A number between 0 and 1 from each key's hash: it decides between equals, and where a rounding starts."""
+    """Hashes each key to a number between 0 and 1, which breaks ties and offsets the rounding."""
     digests = b"".join([blake2b(key.encode(), digest_size=8).digest() for key in keys])
     return np.frombuffer(digests, dtype=">u8").astype(np.float64) / 2**64
 
 
 def _of_demands(ufunc: np.ufunc, values: npt.NDArray[Any], start: Ints) -> npt.NDArray[Any]:
-    """[D]: the least or the greatest of each demand's rows; 0 without any."""
+    """Reduces each demand's rows to their minimum or maximum, with shape [D]. A demand without rows gets 0."""
     found = np.zeros(len(start) - 1, dtype=values.dtype)
     some = np.flatnonzero(start[1:] > start[:-1])
     if len(some):
@@ -278,7 +278,7 @@ class _RuleSites:
 
 
 def _gather_rows(demands: tuple[EngineDemand, ...], site_index: Mapping[str, int]) -> _Gathered:
-    """Takes the rules of a demand by their first site, so that rows are nearly sorted from the start."""
+    """Builds the rows from the rules. Each demand's rules are read in order of their first site, so the rows start nearly sorted."""
     choices = [choice for demand in demands for choice in demand.rules.choices]
     number = np.array([len(demand.rules.choices) for demand in demands], dtype=np.int64)
     owner = np.repeat(np.arange(len(demands)), number)

@@ -33,7 +33,7 @@ WORTHWHILE = 0.01
 SITES = (3, 13)
 """Sites repacked at once: from the first number to below the second."""
 NEARNESS = 0.3
-"""Part of the similarity of two sites that always counts; a random factor decides on the rest."""
+"""The constant part of the random factor that scales two sites' similarity when sites are chosen for repacking."""
 BEAM = 32
 DEVIATIONS = (0.02, 0.15)
 """Cost of one replica more or less than the program's fraction, as a share of its price."""
@@ -112,7 +112,7 @@ class Repack:
         return bool(more >= max(1.0, WORTHWHILE * float(prepared.replicas.sum())))
 
     def _sites(self, near: Ints, waiting: Ints) -> Ints:
-        """One site where an unplaced replica could run, and some to which its present replicas could go."""
+        """Chooses the sites to repack: one where an unplaced replica could run, and some that could take that site's replicas."""
         draw, prepared = self._draw, self.state.prepared
         demand = int(waiting[int(next(draw) * len(waiting))])
         rows = np.arange(prepared.start[demand], prepared.start[demand + 1])
@@ -129,7 +129,7 @@ class Repack:
         return chosen
 
     def _stripped(self, state: EngineState, sites: Ints) -> EngineState:
-        """A copy that takes replicas at these sites only, without the movable ones that this plan placed there."""
+        """Returns a copy of the state in which only these sites are open, and this plan's movable replicas are removed from them."""
         prepared, stripped = state.prepared, state.copy()
         stripped.takes = np.zeros(len(prepared.sites), dtype=bool)
         stripped.takes[sites] = True
@@ -170,7 +170,7 @@ class Repack:
             state.accept(rows, _fill(mix))
 
     def _mend(self, state: EngineState) -> None:
-        """Sites packed last had to take the rest, so try to place what is left by single moves."""
+        """Tries to place the replicas that are left after repacking, by single moves."""
         prepared = state.prepared
         repair = Repair(
             state=state, spreads=self.spreads, index=self.index, size=self.size, attempts=ATTEMPTS
@@ -181,8 +181,11 @@ class Repack:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Mix:
-    """What one site may hold: by row the program's `parts` [n], `asked` [n, R] as shares of what is free, `gain` [n]
-    (value of a replica here above its value elsewhere) and `bound` [n]; `price` [R] of all that is free.
+    """The input for packing one site.
+
+    By row: `parts` [n], the linear program's fractional replicas; `asked` [n, R], requests as shares of the free capacity;
+    `gain` [n], how much more a replica is worth here than elsewhere; `bound` [n], the most replicas. `price` [R] is the price
+    of the site's whole free capacity.
     """
 
     parts: Floats

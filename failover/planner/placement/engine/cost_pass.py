@@ -20,7 +20,7 @@ GAIN_MIN = 1e-9
 
 
 def cheapen(state: EngineState, spreads: Spreads, index: SiteIndex, demands: Ints) -> None:
-    """Lower the cost of these demands. No replica loses its place."""
+    """Lowers the cost of these demands without leaving any placed replica unplaced."""
     prepared = state.prepared
     if not len(demands) or not (state.held > state.kept).any():
         return
@@ -50,15 +50,16 @@ class Keeps:
         ]
 
     def narrow(self, rows: Ints) -> tuple[Ints, Ints]:
-        """(rows, offset): rows of demands with a spread, in parts that share group and domains. Moves within a part
-        change no spread.
+        """Partitions the rows of demands with a spread by group and domains, and returns (rows, offset).
+
+        A move within one part changes no spread.
         """
         prepared = self._state.prepared
         rows = rows[self._spreads.with_any[prepared.demand[rows]]]
         return self._parts(rows, *(table.slot[rows] for table in self._spreads.tables))
 
     def wide(self, rows: Ints) -> tuple[Ints, Ints]:
-        """(rows, offset): in parts that share a group. Without demands that have a strict spread, which never leave a
+        """Partitions the rows by group, and returns (rows, offset). Omits demands with a strict spread, which never leave a
         domain.
         """
         prepared = self._state.prepared
@@ -77,7 +78,7 @@ class Keeps:
         return rows[order], np.concatenate((first, [len(rows)])).astype(np.int64)
 
     def may_leave(self, rows: Ints) -> Bools:
-        """A replica may leave: its domain keeps another one, if the spread asks for a number of domains."""
+        """Whether a replica may leave each row. If the spread requires a number of domains, the domain must keep another replica."""
         result = np.ones(len(rows), dtype=bool)
         needs_domains = self._spreads.with_least_domains[self._state.prepared.demand[rows]]
         for table, held in zip(self._spreads.tables, self._held, strict=True):

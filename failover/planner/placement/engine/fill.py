@@ -50,7 +50,7 @@ class Ask:
         return found
 
     def narrowed(self, rows: Bools) -> "Ask":
-        """Only these rows, and the demands that still have any."""
+        """Returns a copy with only these rows, and the demands that still have a row."""
         at = np.flatnonzero(rows)
         number = np.diff(np.searchsorted(at, self.offset))
         has = number > 0
@@ -166,7 +166,7 @@ def fill(state: EngineState, ask: Ask, *, fresh: bool = False) -> None:
 
 
 def _open(state: EngineState, ask: Ask) -> Bools:
-    """Rows that can take one more replica of a demand that still asks. For a `whole` demand: all of its replicas."""
+    """Returns which rows can take one more replica of a demand that still has a quota, or all replicas of a `whole` demand."""
     prepared = state.prepared
     length = np.diff(ask.offset)
     result = (ask.cap > 0) & (ask.weight > 0)
@@ -202,8 +202,9 @@ def _propose(state: EngineState, ask: Ask, fresh: bool, number: int) -> Ints:
 
 
 def _shares(weight: Floats, quota: Floats, offset: Ints, held: Rows | None) -> Floats:
-    """[m]: the demand's quota, shared over its rows by how far each is below its share of the total. `held` None:
-    rows count as empty.
+    """Divides each demand's quota among its rows [m], by how far each row is below its weighted share.
+
+    If `held` is None, the rows count as empty.
     """
     length, first = np.diff(offset), offset[:-1]
     total = np.add.reduceat(weight, first)
