@@ -134,7 +134,9 @@ def _sampled(
         member = seen.member(earlier.cluster)
         copy = earlier.look.role is member.look.role is MemberRole.COPY and not member.error
         if copy and min(earlier.look.position or 0, member.look.position or 0) > position:
-            sentence = f"it has replayed further than {writer.cluster} has written"
+            sentence = (
+                f"the standby database has replayed further than the writer in {writer.cluster} has written"
+            )
             seen = _with(seen, replace(member, diverged=sentence, follows=False, baseline=member.furthest))
     still = (
         seen.still
@@ -178,7 +180,8 @@ def _judged(member: MemberState, seen: Replication, deposed: Collection[ClusterN
         return member
     if look.system and seen.system and look.system != seen.system:
         sentence = (
-            f"it is another database than {seen.writer}: its system is {look.system}, not {seen.system}"
+            f"it is a different database from the writer in {seen.writer}: its system "
+            f"identifier is {look.system}, not {seen.system}"
         )
         return replace(member, diverged=sentence, follows=False, safe=None)
     if look.position is None:

@@ -6,7 +6,7 @@ from failover.health.votes import HIDDEN
 from failover.model.ids import Subject
 from failover.model.verdict import SignalState, SignalView, VerdictKind, Vote
 
-STAYS = "traffic stays, and no replicas are moved to or from it"
+STAYS = "traffic stays, and no replicas are moved to or from this cluster"
 
 
 def sentence_for(
@@ -30,9 +30,10 @@ def sentence_for(
             return f"{ups}, but vantages disagree about its control plane: {STAYS}"
         if _hidden(control.view) and not control.read:
             unread = (
-                f"{_hidden(control.view)} of {control.view.configured} cannot or may not ask its API server"
+                f"{_hidden(control.view)} of {control.view.configured} cannot probe its "
+                "API server (no network access or permission)"
             )
-            return f"{ups}, but {unread}, and the controller has not read it lately: {STAYS}"
+            return f"{ups}, but {unread}, and the controller has not read that API server recently: {STAYS}"
         return f"{ups}, but too few vantages can check its control plane: {STAYS}"
     missed = f"{round(data.lingering_percent, 1):g} %"
     return f"{ups}, but {missed} of recent probes failed or were too slow: traffic stays"
@@ -40,8 +41,8 @@ def sentence_for(
 
 def _read(control: SignalView) -> str:
     return (
-        f"the controller reads its API server, which {_hidden(control)} of {control.configured} vantages cannot or may "
-        "not ask"
+        f"the controller reads its API server, which {_hidden(control)} of "
+        f"{control.configured} vantages cannot probe (no network access or permission)"
     )
 
 
@@ -66,15 +67,19 @@ def _confirming(proof: Confirmation) -> str:
     if proof.confirming_s is None:
         return "not confirmed: a probe succeeded recently"
     left = duration(max(0.0, proof.needed_s - proof.confirming_s))
-    extra = "" if proof.dissent_possible else " (longer than usual: no spare vantage is left to contradict)"
+    extra = (
+        ""
+        if proof.dissent_possible
+        else " (longer than usual, because there is no spare vantage to cross-check the quorum)"
+    )
     return f"will be confirmed in {left}{extra}"
 
 
 def _split(subject: Subject, data: SignalView) -> str:
     ups = ", ".join(vote.vantage for vote in data.votes if vote.vote is Vote.UP)
     return (
-        f"{_vantages(data, Vote.DOWN)} get no good answer from {subject} ({_outcomes(data)}), but {ups} can reach it: "
-        "this is a network path problem, nothing moves"
+        f"{_vantages(data, Vote.DOWN)} get no good answer from {subject} ({_outcomes(data)}), but {ups} can "
+        "reach it: this is a network path problem, so automation moves no traffic"
     )
 
 
@@ -84,8 +89,9 @@ def _unknown(subject: Subject, data: SignalView) -> str:
     why = [item.reason for item in data.votes if item.reason and item.vote is Vote.UNKNOWN]
     reasons = ", ".join([f"{why.count(reason)}x {reason}" for reason in sorted(set(why))])
     return (
-        f"too few vantages have fresh results for {subject}: {ups} up, {downs} down, {data.quorum} of "
-        f"{data.configured} needed{f' ({reasons})' if reasons else ''}; nothing moves without data"
+        f"too few vantages have fresh results for {subject}: {ups} up, {downs} down, "
+        f"{data.quorum} of {data.configured} needed{f' ({reasons})' if reasons else ''}; "
+        "automation moves no traffic without enough probe results"
     )
 
 

@@ -95,9 +95,9 @@ def extend(
     warm_since_mono: float = NEVER,
     excused: bool = False,
 ) -> Series:
-    """The series with one more observation, or the same one where the observation is not newer.
+    """The series with one more observation, or unchanged if the observation is not newer.
 
-    `excused`: the vantage suspects itself, so its failure counts as `local`; its success is one all the same.
+    `excused`: the vantage failed its self-check, so a failure counts as `local`; a success still counts.
     The caller drops observations from older boots, so a different boot id is a newer one.
     """
     if series is None or series.definition != observation.definition:

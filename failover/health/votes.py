@@ -10,8 +10,8 @@ from failover.model.policy import Fleet
 from failover.model.timing import Timing
 from failover.model.verdict import Vote, VoteView
 
-INSIDE = "it is in the same region, so its data-plane probes do not count"
-CORDONED = "it is cordoned"
+INSIDE = "the vantage is in the same region, so its data-plane probes do not count"
+CORDONED = "the vantage is cordoned"
 HIDDEN = "it cannot or may not ask this API server"
 
 
@@ -52,7 +52,7 @@ def _abstains(
 ) -> str:
     if name in cordoned:
         return CORDONED
-    return f"it distrusts itself: {suspects[name]}" if name in suspects else ""
+    return f"the vantage failed its self-check: {suspects[name]}" if name in suspects else ""
 
 
 def vote_of(seat: Seat, series: Series | None, signal: Signal, now_mono: float, timing: Timing) -> VoteView:
@@ -60,7 +60,11 @@ def vote_of(seat: Seat, series: Series | None, signal: Signal, now_mono: float, 
     reason = INSIDE if not seat.outside and signal is Signal.DATA_PLANE else seat.abstains
     if series is None or series.latest is None:
         if not reason:
-            reason = "no probe result yet" if series is None else "only local faults so far"
+            reason = (
+                "no probe result yet"
+                if series is None
+                else "all probes so far failed on the vantage's own side"
+            )
         return VoteView(vantage=seat.vantage, vote=Vote.UNKNOWN, reason=reason)
     vote = Vote.UNKNOWN if reason else series.vote(now_mono, timing)
     if not reason and vote is Vote.UNKNOWN:
@@ -82,8 +86,8 @@ def _undecided(series: Series, now_mono: float, timing: Timing) -> str:
             series.heard_mono > series.measured_mono
             and now_mono - series.heard_mono <= timing.evidence_max_age_s
         ):
-            return "only local faults recently"
-        return "its latest probe result is too old"
+            return "all recent probes failed on the vantage's own side"
+        return "the latest probe result is too old"
     if series.failures:
-        return f"{series.failures} of {timing.fall} failures"
-    return f"{series.successes} of {timing.rise} successes"
+        return f"{series.failures} of {timing.fall} failures needed to vote down"
+    return f"{series.successes} of {timing.rise} successes needed to vote up"

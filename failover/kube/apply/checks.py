@@ -33,12 +33,12 @@ async def check_object_rights(
 ) -> list[RightProblem]:
     """Reports every missing permission, or a fence that does not cover objects. Changes nothing. Raises TargetError."""
     options = "--fence --cluster" if fence else "--cluster"
-    remedy = f"apply `failover rbac {options} {name}` there"
+    remedy = f"apply the output of `failover rbac {options} {name}` in that cluster"
     lacking = await lacking_to_apply(transport, manifests)
     problems = missing_rights(name, lacking, f"use `failover deploy --grant`, or {remedy}")
     if manifests and fence and not problems and await objects_fenced(transport) is False:
         sentence = (
-            "does not refuse objects of a controller that no longer leads: its admission policy "
+            "does not reject object changes from a former leader: the admission policy "
             f"{OBJECTS_FENCE} is missing or out of date; {remedy}"
         )
         problems.append(RightProblem(target=name, sentence=sentence))

@@ -44,9 +44,9 @@ from failover.model.ports import Clock
 __all__ = ["APPLY", "ATTEMPTS_MAX", "MERGE", "ObjectClient", "SendObject"]
 
 AUTOSCALERS = ("HorizontalPodAutoscaler", "ScaledObject")
-RUNS_AGAIN = "its manifest has changed, so it runs again"
-UNTRIED = "some fields, which are unknown because a webhook allows no dry run"
-HELD = "its limits, which keep the minimum that a failover needs until the failback"
+RUNS_AGAIN = "the Job's manifest has changed, so it runs again"
+UNTRIED = "unknown fields (an admission webhook does not support dry runs)"
+HELD = "the autoscaler's limits (the minimum raised for a failover is kept until the failback)"
 UNTYPED = "failed to create typed patch object"
 """The error for a field that the kind does not have. Only server-side apply reports it."""
 ReadNamed = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]]]
@@ -57,7 +57,7 @@ VALUES = ("data", "stringData")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DryRunResult:
-    """What a dry run said. `item`: the object as it would be; None if the server refused or could not try."""
+    """The result of a dry run. `item`: the object as it would be; None if the server refused or does not support the dry run."""
 
     item: dict[str, Any] | None = None
     conflicts: tuple[FieldConflict, ...] = ()
@@ -310,7 +310,7 @@ class ObjectClient:
         except NotFound:
             return None
         except (KeyError, TypeError, AttributeError):
-            sentence = f"{self._target}: {owned.ref} cannot be read"
+            sentence = f"{self._target}: {owned.ref} cannot be read (the API server's response is malformed)"
             raise Unavailable(sentence, target=self._target) from None
 
     async def apply(self, permit: Permit, change: ObjectChange, body: str) -> ObjectState:

@@ -15,9 +15,9 @@ SERVING = Readiness(progress=Progress.READY, runs_template=True)
 APPLIED = Readiness(progress=Progress.APPLIED)
 WITHOUT_STATUS = Readiness(progress=Progress.APPLIED)
 """A custom resource without a status. Readers recognise it by identity, and ask whether its kind has one."""
-UNSEEN = Readiness(progress=Progress.PENDING, detail="its controller has not seen the latest change")
+UNSEEN = Readiness(progress=Progress.PENDING, detail="the object's controller has not seen the latest change")
 UNREPORTED = Readiness(
-    progress=Progress.WAITING, detail="its controller has reported nothing yet", tentative=True
+    progress=Progress.WAITING, detail="the object's controller has not reported a status yet", tentative=True
 )
 
 

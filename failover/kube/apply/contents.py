@@ -56,7 +56,7 @@ class ContentsReader:
         elif namespaces:
             kinds, silent = await self._discovery.in_namespaces()
             kinds = [one for one in kinds if (one.group, one.kind) not in EVENTS]
-        unknown = [f"the API {some(silent, 3)} does not answer"] if silent else []
+        unknown = [f"the API group {some(silent, 3)} does not answer"] if silent else []
         return tuple(
             [
                 await (self._listing(kinds, ref.name, unknown) if ref.kind == "Namespace" else self._of(ref))
@@ -69,7 +69,7 @@ class ContentsReader:
         plural, _, group = definition.name.partition(".")
         kinds = [one for one in await self._discovery.of_group(group) if one.plural == plural]
         if not kinds:
-            return Listing(unknown=("the cluster serves no version of it",))
+            return Listing(unknown=("the cluster serves no version of this CustomResourceDefinition",))
         return await self._listing(kinds, "", (), must_exist=True)
 
     async def _listing(
@@ -117,7 +117,7 @@ class ContentsReader:
         return found.get(namespace, []) if namespace else [item for items in found.values() for item in items]
 
     async def _owners(self, items: list[RawMetadata]) -> tuple[dict[str, tuple[str, ...]], frozenset[str]]:
-        """`Listing.owners` and `Listing.gone`."""
+        """Follows the owner references. Returns each object's owners by UID, and the UIDs of owners that no longer exist."""
         owners = {item["uid"]: _owner_uids(item) for item in items}
         asked, gone, waiting = set(owners), set(), list(items)
         while waiting:
@@ -182,6 +182,8 @@ def _sentences(failed: Mapping[str, TargetError]) -> list[str]:
     forbidden = sorted(name for name, error in failed.items() if isinstance(error, Forbidden))
     others = sorted(failed.keys() - set(forbidden))
     found = (
-        [f"failover may not list {some(forbidden, 3)} (`failover rbac --namespaces`)"] if forbidden else []
+        [f"failover lacks permission to list {some(forbidden, 3)} (see `failover rbac --namespaces`)"]
+        if forbidden
+        else []
     )
     return found + ([f"{some(others, 3)} cannot be listed ({failed[others[0]]})"] if others else [])
