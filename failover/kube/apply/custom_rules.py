@@ -76,15 +76,18 @@ def _rollout(item: Item) -> Readiness:
     if referred and status.get("workloadObservedGeneration", referred) != referred:
         return UNSEEN
     if not wanted and status.get("pauseConditions") and not status.get("abort"):
-        detail = f"it has no replicas, and is paused {_pause_of(item)}: promote or abort it here too, before a failover starts it"
+        detail = (
+            f"the Rollout has no replicas, and is paused {_pause_of(item)}: promote or abort "
+            "it in this cluster too, before a failover scales it up"
+        )
         return waiting(detail)
     if not wanted:
         return READY
     phase, message = status.get("phase"), one_line(status.get("message") or "", DETAIL_MAX)
     if phase == "Degraded" or status.get("abort"):
-        return failed(message if phase == "Degraded" and message else "its update was aborted")
+        return failed(message if phase == "Degraded" and message else "the Rollout's update was aborted")
     if status.get("controllerPause") and not status.get("pauseConditions"):
-        return pending("it is being promoted")
+        return pending("the Rollout is being promoted")
     if phase == "Healthy":
         return SERVING
     new, up = count_of(item, "updatedReplicas"), count_of(item, "availableReplicas")
@@ -93,16 +96,19 @@ def _rollout(item: Item) -> Readiness:
         return pending(f"{message}: {pods}" if message else pods)
     if status.get("pauseConditions"):
         if up < wanted:
-            return pending(f"it is paused {_pause_of(item)}: {pods}")
-        detail = f"it is paused {_pause_of(item)} ({pods}); failover never promotes it"
+            return pending(f"the Rollout is paused {_pause_of(item)}: {pods}")
+        detail = f"the Rollout is paused {_pause_of(item)} ({pods}); failover never promotes it"
         return replace(waiting(detail), runs_template=new > 0, keeps_old_pods=not new)
     if min(new, up) >= wanted and status.get("stableRS") == status.get("currentPodHash"):
         return SERVING
     if new >= count_of(item, "replicas") > up:
         return pending(pods)
     if pauses_itself(item):
-        return replace(waiting(f"its manifest pauses it: {pods}"), keeps_old_pods=not new)
-    return Readiness(progress=Progress.PAUSED, detail=f"{pods}; `kubectl argo rollouts promote` continues it")
+        return replace(waiting(f"the Rollout is paused by its manifest: {pods}"), keeps_old_pods=not new)
+    return Readiness(
+        progress=Progress.PAUSED,
+        detail=f"{pods}; run `kubectl argo rollouts promote` to continue the rollout",
+    )
 
 
 def _pause_of(item: Item) -> str:
@@ -125,7 +131,9 @@ def _reported(item: Item) -> Readiness:
 
 
 def _certificate(item: Item) -> Readiness:
-    """`Ready` is false during the first issuance. A failed one sets `Issuing` false, and is retried after an hour."""
+    """Judges a Certificate. `Ready` is false during the first issuance. A failed issuance sets `Issuing` to false, and is retried
+    after an hour.
+    """
     conditions = conditions_of(item)
     issuing = conditions.get("Issuing") or {}
     has_failed = denies(issuing) and issuing.get("reason") != "Issued"
@@ -154,7 +162,7 @@ def _fails_if_unready(item: Item) -> Readiness:
 
 
 def _cluster_external_secret(item: Item) -> Readiness:
-    """Older releases write one of three conditions."""
+    """Judges a ClusterExternalSecret. Older releases report `Ready`, `PartiallyReady` or `NotReady` as separate conditions."""
     conditions = conditions_of(item)
     for name in (one for one in ("NotReady", "PartiallyReady") if holds(conditions.get(one))):
         return replace(failed(words_of(conditions[name])), needs_patience=True)
@@ -162,7 +170,9 @@ def _cluster_external_secret(item: Item) -> Readiness:
 
 
 def _external_secret(item: Item) -> Readiness:
-    """`syncedResourceVersion` is `GENERATION-HASH`. A Secret that is never refreshed keeps its first one."""
+    """Judges an ExternalSecret. `syncedResourceVersion` is `GENERATION-HASH`, and stays at its first value if the Secret is never
+    refreshed.
+    """
     found, spec = _fails_if_unready(item), spec_of(item)
     synced = str(status_of(item).get("syncedResourceVersion") or "").partition("-")[0]
     if found.progress is not Progress.READY or not synced:

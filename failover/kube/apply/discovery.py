@@ -38,7 +38,7 @@ class Resource:
 
     @property
     def name(self) -> str:
-        """As kubectl takes it: `secrets`, `deployments.apps`."""
+        """The resource name in kubectl's format: `secrets`, `deployments.apps`."""
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
     def list_path(self, namespace: str) -> str:
@@ -121,7 +121,7 @@ class KindDiscovery:
             }
         except (KeyError, TypeError):
             target = self._transport.target
-            sentence = f"{target}: /apis did not return a list of groups, so the cluster's kinds are unknown"
+            sentence = f"{target}: /apis did not return a list of API groups, so the cluster's resource kinds are unknown"
             raise Unavailable(sentence, target=target) from None
 
     async def _read(self, api_version: str) -> dict[str, Resource]:

@@ -84,7 +84,9 @@ def _route(item: Item) -> Readiness:
         near = [one for one in reports if _key(item, one["parentRef"])[:4] == key[:4]]
         exact = [one for one in near if _key(item, one["parentRef"]) == key]
         whole = [one for one in near if not any(_key(item, one["parentRef"])[4:])]
-        silent = replace(_UNANSWERED, detail=f"{one_line(_name(parent))} has reported nothing yet")
+        silent = replace(
+            _UNANSWERED, detail=f"{one_line(_name(parent))} has not reported a status for this route yet"
+        )
         found += list(_of_reports(item, exact or whole, "parentRef")) or [silent]
     return _worst(found)
 
@@ -125,7 +127,11 @@ def _judged(item: Item, part: Item, source: str, *, needs: tuple[str, ...]) -> R
     found = [_of_condition(one) for name, one in current.items() if holds(one) == (name in _BAD)]
     for name in needs:
         if name not in current:
-            found.append(UNSEEN if name in known else replace(_UNANSWERED, detail=f"it is not {name} yet"))
+            found.append(
+                UNSEEN
+                if name in known
+                else replace(_UNANSWERED, detail=f"the {name} condition is not reported yet")
+            )
     if not found:
         return replace(READY, tentative=any("observedGeneration" not in one for one in current.values()))
     worst = _worst(found)

@@ -71,7 +71,5 @@ def immutable_sentence(ref: ObjectRef, fields: tuple[str, ...], live: Mapping[st
     """A short error message with the remedy. The server's own message quotes whole templates."""
     fact = f"{some(fields)} {'is' if len(fields) == 1 else 'are'} immutable"
     if holds_data(ref) or outlasts_others(ref) or ref.kind == "PersistentVolume" or deletes_claims(live):
-        return (
-            f"{fact}, and data would go with the object: revert the change, or move the data to a new object"
-        )
-    return f"{fact}; to delete the object and create it anew, deploy with `--replace {ref.kind}/{ref.name}`"
+        return f"{fact}, and recreating the object would delete its data: revert the change, or move the data to a new object"
+    return f"{fact}; to delete and recreate the object, deploy with `--replace {ref.kind}/{ref.name}`"

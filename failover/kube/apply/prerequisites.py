@@ -34,7 +34,9 @@ _BINDING = re.compile(r'attempting to grant RBAC permissions|"[^"]+" not found')
 def after_prerequisites(
     wanted: Sequence[tuple[WantedObject, str]], states: Mapping[ObjectRef, ObjectState]
 ) -> Iterator[ObjectState]:
-    """The states in the order of `wanted`. An object whose refusal an earlier step may lift is untried instead of refused."""
+    """The states in the order of `wanted`. An object is marked as not yet validated, instead of refused, if an earlier step may
+    resolve its dry-run error.
+    """
     if not any(state.refused for state in states.values()):
         yield from (states[item.ref] for item, _ in wanted)
         return
@@ -52,11 +54,11 @@ def after_prerequisites(
 
 
 def _untried(state: ObjectState, wanted: WantedObject, cause: ObjectState) -> ObjectState:
-    what = CHANGED_MANIFEST if state.digest != wanted.digest else "it may have drifted"
+    what = CHANGED_MANIFEST if state.digest != wanted.digest else "the object may have drifted"
     return replace(
         state,
         refused="",
-        differs=(f"{what}; it is tried after {cause.ref}",) if state.exists else None,
+        differs=(f"{what}; it can be validated only after {cause.ref} is applied",) if state.exists else None,
         refused_until_changed=state.refused if cause.exists else "",
     )
 

@@ -29,8 +29,8 @@ ReadWhole = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]
 REPLAY_S = 2
 GETS_MAX = 32
 """Above this many objects of one kind and namespace, one list request replaces the single requests."""
-GONE = Readiness(progress=Progress.UNKNOWN, detail="it was deleted before its end was seen")
-DELETED = Readiness(progress=Progress.UNKNOWN, detail="it was deleted")
+GONE = Readiness(progress=Progress.UNKNOWN, detail="the Job was deleted before failover saw its result")
+DELETED = Readiness(progress=Progress.UNKNOWN, detail="the object was deleted")
 
 
 async def read_readiness(

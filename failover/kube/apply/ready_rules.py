@@ -45,8 +45,8 @@ def readiness_of(ref: ObjectRef, item: Item) -> Readiness:
             return _job(item)
         if metadata.get("deletionTimestamp"):
             finalizers = some(metadata.get("finalizers") or ())
-            waits = f", and waits for {finalizers}" if finalizers else ""
-            return Readiness(progress=Progress.TERMINATING, detail=f"it is being deleted{waits}")
+            waits = f", and waits for these finalizers: {finalizers}" if finalizers else ""
+            return Readiness(progress=Progress.TERMINATING, detail=f"the object is being deleted{waits}")
         if item.get("kind") == "PartialObjectMetadata" and ref.has_status:
             return UNREAD
         if rule := _RULES.get((ref.group, ref.kind)):
@@ -55,7 +55,7 @@ def readiness_of(ref: ObjectRef, item: Item) -> Readiness:
             return custom_readiness(ref, item)
         return APPLIED if ref.kind in _UNJUDGED else READY
     except (KeyError, TypeError, ValueError, AttributeError):
-        return Readiness(progress=Progress.UNKNOWN, detail="its status has an unexpected form")
+        return Readiness(progress=Progress.UNKNOWN, detail="the object's status has an unexpected format")
 
 
 # -- kinds that run pods -----------------------------------------------------------------------------------------------
@@ -87,12 +87,16 @@ def _deployment(item: Item) -> Readiness:
     if spec_of(item).get("paused") and (pods > new or not pods):
         if pauses_itself(item):
             return Readiness(
-                progress=Progress.WAITING, detail=f"its manifest pauses it: {why}", keeps_old_pods=True
+                progress=Progress.WAITING,
+                detail=f"the Deployment is paused by its manifest: {why}",
+                keeps_old_pods=True,
             )
-        return Readiness(progress=Progress.PAUSED, detail=f"{why}; `kubectl rollout resume` continues it")
+        return Readiness(
+            progress=Progress.PAUSED, detail=f"{why}; run `kubectl rollout resume` to continue the rollout"
+        )
     progressing = conditions_of(item).get("Progressing") or {}
     if progressing.get("reason") == "ProgressDeadlineExceeded":
-        return failed(f"it exceeded its progress deadline: {why}")
+        return failed(f"the Deployment exceeded its progress deadline: {why}")
     return pending(why)
 
 
@@ -125,7 +129,7 @@ def _daemon_set(item: Item) -> Readiness:
         return UNSEEN
     wanted = count_of(item, "desiredNumberScheduled")
     if not wanted:
-        return Readiness(progress=Progress.READY, detail="it selects no node")
+        return Readiness(progress=Progress.READY, detail="the DaemonSet selects no node")
     on_delete = (spec_of(item).get("updateStrategy") or {}).get("type") == "OnDelete"
     return _with_old_pods(
         wanted=wanted,
@@ -159,8 +163,8 @@ def _job(item: Item) -> Readiness:
     if "Complete" in true:
         return READY
     if spec_of(item).get("suspend"):
-        return Readiness(progress=Progress.READY, detail="it is suspended")
-    return pending("it has not ended")
+        return Readiness(progress=Progress.READY, detail="the Job is suspended")
+    return pending("the Job has not finished")
 
 
 def _pod(item: Item) -> Readiness:
@@ -179,8 +183,14 @@ def _claim(item: Item) -> Readiness:
     """An unbound claim does not block a deploy. The deploy waits for the pods that mount it instead."""
     phase = status_of(item).get("phase")
     if phase == "Lost":
-        return failed("its volume is lost")
-    return READY if phase == "Bound" else waiting("it has no volume yet; some come with the first pod")
+        return failed("the claim's volume is lost")
+    return (
+        READY
+        if phase == "Bound"
+        else waiting(
+            "the claim is not bound yet; some volumes are provisioned only when the first pod uses the claim"
+        )
+    )
 
 
 def _service(item: Item) -> Readiness:
@@ -195,19 +205,27 @@ def _quota(item: Item) -> Readiness:
     """The API server enforces the limits of the status, not those of the spec."""
     if (status_of(item).get("hard") or {}) == (spec_of(item).get("hard") or {}):
         return READY
-    return replace(waiting("its limits are not enforced yet"), tentative=True)
+    return replace(waiting("the quota's limits are not enforced yet"), tentative=True)
 
 
 def _definition(item: Item) -> Readiness:
     conditions = conditions_of(item)
     if (names := conditions.get("NamesAccepted")) is not None and not holds(names):
         return failed(words_of(names))
-    return READY if holds(conditions.get("Established")) else pending("it is not established")
+    return (
+        READY
+        if holds(conditions.get("Established"))
+        else pending("the CustomResourceDefinition is not established")
+    )
 
 
 def _api_service(item: Item) -> Readiness:
     available = conditions_of(item).get("Available")
-    return READY if holds(available) else waiting(words_of(available or {"message": "it is not available"}))
+    return (
+        READY
+        if holds(available)
+        else waiting(words_of(available or {"message": "the APIService is not available"}))
+    )
 
 
 _RULES: dict[tuple[str, str], Callable[[Item], Readiness]] = {

@@ -62,7 +62,7 @@ class ObjectRemover:
                     resources[group, kind] = await self._discovery.preferred(group, kind)
             except Unavailable as error:
                 await self._transport.get("/apis")  # raises if the trouble is not this group's alone
-                why = f"the API {group} does not answer ({error})"
+                why = f"the API group {group} does not answer ({error})"
                 known |= {ref: ObjectState(ref=ref, exists=False, refused=why) for ref in refs}
                 continue
             resource = resources[group, kind]
@@ -118,7 +118,7 @@ class ObjectRemover:
         try:
             return await ContentsReader(self._discovery, self._read_metadata).read(refs, only)
         except (KeyError, TypeError, ValueError, AttributeError) as error:
-            sentence = f"{self._transport.target}: a list cannot be read ({why_malformed(error)})"
+            sentence = f"{self._transport.target}: a list of objects from the API server cannot be read ({why_malformed(error)})"
             raise Unavailable(sentence, target=self._transport.target) from None
 
     # -- removing ------------------------------------------------------------------------------------------------------
@@ -130,7 +130,7 @@ class ObjectRemover:
         """
         resource = await self._discovery.preferred(change.object.group, change.object.kind)
         if resource is None:
-            return "is gone, with its kind"
+            return "is gone: the cluster no longer serves this kind"
         path, version = resource.path(change.object), change.resource_version
         for attempt in range(ATTEMPTS_MAX):
             try:
@@ -195,7 +195,8 @@ class ObjectRemover:
         state = self._state(change.object, await self._transport.get(path))
         if (state.uid, state.application) != (change.uid, change.application):
             sentence = (
-                f"{self._transport.target}: {change.object} belongs to somebody else now; it was left alone"
+                f"{self._transport.target}: {change.object} was recreated or no longer "
+                "belongs to this application; it was left alone"
             )
             raise Conflict(sentence, target=self._transport.target)
         return state.resource_version
@@ -205,4 +206,4 @@ def _held_by(namespace: Mapping[str, Any]) -> str:
     conditions = (namespace.get("status") or {}).get("conditions") or ()
     found = [one_line(one.get("message", ""), 200) for one in conditions if one.get("status") == "True"]
     others = [name for name in (namespace.get("spec") or {}).get("finalizers") or () if name != "kubernetes"]
-    return "; ".join([*found, *(f"the finalizer {one_line(name)} holds it" for name in others)])
+    return "; ".join([*found, *(f"the finalizer {one_line(name)} blocks the deletion" for name in others)])

@@ -1,8 +1,8 @@
 """Writes manifests with a duplicate list key, such as one container port under two names.
 
-The API server can store such a list, but rejects it in a server-side apply. A single create or merge patch (the `stand_in`)
-therefore writes the whole change, so pods roll only once. The write uses the field manager of failover's applies, because the
-fence checks no other. Its fields then pass to failover's apply entry.
+The API server can store such a list, but rejects it in a server-side apply. A single create or merge patch therefore writes the
+whole change, so pods roll only once. The write uses the field manager of failover's applies, because the fence checks no other.
+Its fields then pass to failover's apply entry.
 """
 
 from collections.abc import Iterator, Mapping

@@ -1,4 +1,4 @@
-"""Works out the permissions (`rights`) needed for the objects in an application's manifests. Roles and bindings need more: see
+"""Works out the permissions needed for the objects in an application's manifests. Roles and bindings need more: see
 `model/rbac.py`.
 """
 
@@ -12,7 +12,7 @@ from failover.model.objects import Manifest, ObjectRef
 from failover.model.workload_kinds import guessed_plural
 
 APPLYING = ("create", "get", "patch")
-"""A deploy needs these."""
+"""The verbs that a deploy needs."""
 ALONE = ("create", "delete", "get", "patch")
 """The verbs for Secrets. `list` is left out, because it would reveal all Secrets."""
 SHARED = (*ALONE, "list")
