@@ -108,7 +108,7 @@ class Marked:
         return value_at(self.data, *path)
 
     def follows(self, path: Path_, *, missing: bool = False) -> bool:
-        """The problem at this path only follows from a value that was refused while reading."""
+        """Whether a problem at this path is only a consequence of a value that was rejected while reading."""
         if missing and path[:-1] in self.partial:
             return True
         return bool(self.holes) and any(path[:length] in self.holes for length in range(len(path) + 1))
@@ -130,5 +130,5 @@ def dotted(path: Path_) -> str:
 
 
 def unread(source: Source) -> Marked:
-    """Stands for a document that could not be read: all its fields are unknown."""
+    """Returns a placeholder for a document that could not be read: all its fields are unknown."""
     return Marked(source=source, holes={()})

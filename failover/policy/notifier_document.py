@@ -19,12 +19,13 @@ class NotifierSpec(Document):
         description="The receiver's address. `pagerduty` needs none, except in its EU region.",
     )
     url_file: OneLine = Field(
-        "", description="File with the address, where that is a secret, as with `slack`."
+        "",
+        description="File that contains the receiver's URL. Use this field if the URL is a secret, as with `slack`.",
     )
     secret_file: OneLine = Field(
         "",
-        description="`pagerduty`, required: file with the integration key. `webhook`: with the signing secret. "
-        "`alertmanager`: with a bearer token.",
+        description="File that contains the integration key (`pagerduty`, required), the signing "
+        "secret (`webhook`) or a bearer token (`alertmanager`).",
     )
     ca_file: OneLine = Field(
         "", description="CA bundle for the receiver's certificate. Default: the system's."

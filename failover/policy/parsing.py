@@ -22,14 +22,14 @@ def parse(marked: Marked) -> tuple[Parsed | None, list[Problem]]:
     """Returns the parsed document, or None, and all its problems. The document may lack fields that were invalid."""
     data = marked.data
     if not isinstance(data, dict):
-        sentence = "a document is a mapping with apiVersion, kind, metadata and spec"
+        sentence = "a document must be a mapping with apiVersion, kind, metadata and spec"
         return None, [] if () in marked.holes else [marked.problem((), sentence)]
     version = data.get("apiVersion")
     if version != API_VERSION:
         return None, [marked.problem(("apiVersion",), f"must be {API_VERSION}, not {shown(version)}")]
     kind = data.get("kind")
     if not isinstance(kind, str) or kind not in KINDS:
-        sentence = f"{shown(kind)} is no kind{did_you_mean(str(kind)[:60], KINDS)}"
+        sentence = f"{shown(kind)} is not a known kind{did_you_mean(str(kind)[:60], KINDS)}"
         return None, [marked.problem(("kind",), sentence)]
     try:
         return Parsed(document=KINDS[kind].model_validate(data), marked=marked), []
@@ -41,7 +41,7 @@ def parse(marked: Marked) -> tuple[Parsed | None, list[Problem]]:
             if not marked.follows(tuple(item["loc"]), missing=item["type"] == "missing")
         ]
         if len(found) > PROBLEMS_MAX:
-            sentence = f"has {len(found) - PROBLEMS_MAX:,} more problems than those that are told"
+            sentence = f"has {len(found) - PROBLEMS_MAX:,} more problems that are not shown"
             return None, [*problems, marked.problem((), sentence)]
         return _repaired(marked, kind, found), problems
 
@@ -70,7 +70,7 @@ def _repaired(marked: Marked, kind: str, found: list[ErrorDetails]) -> Parsed | 
 
 
 def did_you_mean(text: str, known: Any) -> str:
-    """`; did you mean "x"?` or the names that there are."""
+    """Returns a message suffix that suggests the closest known name, or else lists the known names."""
     names = sorted(str(item) for item in known)
     if close := closest(text, names):
         return f"; did you mean {close!r}?"
@@ -89,7 +89,7 @@ def _problem(marked: Marked, kind: str, item: ErrorDetails) -> Problem:
         return marked.problem(path, "is missing")
     message, value = item["msg"].removeprefix("Value error, "), item.get("input")
     if item["type"] == "string_pattern_mismatch" and (words := PATTERN_WORDS.get(item["ctx"]["pattern"])):
-        return marked.problem(path, f"{shown(value)} is no {words}")
+        return marked.problem(path, f"{shown(value)} is not a valid {words}")
     if value is None and item["type"].endswith("_type"):
         return marked.problem(path, "has no value")
     if item["type"] == "model_type":

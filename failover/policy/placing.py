@@ -72,7 +72,7 @@ def _rules(index: FleetIndex, document: WorkloadDocument) -> tuple[PlacementRule
 
 
 def runs_in_many(document: WorkloadDocument, rules: Iterable[PlacementRule]) -> bool:
-    """The placement wants replicas in several clusters at once, which a single writer never has."""
+    """Whether the placement requires replicas in several clusters at once, which a single writer cannot have."""
     wanted = sum(1 for rule in rules if rule.min_replicas > 0)
     return wanted > 1 or bool(document.spread) or bool(document.standby)
 
@@ -131,7 +131,7 @@ def refs_of(document: WorkloadDocument) -> list[WorkloadRef]:
 
 
 def requests_of(amounts: Mapping[str, Decimal]) -> Resources | None:
-    """Requests of one replica: one pod, and what is named."""
+    """Returns the requests of one replica: the given amounts plus one pod. None if no amounts are given."""
     if not amounts:
         return None
     return Resources.of({"pods": 1, **{name: smallest_units(name, value) for name, value in amounts.items()}})

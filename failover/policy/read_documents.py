@@ -133,7 +133,7 @@ class ReadDocuments:
         if sure:
             self.sure.setdefault(key, marked.file)
         elif key in self.sure:
-            sentence = f"is not read: {self.sure[key]} holds this {kind} already"
+            sentence = f"is skipped: {self.sure[key]} already defines this {kind}"
             self.warnings.append(marked.problem((), sentence, warning=True))
             return True
         return False

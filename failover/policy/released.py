@@ -12,7 +12,7 @@ from failover.model.replicas import ReleasedWorkload, ReplicaMode
 
 
 def with_releases(policy: Policy, releases: Iterable[Release]) -> Policy:
-    """The policy as these releases complete it. The same object if they add nothing."""
+    """Returns the policy with the releases' workloads and defaults added, or the same object if they add nothing."""
     by_name = {release.application: release for release in releases}
     if not by_name:
         return policy

@@ -79,7 +79,7 @@ def main(arguments: list[str]) -> int:
         return 0
     if paths[0].exists() and paths[0].read_text(encoding="utf-8") == schema_text():
         return 0
-    sys.stderr.write(f"{paths[0]} is not current: make schema\n")
+    sys.stderr.write(f"{paths[0]} is out of date: run `make schema`\n")
     return 1
 
 

@@ -14,7 +14,7 @@ from failover.policy.manifests.reading import PROBLEMS_MAX, Written
 from failover.policy.marked import Path_
 
 GROUP_LIKENESS = 0.93
-"""A group this much like a built-in one is a typing mistake. `networking.gke.io` is 0.88 like `networking.k8s.io`."""
+"""A group at least this similar to a built-in group counts as a typo. `networking.gke.io` and `networking.k8s.io` score 0.88."""
 
 
 class BuiltInKinds(Protocol):
@@ -24,7 +24,7 @@ class BuiltInKinds(Protocol):
         """The model of each kind of an API; empty for an unknown API."""
 
     def fields(self, model: str) -> Mapping[str, str]:
-        """The type of each field; empty for a type that is no model."""
+        """Returns the type of each field of a model; empty if `model` is not a model."""
 
 
 def misspellings(objects: Iterable[Written], known: BuiltInKinds) -> list[Problem]:
@@ -47,9 +47,7 @@ def _of_object(written: Written, known: BuiltInKinds) -> Iterator[Problem]:
         sentence = f"current clusters have no {kind} in {shown(version)}: did you mean {usual.api_version!r}?"
         yield written.problem(("apiVersion",), sentence, warning=True)
     else:
-        sentence = (
-            f"{shown(kind)} is no kind of {shown(version)} in current clusters{_other_kind(kind, models)}"
-        )
+        sentence = f"{shown(kind)} is not a known kind of {shown(version)} in current clusters{_other_kind(kind, models)}"
         yield written.problem(("kind",), sentence, warning=True)
 
 
@@ -78,12 +76,12 @@ def _unknown_fields(data: Any, model: str, known: BuiltInKinds) -> Iterator[tupl
         elif isinstance(value, dict) and (fields := known.fields(type_)):
             below = [((*path, key), item, fields[key], type_) for key, item in value.items() if key in fields]
             for key in (key for key in value if key not in fields):
-                yield (*path, key), f"is no field here{_hint(str(key), fields, outer, known)}"
+                yield (*path, key), f"is not a known field here{_hint(str(key), fields, outer, known)}"
         todo += reversed(below)
 
 
 def _element(type_: str) -> str:
-    """`V1Container` of `list[V1Container]` and of `dict[str, V1Container]`."""
+    """Returns the element type, such as `V1Container` for `list[V1Container]` or `dict[str, V1Container]`."""
     return type_.partition("[")[2].removesuffix("]").removeprefix("str, ")
 
 
@@ -96,5 +94,5 @@ def _hint(key: str, fields: Mapping[str, str], outer: str, known: BuiltInKinds) 
     if inner:
         return f": does it belong below {inner[0]!r}?"
     if key in known.fields(outer):
-        return ": does it belong one level further out?"
+        return ": does it belong one level up?"
     return f": did you mean {near!r}?" if near else ""

@@ -66,7 +66,7 @@ class Relations:
 
 
 def has_steps(rollout: Read) -> bool:
-    """Whether a Rollout tries a version before it promotes it."""
+    """Whether a Rollout has canary steps, canary analysis or a blue-green strategy."""
     paths = (("canary", "steps"), ("canary", "analysis"), ("blueGreen",))
     return any(rollout.written.get("spec", "strategy", *path) for path in paths)
 
@@ -106,8 +106,9 @@ def binding_writers(
                 by_volume=manifest.traits.single_writer
             ):
                 sentence = (
-                    f"{manifest.ref} is a single writer that a Service selects, so it binds {item.document.metadata.name} to one "
-                    "cluster, and automation moves none of it. Write `replicas: each` for it if every cluster may have a copy of "
-                    "its own, or `together: false` if the other workloads reach it across clusters"
+                    f"{manifest.ref} is a single writer that a Service selects, so it binds "
+                    f"{item.document.metadata.name} to one cluster, and automation will not move the application. "
+                    "Set `replicas: each` for this workload if every cluster may run an independent instance, or "
+                    "`together: false` if the other workloads reach it across clusters"
                 )
                 yield written[manifest.ref].written.problem((), sentence, warning=True)

@@ -26,7 +26,7 @@ class Webhooks:
 
 
 def find_webhooks(objects: Objects) -> Webhooks:
-    """The role of each object that has one. A registration whose Service or pods are not among the objects gives none."""
+    """Finds each object's webhook role. Ignores webhook configurations and APIServices whose Service or pods are not in `objects`."""
     serves: dict[ObjectRef, tuple[ObjectRef, ...]] = {}
     for ref, read in objects.items():
         if ref.kind in REGISTRATION_KINDS and not ref.is_custom:
@@ -67,7 +67,7 @@ def _behind(objects: Objects, service: ObjectRef) -> Iterator[ObjectRef]:
 def _helpers(
     objects: Objects, serves: Mapping[ObjectRef, tuple[ObjectRef, ...]]
 ) -> dict[ObjectRef, WebhookRole]:
-    """Objects that may write a Secret which a server mounts, or the certificate into a registration."""
+    """Finds objects that may write a Secret that a webhook server mounts, or inject the certificate into its configuration."""
     secrets = {name for ref in serves for name in _unfilled_secrets(objects, objects[ref])}
     registered = {one.name for some in serves.values() for one in some}
     namespaces, accounts = {ref.namespace for ref in serves}, _patching_accounts(objects)

@@ -50,21 +50,19 @@ def template_of(workload: Read, objects: Objects) -> Read:
 
 def _of_holder(holder: Read, rollout: Read, *, is_named: bool) -> Iterator[Problem]:
     if is_named:
-        sentence = (
-            f"{holder.ref} only holds the template of {rollout.ref}: list that under workloads in its place"
-        )
+        sentence = f"{holder.ref} only provides the pod template of {rollout.ref}: list the Rollout under workloads instead"
         yield holder.written.problem((), sentence)
     kept = rollout.written.get("spec", "workloadRef", "scaleDown") in (None, "never")
     if kept and holder.ref.kind != "PodTemplate" and holder.written.get("spec", "replicas") != 0:
         sentence = (
-            f"{holder.ref} holds the template of {rollout.ref}, so failover never scales it, and its own pods run in every "
-            "cluster: give it `replicas: 0`"
+            f"{holder.ref} provides the pod template of {rollout.ref}, so failover never scales it, "
+            "and its own pods run in every cluster: give it `replicas: 0`"
         )
         yield holder.written.problem((), sentence, warning=True)
 
 
 def _run_whole(objects: Objects) -> Iterator[Problem]:
-    """Warns of custom resources that have replicas, and are no workloads."""
+    """Warns of custom resources that have replicas but are not listed as workloads."""
     scalable = {
         (read.written.get("spec", "group"), read.written.get("spec", "names", "kind"))
         for ref, read in objects.items()
@@ -74,8 +72,9 @@ def _run_whole(objects: Objects) -> Iterator[Problem]:
         counted = isinstance(read.written.get("spec", "replicas"), int) or (ref.group, ref.kind) in scalable
         if counted and ref.is_custom and ref.workload is None:
             sentence = (
-                f"{ref} is no workload: it runs whole in each cluster, and a loss replaces none of its replicas. If it has a "
-                "`scale` subresource and holds no data, list it under workloads with its kind and apiVersion"
+                f"{ref} is not listed as a workload: every cluster runs all of its replicas, and none "
+                "are replaced after an outage. If it has a `scale` subresource and holds no data, list "
+                "it under workloads with its kind and apiVersion"
             )
             yield read.written.problem(("kind",), sentence, warning=True)
 

@@ -28,7 +28,7 @@ def field_problems(team: Team, own: Parsed) -> Iterator[Problem]:
     for name, value in own.marked.get("spec").items():
         if team.boundary.may_set(name) or value == team.platform.marked.get("spec", name):
             continue
-        remedy = "" if name == "team" else f", or ask for `team.fields: [{name}]`"
+        remedy = "" if name == "team" else f", or ask the platform administrator for `team.fields: [{name}]`"
         yield own.marked.problem(
             ("spec", name), f"is set by the platform: remove this field{remedy}", key=True
         )
@@ -69,7 +69,10 @@ class BoundaryCheck:
             if workload["namespace"] not in boundary.namespaces:
                 yield ("workloads", number, "namespace"), _needs_namespace(workload["namespace"])
             if workload.get("placement") and not boundary.may_set("placement"):
-                yield ("workloads", number, "placement"), "needs `team.fields: [placement]`"
+                yield (
+                    ("workloads", number, "placement"),
+                    "needs `team.fields: [placement]` in the platform's policy",
+                )
 
     def _of_object(self, team: Team, item: Manifest, written: Written) -> Iterator[Problem]:
         """Checks the final body for each cluster, so that an override cannot add a forbidden field."""
@@ -81,7 +84,10 @@ class BoundaryCheck:
             None,
         )
         if at is not None and item.secret:
-            yield team.merged.marked.problem(at, "overrides a Secret, and every viewer can read this file")
+            yield team.merged.marked.problem(
+                at,
+                "overrides a Secret, which is not allowed because every user with the viewer role can read this file",
+            )
         for body in () if faults else {body for _, body in item.varied}:
             for path, sentence in self._of_body(team, item, body):
                 yield team.merged.marked.problem(at or (), f"{dotted(path)} of {item.ref}: {sentence}")
@@ -94,7 +100,7 @@ class BoundaryCheck:
             unneeded = ". Or remove the object: failover creates the application's `namespace`" * (
                 ref.kind == "Namespace"
             )
-            yield ("kind",), f"needs `team.kinds: [{kind_name(ref)}]`{unneeded}"
+            yield ("kind",), f"needs `team.kinds: [{kind_name(ref)}]` in the platform's policy{unneeded}"
         elif not _NAME.fullmatch(ref.name):
             yield ("metadata", "name"), "may hold only letters, digits and - _ . :"
         elif namespace_of(ref) not in ("", *team.boundary.namespaces):
@@ -116,7 +122,7 @@ class BoundaryCheck:
         yield from metadata_faults(ref, data, boundary)
         for path, permission in needs_of(ref, data, boundary.namespaces):
             if permission not in boundary.allow:
-                yield path, f"needs `team.allow: [{permission}]`"
+                yield path, f"needs `team.allow: [{permission}]` in the platform's policy"
         for path, host in hosts_of(ref, data):
             if sentence := host_fault(host, team, self._hosts):
                 yield path, sentence

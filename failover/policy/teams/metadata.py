@@ -48,7 +48,10 @@ def metadata_faults(
         if path[-1:] != ("metadata",) or not isinstance(metadata, dict):
             continue
         if metadata.get("ownerReferences"):
-            yield (*path, "ownerReferences"), "gives the object another owner: remove this field"
+            yield (
+                (*path, "ownerReferences"),
+                "would give the object another owner, which a team may not do: remove this field",
+            )
         is_free = len(path) == 1 and ref.kind in _FREELY_ANNOTATED and not ref.is_custom
         for field in ("labels", "annotations"):
             for key in metadata[field] if isinstance(metadata.get(field), dict) else ():
@@ -57,12 +60,12 @@ def metadata_faults(
                 if _matches(key, _OWNER_MARKS):
                     yield (
                         (*path, field, key),
-                        "names an owner, and failover marks the owner itself: remove this key",
+                        "is an ownership marker, but failover sets its own ownership markers: remove this key",
                     )
                 elif field == "annotations" and not (
                     is_free or _matches(key, (*HARMLESS_ANNOTATIONS, *boundary.annotations))
                 ):
-                    yield (*path, field, key), f"needs `team.annotations: [{key}]`"
+                    yield (*path, field, key), f"needs `team.annotations: [{key}]` in the platform's policy"
 
 
 def _matches(key: str, patterns: Iterable[str]) -> bool:

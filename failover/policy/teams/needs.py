@@ -55,7 +55,7 @@ _DEFAULTS = {
 
 
 def needs_of(ref: ObjectRef, data: dict[str, Any], namespaces: Collection[str]) -> Iterator[NeededPermission]:
-    """Finds pods and claims by their shape, so it also covers those inside a custom resource."""
+    """Yields (path, permission) for each restricted field. Detects pods and claims by their shape, even inside a custom resource."""
     core_kind = "" if ref.group else ref.kind
     if core_kind in ("ConfigMap", "Secret"):
         return
