@@ -1,15 +1,16 @@
 """Solves placement as a linear program, with fractions of replicas, by an interior-point method.
 
-    maximise  sum of worth[d] * x[d, s]   subject to   sum over s of x[d, s] <= missing[d],   0 <= x[d, s] <= room,
-                                                       sum over d of request[d, r] * x[d, s] <= free[s, r]
+    maximise    sum of worth[d] * x[d, s]
+    subject to  sum over s of x[d, s] <= missing[d],   0 <= x[d, s] <= bound[d, s],
+                sum over d of request[d, r] * x[d, s] <= free[s, r]
 
-`lp_rounding.py` and `beam_search.py` turn the fractions into whole replicas. Among equally good answers this method
-finds one near the weights: the logarithmic barrier of each row is weighted by the row's weight. Demands are
-eliminated first, because their block of the system is diagonal. What remains is one dense system of sites times
-resources for each step, which suits hundreds of workloads in tens of clusters, not the largest fleets.
+`lp_rounding.py` and `beam_search.py` turn the fractions into whole replicas. Among equally good answers this method finds one
+near the weights: the logarithmic barrier of each row is weighted by the row's weight. Demands are eliminated first, because
+their block of the system is diagonal. What remains is one dense system of sites times resources for each step, which suits
+hundreds of workloads in tens of clusters, not the largest fleets.
 
-Sources: Mehrotra, "On the implementation of a primal-dual interior point method" (1992), for the steps; Kojima,
-Megiddo, Noma and Yoshise (1991) for the weighted central path.
+Sources: Mehrotra, "On the implementation of a primal-dual interior point method" (1992), for the steps; Kojima, Megiddo, Noma
+and Yoshise (1991) for the weighted central path.
 """
 
 from dataclasses import dataclass, replace
@@ -63,7 +64,7 @@ class Program:
 
 
 def affords(state: EngineState, demands: Ints) -> bool:
-    """The program for these demands is small enough to be solved repeatedly."""
+    """Whether the program for these demands is small enough to be solved repeatedly."""
     prepared = state.prepared
     rows = int((prepared.start[demands + 1] - prepared.start[demands]).sum())
     return rows <= ROWS_MAX and len(demands) * state.free.size**2 <= DENSE_MAX
@@ -167,7 +168,9 @@ class Relaxation:
 
 
 def solve(program: Program) -> Floats:
-    """[p]: fractional replicas at each of `rows`. If the numerics fail on the way, the last feasible answer."""
+    """Returns the fractional replicas [p] at each of the program's rows. After a numerical failure, returns the last feasible
+    point.
+    """
     return _grained(_walk(program).primal[: len(program.rows)])
 
 

@@ -79,8 +79,9 @@ def worth_of(prepared: Prepared, demands: Ints) -> Floats:
 def shadow_prices(
     state: EngineState, weight: Floats, demands: Ints, iterations: int, start: Floats | None = None
 ) -> Floats:
-    """[S, R]: prices from what these demands miss and what is free. `weight` [P]: by strategy. `start`: prices to
-    start from.
+    """Computes the prices [S, R] from these demands' missing replicas and the free capacity.
+
+    `weight` [P]: the strategy's weights. `start`: the initial prices.
     """
     prepared = state.prepared
     prices = np.zeros(state.free.shape) if start is None else start.copy()

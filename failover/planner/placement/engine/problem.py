@@ -40,12 +40,12 @@ class Unsatisfiable(StrEnum):
 class EngineSite:
     """One cluster.
 
-    `domains`: kind of failure domain (`provider`, `region`, ...) to the name of the one that contains it. `free`:
-    free resources; None: unknown, so it takes nothing. `capacity`: allocatable resources; empty: `free` is used.
-    `largest_free_node`: for each resource, the most that is free on one node; None: unknown, no limit.
-    `largest_node`: the same for an empty node, where other workloads may make room; None: they may not. `price`: of
-    one unit of each resource for one hour. `utilisation`: live use, 0 to 1. `open`: it may take replicas; a closed
-    site keeps what it has. `closed_because`: the reason, as a sentence.
+    `domains`: the name of the failure domain that contains the cluster, by kind (`provider`, `region`, ...). `free`: free
+    resources; None if unknown, and the site then takes no replicas. `capacity`: allocatable resources; if empty, `free` is
+    used. `largest_free_node`: for each resource, the most that is free on one node; None if unknown, which sets no limit.
+    `largest_node`: the same for an empty node; None unless other workloads may free capacity. `price`: of one unit of each
+    resource for one hour. `utilisation`: live use, 0 to 1. `open`: whether the site may take replicas; a closed site keeps
+    those it has. `closed_because`: the reason, as a sentence.
     """
 
     name: str
@@ -62,12 +62,12 @@ class EngineSite:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Choice:
-    """Placement rule for one or more sites. The first rule that names a site counts for it.
+    """A placement rule for one or more sites. If several rules name a site, the first applies.
 
-    `weight`: each site's share; 0: it gets its minimum and keeps what it has. `minimum`, `maximum`: replicas at each
-    site. `aided`: a higher maximum that applies if other workloads make room: replicas above `maximum` fit no node as
-    it is now. None: as `maximum`. `group`: groups are filled in order; a later one takes only what the earlier ones
-    cannot.
+    `weight`: each site's share; with 0, a site keeps its replicas and gets only its minimum. `minimum`, `maximum`: replicas at
+    each site. `aided`: a higher maximum that applies if other workloads free capacity, because replicas above `maximum` fit on
+    no node now; None means `maximum`. `group`: groups are filled in order, and a later group takes only the replicas that do
+    not fit in earlier ones.
     """
 
     sites: tuple[str, ...]
@@ -219,5 +219,5 @@ class Survival:
 
     @property
     def survives(self) -> bool:
-        """Everything finds a new place and nothing is shed."""
+        """Whether all lost replicas fit elsewhere and none are shed."""
         return self.unplaced == 0 and self.shed == 0

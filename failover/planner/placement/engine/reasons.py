@@ -165,7 +165,7 @@ class Reasons:
                 replicas=0,
                 rule="not-named",
                 sentence=f"the placement of {demand} does not list {site}",
-                would_change=f"{site} in its placement",
+                would_change=f"adding {site} to the workload's placement",
             )
         rule = RULES[self._binding.of_row(row)]
         sentence, change = self._say(rule, row)
@@ -187,10 +187,13 @@ class Reasons:
         share = float(self._binding.shares(np.array([row]))[0])
         weight = float(prepared.weight[row])
         said: dict[str, tuple[str, str]] = {
-            "no-request": (f"{demand.key} has no resource requests", "requests on its containers"),
+            "no-request": (
+                f"{demand.key} has no resource requests",
+                "setting resource requests on the workload's containers",
+            ),
             "not-named": (
-                f"keeps {held}: its placement does not list {site.name}",
-                f"{site.name} in its placement",
+                f"keeps {held}: the workload's placement does not list {site.name}",
+                f"adding {site.name} to the workload's placement",
             ),
             "unknown-capacity": (
                 f"keeps {held}: the free capacity of {site.name} is unknown",
@@ -199,7 +202,7 @@ class Reasons:
             "closed": (
                 f"{site.name} is assumed lost"
                 if lost
-                else f"keeps {held}: {site.closed_because or 'it takes no replicas'}",
+                else f"keeps {held}: {site.closed_because or 'the cluster accepts no new replicas'}",
                 f"{site.name} serving again" if lost else f"{site.name} taking replicas again",
             ),
             "node-too-small": (
@@ -208,37 +211,47 @@ class Reasons:
             ),
             "shed": (self._shed_sentence(demand.key, site.name, kept - held), "more free capacity there"),
             "moved": self._moved(row, kept - held),
-            "maximum": (f"holds {held}: its maximum there is reached", "a higher maximum"),
+            "maximum": (
+                f"holds {held}: the workload's maximum for this cluster is reached",
+                "a higher maximum",
+            ),
             "spread": (
-                f"holds {held}: its spread limit for {self._spread_kinds(row)} is reached",
+                f"holds {held}: the workload's spread limit for {self._spread_kinds(row)} is reached",
                 "a higher spread limit",
             ),
             "full": (
-                f"holds {held}: {site.name} has no room for another replica ({self._scarce(row)})",
+                f"holds {held}: {site.name} has no free capacity for another replica (not enough {self._scarce(row)})",
                 self._lacks(row),
             ),
             "pieces": (
-                f"holds {held}: no node of {site.name} has room for another replica, and no other workload makes room",
-                "a node there with room for another replica",
+                f"holds {held}: no node of {site.name} has free capacity for another replica, "
+                "and no other workload is scaled down to free any",
+                "a node in this cluster with free capacity for another replica",
             ),
-            "minimum": (f"holds {held}: its minimum there", "a higher minimum or weight"),
-            "weight-zero": (f"holds {held}: with weight 0 it gets its minimum only", "a weight above 0"),
+            "minimum": (
+                f"holds {held}: the workload's minimum for this cluster",
+                "a higher minimum or weight",
+            ),
+            "weight-zero": (
+                f"holds {held}: a cluster with weight 0 gets only its minimum replicas",
+                "a weight above 0",
+            ),
             "whole": (
-                f"holds {held}: all of its replicas run in one cluster"
-                + ("" if held else ", not in this one"),
+                f"holds {held}: all replicas of a single writer must run in one cluster"
+                + ("" if held else ", and this cluster was not chosen"),
                 "`writers: many`",
             ),
-            "kept": (f"keeps the {held} that run there", "`failover rebalance`"),
+            "kept": (f"keeps the {held} already running in this cluster", "`failover rebalance`"),
             "group": (
-                f"holds 0: clusters in groups before group {prepared.group[row]} have room for all of it",
-                "less room in earlier groups",
+                f"holds 0: the clusters in the placement groups before group {prepared.group[row]} have capacity for all replicas",
+                "less free capacity in the earlier placement groups",
             ),
             "dearer": (
                 "holds 0: other clusters cost less",
-                f"a lower price of {site.name}, or less room elsewhere",
+                f"a lower price for {site.name}, or less free capacity in the other clusters",
             ),
             "made-room": (
-                f"holds {held}, {share - held:.1f} below its share by weight {weight:g}, and leaves room for others",
+                f"holds {held}, {share - held:.1f} below its share by weight {weight:g}, which leaves capacity for other workloads",
                 "more free capacity there",
             ),
         }
@@ -263,12 +276,15 @@ class Reasons:
         prepared = self._state.prepared
         most, site = int(prepared.aided[row]), prepared.sites[prepared.site[row]]
         if not self._state.takes[prepared.site[row]]:
-            why = site.closed_because or f"{site.name} takes no replicas"
-            return f"gives {number}: {why}", f"{site.name} taking replicas again"
+            why = site.closed_because or f"{site.name} accepts no new replicas"
+            return f"gives {number} to other clusters: {why}", f"{site.name} taking replicas again"
         if int(self._state.kept[row]) > most:
-            return f"gives {number}: its maximum there is {most}", "a higher maximum"
+            return (
+                f"gives {number} to other clusters: the workload's maximum for this cluster is {most}",
+                "a higher maximum",
+            )
         return (
-            f"gives {number}: its weights, groups or prices prefer other clusters",
+            f"gives {number} to other clusters, which the placement's weights, groups or prices prefer",
             "other weights",
         )
 
@@ -312,4 +328,4 @@ class Reasons:
         takers = sorted(
             {shed.made_room_for for shed in self._shed if shed.victim == demand and shed.site == site}
         )
-        return f"gave up {number} there for {', '.join(takers) or 'a higher tier'}"
+        return f"scaled down by {number} to free capacity for {', '.join(takers) or 'a higher tier'}"

@@ -20,7 +20,7 @@ from failover.planner.placement.engine.state import EngineState, places_in, rows
 
 @dataclass(slots=True)
 class Given:
-    """`replicas` given up at `row` for the demand of the row `taker`."""
+    """A record that `replicas` were shed at `row` to free capacity for the demand of the row `taker`."""
 
     row: int
     replicas: int

@@ -20,7 +20,7 @@ def shortfalls(state: EngineState) -> tuple[EngineNote, ...]:
             EngineNote(
                 code="minimum-short",
                 subject=key,
-                sentence=f"{key} is {owed[index]} replicas short of its minimums",
+                sentence=f"{key} is {owed[index]} replicas short of its per-cluster minimums",
                 amount=int(owed[index]),
             )
         )
@@ -57,7 +57,8 @@ def _spread(state: EngineState, index: int) -> list[EngineNote]:
                 EngineNote(
                     code="spread-too-few",
                     subject=key,
-                    sentence=f"{key} runs in {used} of at least {spread.at_least} domains of kind {spread.kind}",
+                    sentence=f"{key} runs in only {used} of the {spread.at_least} failure domains of "
+                    f"kind {spread.kind} that its spread rule requires",
                     amount=spread.at_least - used,
                 )
             )
@@ -71,8 +72,8 @@ def _spread(state: EngineState, index: int) -> list[EngineNote]:
                         code="spread-too-much",
                         subject=key,
                         sentence=(
-                            f"{number} of {total} replicas of {key} are in {spread.kind} {name}, "
-                            f"more than {spread.at_most_percent:g} % ({most})"
+                            f"{number} of {total} replicas of {key} are in {spread.kind} {name}, more than the "
+                            f"spread limit of {spread.at_most_percent:g} % ({most})"
                         ),
                         amount=number - most,
                     )
