@@ -67,7 +67,7 @@ class FreeCapacity:
         self._counts_assumed = True
 
     def grows(self, cluster: ClusterName) -> bool:
-        """Whether the cluster adds nodes for pods that find none."""
+        """Whether the cluster adds nodes for unschedulable pods."""
         return self._counts_assumed and cluster in self._assumed
 
     @contextmanager
@@ -111,7 +111,7 @@ class FreeCapacity:
         room = self._room(cluster)
         places = self.places(cluster, requests, rules)
         if places < replicas:
-            raise ValueError(f"{cluster} has no room for {replicas - places} of {replicas} replicas")
+            raise ValueError(f"{cluster} has no free capacity for {replicas - places} of {replicas} replicas")
         if not replicas:
             return 0
         existing = min(replicas, room.places[requests, rules])

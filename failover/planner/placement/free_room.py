@@ -1,4 +1,4 @@
-"""Computes the capacity (`room`) that a plan may use: each cluster's free capacity, less the replicas about to start there."""
+"""Computes the capacity that a plan may use: each cluster's free capacity, less the replicas about to start there."""
 
 from collections import Counter
 

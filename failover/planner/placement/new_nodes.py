@@ -73,7 +73,7 @@ def on_new_nodes(cases: Sequence[PlacementRequest], totals: Totals, free: FreeCa
 
 
 def new_nodes_note(counts: Sequence[Mapping[ClusterName, int]]) -> tuple[str, ...]:
-    """One sentence for an application's workloads; none if all fit on existing nodes."""
+    """Returns a note on how many of an application's replicas need new nodes, or no note if all fit on existing nodes."""
     clusters = sorted({name for one in counts for name, number in one.items() if number})
     total = sum(number for one in counts for number in one.values())
     verb = "replica relies" if total == 1 else "replicas rely"

@@ -189,7 +189,7 @@ def _with_spares(
 
 def _spare_since(fleet: FleetView, case: PlacementRequest) -> str:
     return (
-        "were prepared on suspicion"
+        "were added by pre-scaling before the loss was confirmed"
         if case.application.name in fleet.snapshot.suspected
         else "run there already"
     )
@@ -302,20 +302,28 @@ def _why(
     if refusal is not None and after == state.wanted:
         return f"keeps {state.wanted}: {refusal.sentence}", refusal.code, ""
     if case.closed:
-        return f"keeps {state.wanted}: it has a single writer, and no second is started", "single-writer", ""
+        return (
+            f"keeps {state.wanted}: the workload is a single writer, so no second instance is started",
+            "single-writer",
+            "",
+        )
     if placed.solution is None or (after == state.wanted and case.key not in placed.totals):
         # It lost nothing, or no cluster may take it, so the engine did not place it.
         return f"keeps {state.wanted}", "", ""
     why = placed.solution.why(case.key, rule.cluster)
     if after < state.wanted:
         takers = ", ".join(_takers(case, rule.cluster, placed))
-        return f"gives up {state.wanted - after} for {takers}", "shed", why.would_change
+        return f"gives up {state.wanted - after} to free capacity for {takers}", "shed", why.would_change
     added = after - state.wanted
     what = f"keeps {state.wanted}, takes {added}" if added else f"keeps {state.wanted}"
     if added and after <= case.least:
-        return f"{what}: every cluster that serves runs {case.least}", "together", ""
+        return (
+            f"{what}: every cluster that serves the application must run at least {case.least}",
+            "together",
+            "",
+        )
     if new := placed.on_new_nodes.get(case.key, {}).get(rule.cluster):
-        return f"{what}, {new} of them on new nodes", "new-nodes", "room on existing nodes"
+        return f"{what}, {new} of them on new nodes", "new-nodes", "free capacity on existing nodes"
     if (
         placed.spares_new_nodes
         and not added
@@ -323,14 +331,18 @@ def _why(
         and why.rule not in ("weight", "group")
     ):
         return (
-            f"{what}: existing room is used before new nodes",
+            f"{what}: free capacity on existing nodes is used before new nodes",
             "existing-room",
-            "less room in the other clusters",
+            "less free capacity in the other clusters",
         )
     if why.rule == "minimum" and rule.cluster in case.for_clients:
-        return f"{what}: its share of the clients needs them", "clients", "other weights in its DNS names"
+        return (
+            f"{what}: the cluster needs these replicas for its share of the traffic",
+            "clients",
+            "different weights in the application's DNS names",
+        )
     if why.rule == "minimum" and after > rule.min_replicas:  # the planner's minimum, not the policy's
-        return f"{what}: existing room is used first", "existing-room", ""
+        return f"{what}: free capacity on existing nodes is used first", "existing-room", ""
     if case.least and rule.cluster not in case.candidates:
         return what, "", ""
     limit = None if rule.max_replicas is None else max(rule.max_replicas, state.wanted)
@@ -344,21 +356,25 @@ def _full(what: str, state: WorkloadState, added: int) -> tuple[str, str, str]:
     rules = state.scheduling
     quota = min(rules.quotas, key=lambda one: one.replicas, default=None)
     if quota is not None and quota.replicas <= added:
-        return f"{what}: quota {quota.name} allows no more", "quota", f"a higher quota {quota.name}"
+        return f"{what}: quota {quota.name} allows no more replicas", "quota", f"a higher quota {quota.name}"
     if quota is not None:
-        where = f"neither its nodes nor quota {quota.name}, which others share,"
+        where = f"the cluster's nodes or in quota {quota.name}, which other workloads share"
         return (
-            f"{what}: {where} have room for another replica",
+            f"{what}: another replica does not fit on {where}",
             "full",
-            f"room on a node and in quota {quota.name}",
+            f"free capacity on a node and in quota {quota.name}",
         )
     if rules.because:
-        node = f"node that its {rules.because} allows"
-        return f"{what}: no {node} has room for another replica", "full", f"a {node}, with room"
+        node = f"node allowed by the workload's {rules.because}"
+        return (
+            f"{what}: no {node} has free capacity for another replica",
+            "full",
+            f"free capacity on a {node}",
+        )
     return (
-        f"{what}: no node there has room for another replica",
+        f"{what}: no node in this cluster has free capacity for another replica",
         "full",
-        "a node there with room for another replica",
+        "a node in this cluster with free capacity for another replica",
     )
 
 
@@ -375,7 +391,7 @@ def _takers(case: PlacementRequest, cluster: ClusterName, placed: JointPlacement
 
 
 def placement_reason(what: str, sentence: str) -> str:
-    """What the cluster does, and why. The engine's sentence starts with the replicas held; `what` says that already."""
+    """Joins the change in a cluster (`what`) with the engine's reason, without repeating the replica count."""
     if sentence.startswith(("keeps", "takes", "gives")):
         return sentence
     return f"{what}: {re.sub(r'^holds [0-9]+[:,] ', '', sentence)}"

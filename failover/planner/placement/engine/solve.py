@@ -105,10 +105,10 @@ class Engine:
         return self._lost(state)
 
     def lose_in_passing(self, sites: Iterable[str]) -> ArraySolution:
-        """Like `lose`, for many losses in sequence: each reuses the arrays of the one before.
+        """Like `lose`, for many losses in sequence: each call reuses the arrays of the previous call.
 
-        A small loss that fits by weights alone needs no prices: they would change neither who finds a place nor what
-        is left over.
+        A small loss that fits by weights alone skips the shadow prices, which would change neither the number of replicas
+        placed nor the capacity left over.
         """
         sites, state = tuple(sites), self._scratch
         self._restore()
@@ -165,7 +165,7 @@ class Engine:
         state.missing[:] = 0
 
     def _take_sites(self, sites: Iterable[str], state: EngineState) -> Ints:
-        """Remove these sites from a standing state. Returns the demands that lose replicas."""
+        """Removes these sites from a state that has nothing to place yet. Returns the demands that lose replicas."""
         prepared = self.prepared
         gone = np.array(sorted(prepared.site_index[name] for name in sites), dtype=np.int64)
         rows = np.concatenate([self.index.at(int(site)) for site in gone]) if len(gone) else gone
@@ -217,7 +217,7 @@ class Engine:
         return Repack(state=state, spreads=self.spreads, index=self.index, weight=self.weight, size=self.size)
 
     def _balanced(self) -> Floats:
-        """[P]: the weights, but those of the rules for demands with strategy `cost`."""
+        """Returns the row weights [P], with the rules' own weights instead of cost-based ones for demands with strategy `cost`."""
         by_cost = (self.prepared.strategy == COST)[self.prepared.demand]
         return np.where(by_cost, self.prepared.weight, self.weight)
 

@@ -7,7 +7,7 @@ from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import solve
 
 KEPT = 48
-"""Answers kept: one plan solves another problem for each application that it leaves out."""
+"""The number of cached solutions. One plan solves a further problem for each application that it leaves out."""
 PAIRS_MAX = 100_000
 """Limit on demands times sites over all kept answers, to bound their memory."""
 

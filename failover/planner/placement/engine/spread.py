@@ -22,10 +22,11 @@ NO_BOUND = 2**31
 
 @dataclass(frozen=True, slots=True)
 class SpreadTable:
-    """The spreads that stand at one position in the demands' lists of spreads.
+    """The spread rules at one position in the demands' lists of spreads.
 
-    A slot is one domain of one demand. `slot` [P]: the slot of each row, -1 for none. `inside`: rows that have one.
-    By slot: `demand`; `bound`, the most replicas, computed from those wanted; `hard`, the limit is strict (DoNotSchedule).
+    A slot is one domain of one demand. `slot` [P]: the slot of each row, -1 for none. `inside`: the rows that have a slot. By
+    slot: `demand`; `bound`, the replica limit, computed from the desired total; `hard`, whether the limit is strict
+    (DoNotSchedule).
     """
 
     slot: Rows
@@ -115,7 +116,7 @@ def find_spreads(prepared: Prepared) -> Spreads:
 def _table(
     prepared: Prepared, spreads: list[tuple[int, EngineSpread]], domains: dict[str, Ints]
 ) -> SpreadTable:
-    """`spreads`: one each of some demands, with the index of the demand. `domains`: by kind, the domain of each site."""
+    """Builds the table for one position. `spreads`: (demand index, spread) pairs. `domains`: each site's domain, by kind."""
     demands = np.array([index for index, _ in spreads], dtype=np.int64)
     kinds = sorted(domains)
     kind = np.array([kinds.index(spread.kind) for _, spread in spreads])

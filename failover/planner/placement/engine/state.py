@@ -55,7 +55,7 @@ class EngineState:
         )
 
     def copy(self) -> "EngineState":
-        """A copy to try something on."""
+        """Returns a copy for a trial placement."""
         return EngineState(
             prepared=self.prepared,
             held=self.held.copy(),
@@ -190,5 +190,5 @@ def rows_of_demands(prepared: Prepared, demands: Ints) -> tuple[Ints, Ints]:
 
 
 def _short(site: Rows) -> Rows | np.ndarray[tuple[int], np.dtype[np.uint16]]:
-    """As 16-bit numbers where they fit: numpy sorts these by radix."""
+    """Converts site indices to 16 bits if they fit, because numpy then uses its faster radix sort."""
     return site.astype(np.uint16) if len(site) and int(site.max()) < 2**16 else site

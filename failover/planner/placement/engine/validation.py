@@ -26,7 +26,11 @@ def check(prepared: Prepared) -> tuple[EngineNote, ...]:
             key for key, number in Counter(demand.key for demand in prepared.demands).items() if number > 1
         ]
         found += [
-            EngineNote(code="demand-twice", subject=key, sentence=f"{key} is in the problem more than once")
+            EngineNote(
+                code="demand-twice",
+                subject=key,
+                sentence=f"{key} appears more than once in the input of the placement engine",
+            )
             for key in twice
         ]
     return tuple(sorted(found, key=lambda finding: (finding.code, finding.subject)))
@@ -44,7 +48,7 @@ def _of_site(site: EngineSite) -> Iterator[EngineNote]:
             yield EngineNote(
                 code="absurd-price",
                 subject=site.name,
-                sentence=f"the price of {name} in {site.name} is {price}; it counts as 0",
+                sentence=f"the price of {name} in {site.name} is {price}, which is invalid; it counts as 0",
             )
     if site.utilisation is not None and not 0 <= site.utilisation <= UTILISATION_MAX:
         yield EngineNote(
@@ -74,6 +78,6 @@ def _of_demand(demand: EngineDemand, asks_nothing: bool, names: int, minimums: i
         yield EngineNote(
             code="minimum-above-total",
             subject=demand.key,
-            sentence=f"the minimums of {demand.key} add up to {minimums}, more than its {demand.replicas} replicas",
+            sentence=f"the per-cluster minimums of {demand.key} add up to {minimums}, more than its {demand.replicas} replicas",
             amount=minimums - demand.replicas,
         )
