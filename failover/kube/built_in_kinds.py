@@ -1,6 +1,6 @@
-"""Reads the kinds of Kubernetes itself, and their fields, from the generated models of the `kubernetes` package.
+"""Reads the built-in Kubernetes kinds and their fields from the generated models of the `kubernetes` package.
 
-Importing that package takes a second and 80 MiB, so it happens at the first question, which only `validate` asks.
+Importing that package takes a second and 80 MiB, so it is imported on first use. Only `validate` needs it.
 """
 
 import importlib
@@ -10,7 +10,7 @@ from typing import Any
 
 
 class GeneratedModels:
-    """The `BuiltInKinds` that the check of manifests asks."""
+    """Implements `BuiltInKinds` for manifest validation."""
 
     def kinds(self, api_version: str) -> Mapping[str, str]:
         """The model of each kind that can be created in this API; empty for an API that the package does not know."""

@@ -140,7 +140,7 @@ class KubeCluster:
     def follow(
         self, workloads: Sequence[WorkloadRef], interval_s: float, tell: Callable[[str], None], report: Report
     ) -> Follower:
-        """From now on, inventories come from watches."""
+        """Switches to building inventories from watches instead of lists."""
         self.follower = self.follower or Follower(self._transport, self._reader, self._clock, tell, report)
         self.follower.interval_s = interval_s
         self.follower.expect(workloads)
@@ -167,7 +167,7 @@ class KubeCluster:
         return await workloads_beside(self._reader, self.name, ref, rollouts)
 
     async def read_workloads(self, workloads: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
-        """The named workloads only."""
+        """Reads only the given workloads, without a full inventory."""
         return await self._complete(await self._reader.workloads(workloads))
 
     async def _complete(self, states: Sequence[WorkloadState]) -> tuple[WorkloadState, ...]:
@@ -357,7 +357,7 @@ class KubeCluster:
             (state,) = await self._complete([workload_state(change.workload, item, [answer])])
             return state
         except (TargetError, KeyError, ValueError, TypeError, AttributeError) as error:
-            sentence = f"{self.name}: the change was sent, and its effect cannot be read: {error}"
+            sentence = f"{self.name}: the autoscaler change was sent, but its result cannot be read: {error}"
             raise OutcomeUnknown(sentence, target=self.name) from None
 
     async def apply_object(self, permit: Permit, change: ObjectChange, body: str) -> ObjectState:
@@ -397,7 +397,8 @@ class KubeCluster:
             )
         if epoch > change.epoch:
             raise FencedOff(
-                f"{self.name}: the fence has epoch {epoch}, ours is {change.epoch}: a newer controller acts",
+                f"{self.name}: the fence has epoch {epoch}, but this controller has epoch "
+                f"{change.epoch}: a newer leader has taken over",
                 target=self.name,
             )
         if epoch == change.epoch:

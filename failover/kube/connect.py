@@ -77,8 +77,8 @@ def access_warnings(
             yield AccessWarning(
                 code="kubeconfig-unreadable",
                 cluster=name,
-                sentence=f"{problems[name]}; what it said before stays in use",
-                remedy="Mend the file; it is read again by itself.",
+                sentence=f"{problems[name]}; the previously loaded kubeconfig stays in use",
+                remedy="Fix the kubeconfig file; the controller reloads it automatically.",
             )
         yield from _first_to_end(name, cluster, at)
     for (server, _), names in places.items():
@@ -86,8 +86,8 @@ def access_warnings(
             yield AccessWarning(
                 code="same-cluster",
                 cluster=name,
-                sentence=f"clusters {names[0]} and {name} reach the same API server, {server}, so its room counts twice",
-                remedy="Mend the context of one of them, or take one out of the policy.",
+                sentence=f"clusters {names[0]} and {name} reach the same API server, {server}, so its capacity is counted twice",
+                remedy="Fix the kubeconfig context of one of the two clusters, or remove one cluster from the policy.",
             )
 
 
@@ -107,7 +107,7 @@ def _first_to_end(name: ClusterName, cluster: "KubeCluster", at: datetime) -> It
         yield AccessWarning(
             code="credentials-end",
             cluster=name,
-            sentence=f"the {one.what} in the kubeconfig of {name} ends on {ends:%Y-%m-%d at %H:%M} UTC",
-            remedy="Renew it and write it into the kubeconfig, which is read again by itself.",
+            sentence=f"the {one.what} in the kubeconfig of {name} expires on {ends:%Y-%m-%d at %H:%M} UTC",
+            remedy=f"Renew the {one.what} and update the kubeconfig; the controller reloads the file automatically.",
             page=level is ExpiryStage.PAGES,
         )

@@ -58,11 +58,11 @@ class ObjectWriter:
         self._target = transport.target
         self._binder = SpareRoleBinder(transport, clock, send)
         self.members: Collection[ObjectRef] = ()
-        """The Clusters that are members of a database. They keep their role and their fence."""
+        """The CloudNativePG Clusters that are database members. An apply preserves their role and their fence."""
         self._read_last: dict[ObjectRef, tuple[str, str, str]] = {}
         """(UID, resourceVersion, spec fingerprint) of workloads as last read."""
         self._redefined: dict[tuple[str, str], float] = {}
-        """When we have changed the definition of an (apiVersion, kind), in monotonic seconds."""
+        """When failover last changed the CRD of each (apiVersion, kind), in monotonic seconds."""
 
     def note_read(self, state: ObjectState, item: Mapping[str, Any]) -> None:
         """Remembers a workload as a comparison saw it, so that the apply can proceed if only the status has changed since."""
@@ -99,7 +99,7 @@ class ObjectWriter:
         try:
             return replace(read_state(ref, item), differs=())
         except (KeyError, TypeError, ValueError, AttributeError):
-            sentence = f"{self._target}: {ref} was applied, and the answer is not that object"
+            sentence = f"{self._target}: {ref} was applied, but the API server's response does not contain that object"
             raise OutcomeUnknown(sentence, target=self._target) from None
 
     async def under_new_schema(self, sent: RawObject, request: Callable[[], Awaitable[T]]) -> T:
@@ -175,11 +175,11 @@ class ObjectWriter:
         for _ in range(ATTEMPTS_MAX):
             live = await self._read(change, path)
             if live["metadata"].get("uid") != change.uid:
-                raise self._moved(change, "was deleted and made anew meanwhile")
+                raise self._moved(change, "was deleted and recreated after failover read it")
             if live["metadata"].get("resourceVersion") != change.resource_version and not (
                 known and _spec_fingerprint(live) == seen
             ):
-                raise self._moved(change, "was changed meanwhile")
+                raise self._moved(change, "was changed after failover read it")
             sent = self.keeping_role(change.object, sent, live)
             try:
                 live = await self._hand_over(permit, path, live, sent, change)
@@ -188,7 +188,7 @@ class ObjectWriter:
             except Conflict:
                 if not known or not permit.still_good(self._clock.now().mono):
                     raise
-        raise self._moved(change, "has a status that moves all the time")
+        raise self._moved(change, "cannot be updated because its status keeps changing")
 
     async def _apply_over(
         self, permit: Permit, path: str, live: RawObject, sent: RawObject, change: ObjectChange
@@ -207,7 +207,7 @@ class ObjectWriter:
         try:
             live = await self._transport.get(path)
         except NotFound:
-            raise self._moved(change, "was deleted meanwhile") from None
+            raise self._moved(change, "was deleted after failover read it") from None
         if not isinstance(live.get("metadata"), dict):
             raise self._moved(change, "cannot be read")
         return live
@@ -225,7 +225,7 @@ class ObjectWriter:
         *,
         migrates: bool = False,
     ) -> RawObject:
-        """Give our manager the fields that the apply shall remove. This changes owners and no value, so it may be repeated."""
+        """Transfers the fields that the apply must remove to failover's field manager. Changes no values, so it is safe to repeat."""
         handover = handover_for(live, sent, adopts=change.adopts, migrates=migrates)
         if handover is None:
             return live
@@ -239,7 +239,7 @@ class ObjectWriter:
     async def _write(
         self, permit: Permit, path: str, live: RawObject, sent: RawObject, *, force: bool
     ) -> RawObject:
-        """Apply, or make the one write with the same effect if the manifest repeats the key of a list."""
+        """Applies the object. If the manifest has duplicate keys in a list, sends one equivalent write instead."""
         try:
             return await self._apply(permit, path, sent, force=force)
         except Rejected as error:
@@ -275,7 +275,9 @@ class ObjectWriter:
     async def _adopt_fields(
         self, permit: Permit, change: ObjectChange, path: str, item: RawObject
     ) -> RawObject:
-        """Make our apply the only owner of its fields. Raises OutcomeUnknown: the object itself was applied."""
+        """Makes failover the only manager of the applied fields. Raises OutcomeUnknown on failure, as the object was already
+        applied.
+        """
         try:
             for _ in range(ATTEMPTS_MAX):
                 managed = after_adoption(item["metadata"], forced=change.force)
@@ -286,16 +288,14 @@ class ObjectWriter:
                     return await self._patch_metadata(permit, path, owners)
                 except Conflict:
                     item = await self._transport.get(path)
-            why = "others change it all the time"
+            why = "other clients keep changing the object"
         except (TargetError, KeyError, TypeError, AttributeError) as error:
             why = str(error)
-        sentence = (
-            f"{self._target}: {change.object} was applied, and other managers still own fields of it: {why}"
-        )
+        sentence = f"{self._target}: {change.object} was applied, but other field managers still own some of its fields: {why}"
         raise OutcomeUnknown(sentence, target=self._target)
 
     async def _wait_until_served(self, definition: RawObject) -> None:
-        """Wait for the kinds of a new definition. If they never come, the first apply of an object says so."""
+        """Waits until the kinds of a new CRD are served. On a timeout, the first apply of such an object reports the error."""
         deadline = self._clock.now().mono + SERVED_WITHIN_S
         for version, kind in defined_kinds(definition):
             while self._clock.now().mono < deadline:
@@ -323,12 +323,12 @@ def _spec_fingerprint(item: Mapping[str, Any]) -> str:
 
 
 def not_served(api_version: str, ref: ObjectRef) -> str:
-    """The refusal of a kind that the cluster lacks."""
+    """The error message for a kind that the cluster does not serve."""
     return f"the cluster does not know the kind {ref.kind} of {api_version}"
 
 
 def without_values(sentence: str, sent: Mapping[str, Any]) -> str:
-    """The sentence of an error, without the values of a Secret."""
+    """The error message with any Secret values hidden."""
     return hide_values(sentence, sent) if sent.get("kind") == "Secret" else sentence
 
 
@@ -345,7 +345,10 @@ def hide_values(sentence: str, item: Mapping[str, Any]) -> str:
             else any(part in value for part in parts)
         )
         if quoted:
-            return f"{sentence.partition(':')[0]}: the cluster refuses this Secret, and its answer is not shown, because it quotes a value"
+            return (
+                f"{sentence.partition(':')[0]}: the cluster refuses this Secret; the response is "
+                "not shown because it quotes a value from the Secret"
+            )
     return sentence
 
 

@@ -20,7 +20,7 @@ from failover.model.resources import CPU, MEMORY, PODS
 Item = Mapping[str, Any]
 GIB = 1 << 30
 GUESS = {CPU: 64_000, MEMORY: 256 * GIB, PODS: 640}
-"""Sixteen common nodes. CPU in millicores, memory in bytes."""
+"""Assumed growth when no limit is known: sixteen typical nodes. CPU in millicores, memory in bytes."""
 LEAST_MEMORY_A_CORE, MOST_MEMORY_A_CORE, PODS_A_CORE = 2 * GIB, 8 * GIB, 10
 """Ratios of common cloud machines, used to estimate resources that a limit does not specify."""
 POOL_LABELS = (
@@ -30,9 +30,9 @@ POOL_LABELS = (
     "kubernetes.azure.com/agentpool",
     "kops.k8s.io/instancegroup",
 )
-"""Their value is part of the name of a node's group."""
+"""Node labels whose value is part of the node group's name."""
 _OLD_GROUP = re.compile(r"Name:\s+(\S+)\s+Health:.*?cloudProviderTarget=(\d+) \(minSize=\d+, maxSize=(\d+)\)")
-"""A group in the status of a cluster autoscaler before 1.30, which is no YAML."""
+"""Matches a node group in the plain-text status of cluster autoscalers before 1.30."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,7 +71,10 @@ def overestimate(assumed: Mapping[str, int], growth: Growth | None) -> str:
     ):
         return ""
     left = ", ".join(f"{name}: {amount}" for name, amount in as_quantities(growth.free).items())
-    return f"plans count on more new nodes than it can get. {growth.why}, which leaves {{{left}}}: lower its `assumedFree`"
+    return (
+        f"plans assume more new nodes than the cluster can add. {growth.why}, "
+        f"which leaves {{{left}}}: lower its `assumedFree`"
+    )
 
 
 async def _autopilot(cluster: OwnedCluster, nodes: Sequence[Item]) -> Growth | None:
@@ -90,7 +93,7 @@ async def _karpenter(cluster: OwnedCluster, _: Sequence[Item]) -> Growth | None:
         return None
     listed = await cluster.read(resource.list_path(""))
     if listed is None:
-        return _proposal("Karpenter is there, and you may not read its NodePools")
+        return _proposal("Karpenter is installed, but you do not have permission to read its NodePools")
     return of_node_pools(listed.get("items") or [])
 
 
@@ -150,7 +153,7 @@ async def _cluster_autoscaler(cluster: OwnedCluster, nodes: Sequence[Item]) -> G
         return of_node_groups(str((item.get("data") or {}).get("status", "")), nodes)
     names = (str(item["name"]) for item in await cluster.reader.read_metadata("/apis/apps/v1/deployments"))
     if any("cluster-autoscaler" in name for name in names):
-        return _proposal("The cluster autoscaler is there, and writes no status with its limits")
+        return _proposal("The cluster autoscaler is installed, but publishes no status with its limits")
     return None
 
 
@@ -167,7 +170,9 @@ def of_node_groups(status: str, nodes: Sequence[Item]) -> Growth | None:
             shape = min((_amounts(node["status"]["allocatable"]) for node in like), key=lambda one: one[CPU])
             more.append({key: amount * max(0, most - size) for key, amount in shape.items()})
     if not more:
-        return _proposal("The cluster autoscaler adds nodes, and none without taints shows their size")
+        return _proposal(
+            "The cluster autoscaler adds nodes, but their size is unknown because its groups have no untainted node"
+        )
     return Growth(free=_sum(more), why="The cluster autoscaler adds nodes up to the maximum of each group")
 
 

@@ -1,4 +1,4 @@
-"""Reads nodes: which of them take pods, what they have, and what their pods leave free."""
+"""Parses nodes: whether they accept pods, their allocatable resources and their free capacity."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -10,7 +10,7 @@ from failover.model.resources import CPU, PODS
 LARGEST = Decimal(1 << 80)
 LENGTH_MAX = 40
 REMEMBERED = 4096
-"""A cluster writes the same few quantities in thousands of pods."""
+"""Number of parsed quantities to cache. Thousands of pods use the same few quantities."""
 
 _BINARY = {"Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30, "Ti": 1 << 40, "Pi": 1 << 50, "Ei": 1 << 60}
 _DECIMAL = {
@@ -30,7 +30,7 @@ _DECIMAL = {
 
 
 def quantity(text: Any) -> Decimal:
-    """The number in `100m`, `1.5` or `64Gi`. Raises ValueError, also for a number that no machine has."""
+    """Parses a quantity such as `100m`, `1.5` or `64Gi`. Raises ValueError if it is invalid or implausibly large."""
     value = str(text)
     try:
         found = _number(value) if len(value) <= LENGTH_MAX else Decimal("NaN")

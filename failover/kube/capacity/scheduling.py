@@ -38,7 +38,7 @@ class NodePools:
         self._free = {node.name: node.free for node in nodes}
         self._open = frozenset(name for name, node in ready.items() if not node.reserved)
         self._admitted: dict[bytes, frozenset[str]] = {}
-        """By the rules as JSON: many workloads have the same ones."""
+        """Cache of the eligible nodes, keyed by the scheduling rules as JSON. Many workloads share the same rules."""
         self._pools: dict[frozenset[str], int] = {}
 
     def scheduling(
@@ -60,7 +60,7 @@ class NodePools:
         return Scheduling(pool=pool, apart=apart, at_most=at_most, because=", ".join(filter(None, because)))
 
     def for_new(self, template: PodTemplate, namespace: str, requests: Resources) -> Scheduling:
-        """Where the replicas of a workload may run that was not there when the nodes were put into pools."""
+        """Like `scheduling`, for a workload that did not exist when the nodes were grouped into pools."""
         found = self.scheduling(template, namespace, requests, {})
         if found.pool is None or template.spec is None:
             return found
@@ -138,7 +138,7 @@ def _admits(name: str, node: ReadyNode, spec: TemplateSpec, terms: list[NodeSele
 
 
 def _in_term(term: NodeSelectorTerm, name: str, labels: Mapping[str, str]) -> bool:
-    """An empty term names no node."""
+    """Whether the node matches a node selector term. An empty term matches no node."""
     if not term.match_expressions and not term.match_fields:
         return False
     return matches(term.match_expressions, labels) and matches(term.match_fields, {"metadata.name": name})
@@ -197,7 +197,7 @@ def _names_itself(term: PodAffinityTerm, labels: Mapping[str, str], namespace: s
 
 
 def _because(spec: TemplateSpec, domains: tuple[str, ...]) -> str:
-    """The fields that limit where its replicas run."""
+    """Names the pod spec fields that limit where the replicas can run."""
     node_affinity = spec.affinity is not None and spec.affinity.node_affinity is not None
     found = {
         "nodeSelector": bool(spec.node_selector),

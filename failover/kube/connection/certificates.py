@@ -20,7 +20,7 @@ _KEY = re.compile(r"-----BEGIN ([A-Z0-9 ]*)PRIVATE KEY-----.+?-----END \1PRIVATE
 
 
 def text_of(data: bytes) -> str:
-    """The text of a file of which we need the ASCII parts only: a comment in an old encoding does no harm."""
+    """Decodes a file, falling back to Latin-1. Only the ASCII parts matter, so comments may have any encoding."""
     try:
         return decoded(data)
     except NotText:
@@ -82,10 +82,10 @@ def client_pair(certificate: bytes, key: bytes) -> tuple[str, str, Lifetime]:
 
     chain = _CERTIFICATE.findall(text_of(certificate))
     if not chain:
-        raise LocalFault("the client certificate is no PEM certificate")
+        raise LocalFault("the client certificate is not a PEM certificate")
     found = _KEY.search(text_of(key))
     if found is None:
-        raise LocalFault("the client key is no PEM private key")
+        raise LocalFault("the client key is not a PEM private key")
     if "ENCRYPTED" in found.group():
         raise LocalFault(
             "the client key has a pass phrase, and failover cannot prompt for it: "
