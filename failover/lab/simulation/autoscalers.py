@@ -9,7 +9,7 @@ from failover.lab.simulation.true_state import TrueState
 from failover.model.ids import ClusterName
 
 EVERY_S = 15.0
-"""Kubernetes' own period."""
+"""The default sync period of the Kubernetes autoscaler, in seconds."""
 STABILIZATION = 8
 """The scale-down stabilization window in periods: two minutes, where Kubernetes uses five."""
 RISE, PERIOD_S = 0.25, 40.0

@@ -57,7 +57,7 @@ class SimProcess:
     task: asyncio.Task[None] | None = None
     started_at: float = 0.0
     leases: dict[Epoch, float] = field(default_factory=dict)
-    """By epoch: when its lease expires, by the store's record."""
+    """When this process's lease expires according to the store, by epoch."""
     disconnected: Layers = field(default_factory=Layers)
     """Faults that cut off this process alone."""
 

@@ -28,32 +28,32 @@ STEPS = {
 }
 """The steps that each kind of run must have completed."""
 ENFORCED_EARLIER = {
-    "lease": "a controller without the lease stops before the guard is asked",
-    "epoch": "a controller without the lease stops before the guard is asked",
-    "hypothetical": "what-if plans have no run",
-    "no-evidence": "every run carries the evidence that opened it",
-    "quorum": "the detector has checked the quorum before",
+    "lease": "a controller that has lost the lease stops before the guards run",
+    "epoch": "a controller that has lost the lease stops before the guards run",
+    "hypothetical": "a what-if plan never starts a run",
+    "no-evidence": "every run records the health evidence that triggered it",
+    "quorum": "the failure detector has already checked the quorum",
     "halted": "a halted run sends no changes",
     "aborted": "a run that is being aborted sends no changes",
-    "off-plan": "every change is built from an open step of its plan",
-    "velocity": "the sender keeps the same limit",
-    "share-per-step": "the planner splits steps by the same limit",
+    "off-plan": "every change is built from an unfinished step of the run's plan",
+    "velocity": "the code that sends changes enforces the same rate limit",
+    "share-per-step": "the planner already splits steps to stay within this limit",
     "absolute": "every change is built with a precondition",
-    "shed": "the planner sheds only what it may, and uses the room",
+    "shed": "the planner sheds only replicas that the policy allows it to shed, and uses the freed capacity",
     "order": "the step machine starts only steps whose prerequisites are done",
     "add-before-remove": "the step machine starts only steps whose prerequisites are done",
-    "control-plane": "the planner does not choose such a cluster as a target",
-    "never-empty": "the planner does not change such a name",
+    "control-plane": "the planner does not place replicas in a cluster whose control plane is unavailable",
+    "never-empty": "the planner never plans a change that would leave a DNS name empty",
     "own-names": "the policy loader checks this",
     "unknown-endpoint": "the policy loader checks this",
-    "dead-endpoint": "the planner publishes only clusters that serve",
-    "serving-member": "the planner removes only the sources of a run",
-    "not-ours": "the step looks at the object before, and fails there",
-    "conflict": "the step looks at the object before, and fails there",
-    "one-writer": "the planner and the waits have seen the other members stopped before",
-    "discard": "automation plans no rejoin, and no new source for a member with writes of its own",
-    "due-elsewhere": "the plan suspends it first, and the step waits for that",
-    "absence": "the planner takes replicas only from workloads that the manifests name",
+    "dead-endpoint": "the planner adds only serving clusters to DNS",
+    "serving-member": "the planner removes from DNS only the clusters that the run moves traffic away from",
+    "not-ours": "the step reads the object first, and fails before the guards run",
+    "conflict": "the step reads the object first, and fails before the guards run",
+    "one-writer": "the planner and the wait steps have already verified that the other database members stopped accepting writes",
+    "discard": "automation never plans a rejoin, or a new replication source for a database member that has diverged",
+    "due-elsewhere": "the plan first suspends the CronJob in the other cluster, and the step waits for that",
+    "absence": "the planner scales down only workloads that are in the manifests",
     **dict.fromkeys(
         (
             "not-healthy",
@@ -65,7 +65,7 @@ ENFORCED_EARLIER = {
             "source-unreachable",
             "zone-unreadable",
         ),
-        "the planner notes it beside the cluster or the name, and plans with the others",
+        "the planner reports the problem for the affected cluster or DNS name, and plans with the remaining ones",
     ),
 }
 """Second checks: rules that refuse only if an earlier part of the controller has a defect. Mutants and the rules' own
@@ -73,26 +73,26 @@ tests cover them.
 """
 NOT_PLAYED = {
     "data": "no seed deletes an application",
-    "needed": "the seeds have one application with manifests",
+    "needed": "no seed has more than one application with manifests",
     "published": "no seed deletes an application",
     "job-unknown": "simulated applications have no Jobs",
     "job-unproven": "simulated applications have no Jobs",
-    "failing-check": "few seeds break an application in the middle of a planned move; a story of the corpus does",
-    "moved-on": "it refuses nothing",
-    "version": "it needs a refused object in a cluster that missed a deploy",
-    "soak": "it refuses nothing: it makes a deploy wait",
+    "failing-check": "few seeds break an application during a planned move; a saved scenario covers this case",
+    "moved-on": "this rule never refuses a change",
+    "version": "this rule requires a rejected object in a cluster that missed a deploy",
+    "soak": "this rule never refuses a change: it only delays a deploy",
 }
 """Rules that no seed reaches. Tests of the controller cover them."""
 RARE = {
-    "held-down": "needs a failback request between the end of the stable time and the end of a hold-down",
+    "held-down": "requires a failback request after the cluster has been healthy long enough, but before its hold-down ends",
     "journal": "needs a store failure within a second of a decision",
-    "still-answered": "needs a provider that falls back to a member for as long as a run waits",
-    "stale-evidence": "needs a quorum to fall silent between a verdict and its first change",
+    "still-answered": "requires a DNS provider that keeps serving a disabled routing record for as long as a run waits",
+    "stale-evidence": "requires a quorum of vantages to stop reporting between a verdict and the first resulting change",
 }
 """Rules that 1,000 seeds reach at least once, but not twenty times."""
 TOO_LONG = {
-    "I4 OnlyAfterTenBadMinutes": "seeds are shorter than ten minutes; `make disasters` plays it",
-    "I54 DrillsEndAtHome": "the seeds with drills have a range of their own",
+    "I4 OnlyAfterTenBadMinutes": "seeds simulate less than ten minutes; `make disasters` covers this oracle",
+    "I54 DrillsEndAtHome": "drills are simulated only in a separate range of seeds",
 }
 """Oracles that no ordinary seed exercises."""
 DATABASE_SEEDS_MIN, DATABASE_SEEDS_FOR_RULES = 30, 200
@@ -163,4 +163,4 @@ def databases_below_the_mark(
 def _missing(what: str, wanted: Iterable[str], met: Mapping[str, int], mark: int) -> Iterator[str]:
     for name in wanted:
         if met.get(name, 0) < mark:
-            yield f"{what} {name}: {met.get(name, 0)} of {mark}"
+            yield f"{what} {name}: {met.get(name, 0)} of {mark} required occurrences"

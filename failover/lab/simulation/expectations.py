@@ -31,7 +31,7 @@ def unmet_expectations(expect: Expect, world: SimulatedWorld, recorder: ChangeRe
     status = _status(world)
     yield from _of_world(expect, world, recorder)
     if status is None:
-        yield "no controller is active, so there is no `status`"
+        yield "there is no leader, so `status` is unavailable"
         return
     yield from _of_status(expect, world, status)
     log = "\n".join(world.lines)
@@ -56,10 +56,13 @@ def _of_world(expect: Expect, world: SimulatedWorld, recorder: ChangeRecorder) -
             values = found.values if found is not None else ()
             names = sorted(str(world.cluster_at(value) or value) for value in values)
             if names != wanted:
-                yield f"{key[0]} leads to {_list(names)} at {server.name}, not to {_list(wanted)}"
+                yield f"{key[0]} points to {_list(names)} on name server {server.name}; expected {_list(wanted)}"
     if expect.changes_max is not None and len(recorder.changes) > expect.changes_max:
         last = recorder.changes[-1]
-        yield f"{len(recorder.changes)} changes were made, more than {expect.changes_max}: the last one in {last.target}"
+        yield (
+            f"{len(recorder.changes)} changes were made, more than "
+            f"{expect.changes_max} allowed; the last change was in {last.target}"
+        )
     for application, minimum in expect.ready_min.items():
         ready = sum(
             world.ready(name, MAIN_WORKLOADS[application])
@@ -67,14 +70,14 @@ def _of_world(expect: Expect, world: SimulatedWorld, recorder: ChangeRecorder) -
             if world.serves(name, application)
         )
         if ready < minimum:
-            yield f"{application} has {ready} replicas ready where clients are served, not {minimum}"
+            yield f"{application} has {ready} replicas ready in serving clusters; expected at least {minimum}"
     for name, lost in recorder.lost.items():
         if expect.lost_max is not None and lost > expect.lost_max:
             yield f"{name} loses {lost:.0%} of its requests, more than {expect.lost_max:.0%}"
     if expect.single_writer is not None:
         there = [name for name in WRITER_CLUSTERS if world.clusters[name].workloads[BOOKS].wanted]  # type: ignore[index]
         if there != [expect.single_writer]:
-            yield f"the single writer is wanted in {_list(there)}, not in {expect.single_writer}"
+            yield f"the single-writer workload has desired replicas in {_list(there)}; expected only in {expect.single_writer}"
 
 
 def _of_status(expect: Expect, world: SimulatedWorld, status: Status) -> Iterator[str]:
@@ -86,15 +89,15 @@ def _of_status(expect: Expect, world: SimulatedWorld, status: Status) -> Iterato
             if clusters[name]["verdict"] not in kinds:
                 yield f"{name} is {clusters[name]['verdict']}, not {' or '.join(kinds)}"
         if not names:
-            yield f"{place} has no verdict: the policy in force does not contain it"
+            yield f"{place} has no verdict: the active policy does not contain it"
     runs = [f"{row['run_kind']} {row['state']}" for row in status["runs"]]
     if expect.runs is not None and not any("preparation" in run for run in expect.runs):
         runs = [run for run in runs if "preparation" not in run]
     if expect.runs is not None and runs != expect.runs:
         yield f"the runs are {_list(runs)}, not {_list(expect.runs)}"
     for what, wanted, found in (
-        ("duplicates run in", expect.duplicates, [name for name, item in clusters.items() if item["duplicates"]]),
-        ("held down are", expect.held_down, [name for name, item in clusters.items() if item["hold_down_until"]]),
+        ("duplicate replicas run in", expect.duplicates, [name for name, item in clusters.items() if item["duplicates"]]),
+        ("the clusters in hold-down are", expect.held_down, [name for name, item in clusters.items() if item["hold_down_until"]]),
     ):  # fmt: skip
         if wanted is not None and sorted(wanted) != sorted(found):
             yield f"{what} {_list(sorted(found))}, not {_list(sorted(wanted))}"
@@ -110,9 +113,9 @@ def _of_status(expect: Expect, world: SimulatedWorld, status: Status) -> Iterato
     ):
         as_expected = words is None or (words in there if words else not there)
         if not as_expected:
-            yield f"{what}: {there!r}, not {words!r}"
+            yield f"{what}: got {there!r}, expected {words!r}"
     if expect.acts is not None and status["leader"]["holder"] != expect.acts:
-        yield f"{status['leader']['holder']} is the active controller, not {expect.acts}"
+        yield f"{status['leader']['holder']} is the leader, not {expect.acts}"
 
 
 def _waits(row: RunRow) -> str:

@@ -32,7 +32,7 @@ def clone_by_hand(world: SimulatedWorld, cluster: ClusterName) -> None:
         return
     source = controller.context.databases.state(database.database, controller.context.now()).writer
     if source != cluster and source in database.writers() and not world.is_dead(cluster):
-        world.log(f"person clones {cluster} from {source}")
+        world.log(f"person clones the database member in {cluster} from {source}")
         database.clone(cluster, source)
         database.strays.discard(cluster)
         if database.writer == cluster:

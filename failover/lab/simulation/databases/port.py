@@ -45,7 +45,10 @@ class SimDriver(TwinDriver):
     def _change(self, permit: Permit, change: DatabaseChange) -> None:
         sim, fence = self._sim, self._sim.clusters[change.cluster].fence or 0
         if self._database.database.driver is Driver.CLOUDNATIVE_PG and permit.epoch < fence:
-            raise FencedOff(f"epoch {permit.epoch} is older than {fence}", target=change.cluster)
+            raise FencedOff(
+                f"epoch {permit.epoch} is older than the cluster's fence at epoch {fence}",
+                target=change.cluster,
+            )
         applied = trace.Applied(
             at=sim.mono,
             holder=self._process.holder,

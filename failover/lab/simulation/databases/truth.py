@@ -48,7 +48,7 @@ class SimDatabase(DatabaseWorld):
         self.strays: set[ClusterName] = set()
         """Database members that somebody promoted without the controllers."""
         self.history: dict[ClusterName, list[tuple[float, Roles]]] = {name: [] for name in self.members}
-        """By member: each state, with the last time at which it held."""
+        """Each database member's past roles, with the last time at which the member had them."""
         self.follow_fleet()
 
     def begins_in(self, cluster: str, ref: object) -> bool:

@@ -226,7 +226,7 @@ def control_plane_500(world: SimulatedWorld) -> Undo:
 
 @fault("control-plane-garbage", "control plane")
 def control_plane_garbage(world: SimulatedWorld) -> Undo:
-    return break_control_plane(world, Outcome.WRONG_ANSWER, fails="the answer is no JSON object")
+    return break_control_plane(world, Outcome.WRONG_ANSWER, fails="the response is not a JSON object")
 
 
 @fault("control-plane-401", "control plane")
@@ -295,7 +295,9 @@ def api_fails_at_changes(world: SimulatedWorld) -> Undo:
         if isinstance(change, RecordsChange) or world.random.random() < 0.5:
             return
         failure = world.random.choice(("fails", "silent", "isolated"))
-        world.log(f"the API server of {change.cluster} {failure} before {event.holder} sends")
+        world.log(
+            f"the API server of {change.cluster} gets the fault '{failure}' just before {event.holder} sends a change"
+        )
         broken = world.clusters[ClusterName(change.cluster)].api.put(failure, "500 InternalError")
         undos.append(broken)
         asyncio.get_running_loop().call_later(world.random.uniform(0.1, 12.0), broken)

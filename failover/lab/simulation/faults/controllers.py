@@ -15,7 +15,7 @@ from .policies import apply_policy
 from .registry import NoEffect, fault
 
 CONTROLLERS_MAX = 4
-"""Most controllers on one store."""
+"""The maximum number of controllers that share one store."""
 
 
 @fault("controller-killed", "controller")
@@ -222,7 +222,7 @@ async def disk_fsync_error(world: SimulatedWorld) -> Undo:
 
 @fault("database-restored", "disk")
 async def database_restored(world: SimulatedWorld) -> None:
-    """All controllers die, and their database is restored from the latest backup."""
+    """All controllers die, and the state store is restored from the latest backup."""
     if not world.backups:
         raise NoEffect("there is no backup")
     for process in [item for item in world.processes if item.alive]:

@@ -59,7 +59,7 @@ def writers_region(world: SimulatedWorld) -> list[ClusterName]:
 
 def switch_on(world: SimulatedWorld, cluster: ClusterName, switch: str, value: object = True) -> Undo:
     database = database_of(world)
-    world.log(f"member at {cluster}: {switch}")
+    world.log(f"fault injected into the database member in {cluster}: {switch}")
     undo = database.trouble.put((cluster, switch), value)
     database.follow_fleet()
     return combine_undos(undo, database.follow_fleet)
@@ -180,7 +180,7 @@ def copy_promoted_by_hand(world: SimulatedWorld) -> None:
     member = database.members[name]
     if member.configured is not MemberRole.COPY or not member.runs:
         raise NoEffect
-    world.log(f"person promotes {name} with other tools")
+    world.log(f"person promotes the standby database in {name} without using failover")
     database.strays.add(name)
     member.source, member.due, member.version = None, world.mono, member.version + 1
 
