@@ -5,7 +5,7 @@ from enum import StrEnum
 
 
 class Harm(StrEnum):
-    """The class of a finding, worst first."""
+    """The severity class of a finding, worst first."""
 
     DATA = "data-at-risk"
     """An acknowledged write is lost without warning, two writers run without anyone's consent, or an unmanaged object is deleted."""
@@ -36,7 +36,7 @@ Unlisted oracles check procedural rules: if breaking such a rule hurts a client,
 
 
 def harm_of(invariant: str, label: str = "") -> Harm:
-    """The class of everything that an oracle finds."""
+    """The severity class of an oracle's findings."""
     return HARM_OF_ORACLES.get(label) or HARM_OF_ORACLES.get(invariant, Harm.LESSER)
 
 

@@ -151,7 +151,7 @@ FIVE_REGIONS = Shape(
 )
 SMALL_SHARE = 0.1
 DEPLOYS_EVERY = 8
-"""One seed in so many has an application with manifests."""
+"""Every Nth seed has an application with manifests."""
 PARTS_REMAINDER = 7
 """Seeds with this remainder modulo `DEPLOYS_EVERY` have an application of several workloads."""
 NOTIFIES_REMAINDER = 5
@@ -218,7 +218,7 @@ LARGE = Resources(cpu_m=5000, memory=128 << 20)
 """Requests of a replica in a `short` fleet. Three fit on a node, so nine fill a cluster."""
 LARGE_PER_NODE = 3
 BATCH = WorkloadRef(object_kind="Deployment", namespace="others", name="batch")
-"""A workload that no policy names. It takes the last free place of a `short` cluster."""
+"""A workload outside the policy that uses up the last free capacity of a `short` cluster."""
 TTL_S = 5
 TIMING = Timing(
     profile=Profile.FAST,

@@ -16,7 +16,7 @@ from .true_state import TrueState
 WORTH = 0.1
 """The operator leaves a cluster whose error rate exceeds the best cluster's by at least this much."""
 CALM_S = 60.0
-"""A cluster that served for so long is well again."""
+"""A cluster counts as recovered after serving without errors for this many seconds."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,7 +48,7 @@ class IdealOperator:
         self._resolvers = Resolvers[ClusterName | None]()
 
     def measure(self) -> float:
-        """The share that would be lost now. Call it each second."""
+        """The share of requests that would fail now. Call once per second."""
         self._watch()
         timing = self._world.policy.fleet.timing
         reaction_s = timing.interval_s + timing.confirm_s
@@ -84,7 +84,7 @@ class IdealOperator:
                 del self._failures[name]
 
     def _add_replicas(self, kept: tuple[ClusterName, ...]) -> None:
-        """Bring the clusters that are kept to their part of the demand, where pods can start."""
+        """Scale up the remaining clusters that can start pods, so that they share the demand evenly."""
         able = [name for name in kept if starts_pods(self._world, name)]
         for name in able:
             missing = ceil(self._demand / len(able)) - self._usual[name]

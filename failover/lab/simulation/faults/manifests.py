@@ -99,7 +99,7 @@ def version_deployed(world: SimulatedWorld) -> Undo:
 
 @fault("deployed-again", "manifests", drawn=False)
 def deployed_again(world: SimulatedWorld) -> None:
-    """People deploy, whether anything has changed or not."""
+    """Operators deploy, whether or not the manifests have changed."""
     folder_of(world)
     deploy(world)
 
@@ -122,7 +122,7 @@ def manifest_gone(world: SimulatedWorld) -> Undo:
 
 @fault("manifest-pruned", "manifests", longest_s=150, drawn=False)
 def manifest_pruned(world: SimulatedWorld) -> Undo:
-    """People take an object out of the manifests, deploy, and prune it. Half of the time they want it again later."""
+    """Operators remove an object from the manifests, deploy, and prune it. Half of the time they restore the object later."""
     folder = folder_of(world)
     ref = world.random.choice((SETTINGS, ENTRANCE))
     folder.lose(ref)
@@ -180,7 +180,7 @@ def object_of_others(world: SimulatedWorld) -> None:
 
 @fault("cluster-rebuilt", "rebuilding", drawn=False)
 def cluster_rebuilt(world: SimulatedWorld) -> None:
-    """A cluster that is lost is built anew under its name, and its objects are restored from a copy."""
+    """A lost cluster is rebuilt under the same name, and its objects are restored from a backup."""
     lost = [cluster for name, cluster in world.clusters.items() if world.is_dead(name)]
     if not lost:
         raise NoEffect
@@ -189,7 +189,7 @@ def cluster_rebuilt(world: SimulatedWorld) -> None:
 
 @fault("field-edited", "manifests", drawn=False)
 def field_edited(world: SimulatedWorld) -> Undo:
-    """Somebody changes a field by hand. A deploy leaves it alone, unless a person says otherwise."""
+    """Somebody edits a field by hand. A deploy keeps the edit, unless an operator overrides the `conflict` guard."""
     cluster = cluster_with(world, SETTINGS)
     found = write_as_other(cluster, SETTINGS, "PATCH", {"data": {"level": "debug"}})
     cluster.edited[found["metadata"]["uid"]] = ("level", "debug")

@@ -15,7 +15,7 @@ from .registry import fault
 
 
 def set_primary_fault(world: SimulatedWorld, name: str, value: Any) -> Undo:
-    """Switch on a fault of the primary, the server that takes updates."""
+    """Enable a fault on the primary name server, which accepts the updates."""
     return world.attribute_overrides.set(world.zones[ZONE].primary.faults, name, value)
 
 

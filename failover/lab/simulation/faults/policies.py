@@ -46,7 +46,7 @@ async def policy_edited(world: SimulatedWorld) -> None:
 
 @fault("policy-file-broken", "people", longest_s=40)
 async def policy_file_broken(world: SimulatedWorld) -> Undo:
-    """A file that is no valid policy is saved, and repaired later."""
+    """An invalid policy file is saved, and repaired later."""
     return await push_file(
         world, world.random.choice((BLANK_POLICY, TORN_POLICY, NOT_YAML, OF_ANOTHER_TOOL, ""))
     )
@@ -62,7 +62,7 @@ async def cluster_leaves_the_policy(world: SimulatedWorld) -> Undo:
 
 
 async def remove_clusters(world: SimulatedWorld, names: Sequence[ClusterName]) -> Undo:
-    """Put a policy without these clusters in force. Undo adds them again."""
+    """Apply a policy without these clusters. The returned function adds them again."""
     world.left_out += names
     world.ever_left_out.update(names)
     await distribute_policy(world)

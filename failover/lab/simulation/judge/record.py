@@ -52,14 +52,14 @@ def failures_of(shares: Mapping[str, float], endpoints: Mapping[str, ServedPlace
 
 
 class Second(NamedTuple):
-    """One second of the fleet.
+    """A snapshot of the fleet, taken once per second.
 
-    `failures`: by application, behind resolvers that keep each answer for its TTL.
-    `word`: the first word of `failover status`; None if no controller acts.
-    `pages`: the conditions of severity `page` that a running controller exports to Prometheus, as `code/subject`.
-    `received`: the pages that are open at a notifier's receiver.
-    `broken`: whether a cluster is down or returns errors, or the database has not exactly one writer.
-    `writers`: the members of the database that take writes.
+    * `failures`: failed requests by application, with resolvers caching each answer for its TTL.
+    * `word`: the first word of `failover status`; None if there is no leader.
+    * `pages`: the conditions of severity `page` that a running controller exports to Prometheus, as `code/subject`.
+    * `received`: the pages that are open at a notifier's receiver.
+    * `broken`: whether a cluster is down or returns errors, or the database does not have exactly one writer.
+    * `writers`: the database members that accept writes.
     """
 
     at: float
