@@ -19,7 +19,7 @@ UNMARKED = (
     (re.compile(rb"\0[^\0]"), "utf-16-be"),
     (re.compile(rb"[^\0]\0"), "utf-16-le"),
 )
-"""How a text begins whose first character is ASCII (YAML 1.2, section 5.2)."""
+"""Patterns that detect the encoding without a byte order mark, if the first character is ASCII (YAML 1.2, section 5.2)."""
 
 
 class NotText(ValueError):
@@ -41,7 +41,10 @@ def decoded(data: bytes) -> str:
     except UnicodeDecodeError as error:
         before = data[: error.start].decode(encoding)
         line, column = Source("", before).place(len(before))
-        sentence = f"is not {encoding[:6].rstrip('-').upper()} text: byte 0x{data[error.start]:02x} stands here; save the file as UTF-8"
+        sentence = (
+            f"is not {encoding[:6].rstrip('-').upper()} text: byte 0x{data[error.start]:02x} "
+            "is invalid at this position; save the file as UTF-8"
+        )
         raise NotText(sentence, line, column) from None
 
 
@@ -63,5 +66,7 @@ def odd_space_warning(file: str, text: str, odd: list[int]) -> Problem:
     """Returns a warning about the space-like characters at the offsets `odd`."""
     line, column = Source(file, text).place(odd[0])
     more = f", and {len(odd) - 1:,} more like it" if len(odd) > 1 else ""
-    sentence = f"a character that looks like a space (U+{ord(text[odd[0]]):04X}) is read as one{more}"
+    sentence = (
+        f"a character that looks like a space (U+{ord(text[odd[0]]):04X}) is read as a normal space{more}"
+    )
     return Problem(file=file, line=line, column=column, sentence=sentence, warning=True)

@@ -14,7 +14,9 @@ def parse_moment(value: Any) -> datetime:
         found = datetime.fromisoformat(str(value))
         return found.astimezone(UTC) if found.tzinfo else found.replace(tzinfo=UTC)
     except (ValueError, OverflowError):
-        raise ValueError(f"{shown(value)} is no date; write 2030-01-31, or 2030-01-31T18:00:00Z") from None
+        raise ValueError(
+            f"{shown(value)} is not a valid date; write 2030-01-31, or 2030-01-31T18:00:00Z"
+        ) from None
 
 
 Moment = Annotated[datetime, BeforeValidator(parse_moment), WithJsonSchema({"type": "string"})]
@@ -27,12 +29,14 @@ class UserSpec(Document):
         description="A `viewer` has read-only access. A `responder` can also move replicas and traffic, approve, pause and override. An `admin` can also deploy, delete and push policies."
     )
     token_sha256: TokenDigests = Field(
-        alias="tokenSHA256", description="Digest of its token, or a list of two during a rotation."
+        alias="tokenSHA256",
+        description="SHA-256 digest of the user's token, or a list of two during a rotation.",
     )
     expires: Moment | None = Field(
         None, description="When the user's tokens expire: a date (from midnight UTC) or an RFC 3339 time."
     )
     applications: list[Name] = Field(
         [],
-        description="The user may change only these applications, and cannot push the whole policy, pause or cordon. An admin may push those that have `team`. Default: all.",
+        description="The user may change only these applications, and cannot push the whole policy, pause or cordon. An admin may "
+        "push the listed applications that have a `team` field. Default: all applications.",
     )

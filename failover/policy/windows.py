@@ -1,4 +1,4 @@
-"""Evaluates time windows: which window is active ("holds"), when it started, and which starts daylight saving time skips.
+"""Evaluates time windows: which window is active, when it started, and which starts daylight saving time skips.
 
 A window starts whenever its cron expression fires in its time zone. Its duration is elapsed time, unaffected by clock changes.
 """

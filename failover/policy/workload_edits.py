@@ -31,7 +31,7 @@ class EditedApplication:
 def edit_file(
     text: str, updates: Mapping[ApplicationName, Sequence[PolicyUpdate]]
 ) -> tuple[str, list[EditedApplication]]:
-    """The new text of a valid file, and its applications that have updates. An update that the text has already is skipped."""
+    """Returns the edited text of a valid file, and the applications that have updates. Skips updates that are already applied."""
     pieces, edited, done = [], [], 0
     for root in yaml.compose_all(text, PARSER):
         name = ApplicationName(_scalar(_field(root, "metadata"), "name"))
@@ -94,7 +94,7 @@ def _added(text: str, update: PolicyUpdate) -> str:
 
 
 def _new_entry(text: str, update: PolicyUpdate) -> dict[str, Any]:
-    """The entry has the placement of a neighbour that exists in the same clusters, or else it names its clusters."""
+    """Builds a `workloads` entry. Copies the placement of the workload `placed_like` if possible, or else lists the clusters."""
     ref, spec = update.workload, _spec(text)
     entry: dict[str, Any] = {"kind": ref.object_kind, "namespace": ref.namespace, "name": ref.name}
     if ref.custom is not None:
@@ -145,7 +145,7 @@ def _without_key(text: str, mapping: MappingNode, key: str) -> str:
 
 
 def _without_span(text: str, spans: Sequence[tuple[int, int]], number: int) -> str:
-    """Removes one of several neighbours, with the separator after it. The last one takes the separator before it along."""
+    """Removes one of several adjacent items and the separator after it, or the separator before it for the last item."""
     if number + 1 < len(spans):
         return text[: spans[number][0]] + text[spans[number + 1][0] :]
     return text[: spans[number - 1][1]] + text[spans[number][1] :]

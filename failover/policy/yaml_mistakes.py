@@ -6,7 +6,7 @@ import yaml
 
 from failover.policy.marked import Source
 
-HALF_A_CHARACTER = "holds half of a character (a lone surrogate)"
+HALF_A_CHARACTER = "contains an incomplete Unicode character (a lone surrogate)"
 VALUE_SHOWN_MAX = 40
 
 _BREAK = re.compile("\r\n|[\n\r\x85\u2028\u2029]")
@@ -37,7 +37,7 @@ def explained(
     at = base + stopped_at(error)
     conflict = _CONFLICT.search(source.text)
     if conflict is not None and conflict.start() <= at:
-        return conflict.start(), "is not YAML: a merge conflict was left here"
+        return conflict.start(), "is not YAML: there is an unresolved merge conflict here"
     opened = base + error.context_mark.index if error.context_mark else at
     where, sentence = _cause(source, at, opened, str(error.context or ""), str(error.problem or ""))
     if not quoting:
@@ -60,26 +60,26 @@ def _sentence(source: Source, at: int, opened: int, context: str, problem: str) 
     text, (_, column), (began, _) = source.text, source.place(at), source.place(opened)
     here, before = text[at : at + 1], text[at - column + 1 : at]
     if here == "\t" and "cannot start" in problem:
-        return "a tab stands here; YAML is indented by spaces"
+        return "there is a tab here; YAML is indented by spaces"
     if text.startswith("```", at):
-        return "a fence of Markdown (```) was copied along"
+        return "there is a Markdown code fence (```) here; remove it"
     if here and here in _RESERVED and ("cannot start" in problem or "alphabetic" in problem):
-        sentence = f"a text that begins with {here} ({_RESERVED[here]} in YAML) needs quotes"
+        sentence = f"a string that begins with {here} ({_RESERVED[here]} in YAML) needs quotes"
         value = _value_at(text, at, inline="{" in before or "[" in before)
         return f'{sentence}: "{value}"' if len(value) <= VALUE_SHOWN_MAX and '"' not in value else sentence
     if "mapping values are not allowed" in problem:
         if ": " in before:
-            return "there is a second colon in this line; a text with a colon needs quotes"
-        return "this does not continue the line above: a colon is missing there, or the indentation differs"
+            return "there is a second colon in this line; a string with a colon needs quotes"
+        return "unexpected key: a colon is missing in the line above, or the indentation differs"
     if here == ":" and ("node content" in problem or "unexpected ':'" in problem):
-        return "a text that begins or ends with a colon needs quotes within [ ] and { }"
+        return "a string that begins or ends with a colon needs quotes within [ ] and { }"
     if "node content" in problem:
         return "a value is missing here, or a [ or { above is not closed"
     if "flow" in context and text[opened : opened + 1] in ("[", "{"):
         return f"the {text[opened]} of line {began} is not closed, or a comma is missing before this"
     if ("block" in context and "did not find expected" in problem) or "expected <block end>" in problem:
         if here in ("]", "}"):
-            return f"this {here} closes nothing"
+            return f"this {here} has no matching opening bracket"
         if before.strip(" -"):
             return "there is more text after the end of a value; put all of it in quotes"
         return f"the indentation of this line does not fit the block that begins in line {began}"

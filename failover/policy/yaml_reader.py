@@ -71,7 +71,7 @@ class TextReader:
             raise _Stop
 
     def stop(self, at: int | None, sentence: str) -> NoReturn:
-        """Note what is wrong, and read no further."""
+        """Records a problem and stops reading the file."""
         self.refuse(at, sentence)
         raise _Stop
 
@@ -91,7 +91,9 @@ class TextReader:
             line, _ = self._source.place(match.start())
             if line != last:
                 code = f"U+{ord(match.group()):04X}"
-                self.refuse(match.start(), f"holds the control character {code}, which no YAML file may hold")
+                self.refuse(
+                    match.start(), f"contains the control character {code}, which YAML does not allow"
+                )
             last = line
         if last:
             self._source.text = unwanted.sub(" ", self._source.text)
@@ -224,8 +226,8 @@ class TextReader:
         marked.holes, marked.partial = holes, partial
 
 
-_TEXT = ": put a text that begins with ! in quotes"
-_IN_QUOTES = "put a text that begins with * in quotes"
+_TEXT = ": put a string that begins with ! in quotes"
+_IN_QUOTES = "put a string that begins with * in quotes"
 
 
 def _wrong_key(event: Any, found: dict[str, Any]) -> str:
@@ -233,7 +235,7 @@ def _wrong_key(event: Any, found: dict[str, Any]) -> str:
     if type(event) is yaml.AliasEvent:
         return f"aliases (*name) are not allowed: write the key out, or {_IN_QUOTES}"
     if type(event) is not yaml.ScalarEvent:
-        return "a key must be a plain name (a template, {{ … }}, is rendered first)"
+        return "a key must be a plain name (if this is a {{ … }} template, render it first)"
     if event.tag is not None:
         return f"the tag {event.tag} is not allowed"
     name = event.value

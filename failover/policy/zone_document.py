@@ -29,44 +29,46 @@ class ZoneSpec(Document):
         "rfc2136", description="The zone's provider. It decides how the zone is changed."
     )
     primary: NameServerDocument | None = Field(
-        None, description="`rfc2136`, required: the server that takes updates."
+        None, description="Required for `rfc2136`: the name server that accepts dynamic updates."
     )
     authoritative: list[NameServerDocument] = Field(
         [],
-        description="Authoritative servers of the zone. Each is read back after a change. Required, except in a private "
-        "zone of `route53` or `clouddns`.",
+        description="Authoritative servers of the zone. Each is queried to verify a change. "
+        "Required, except in a private zone of `route53` or `clouddns`.",
     )
-    tsig_key_file: OneLine = Field("", description="`rfc2136`, required: BIND key file with mode 0600.")
-    hosted_zone: OneLine = Field("", max_length=64, description="`route53`, required: id of the hosted zone.")
-    project: OneLine = Field("", max_length=64, description="`clouddns`, required: id of the project.")
+    tsig_key_file: OneLine = Field("", description="Required for `rfc2136`: BIND key file with mode 0600.")
+    hosted_zone: OneLine = Field(
+        "", max_length=64, description="Required for `route53`: id of the hosted zone."
+    )
+    project: OneLine = Field("", max_length=64, description="Required for `clouddns`: id of the project.")
     managed_zone: OneLine = Field(
-        "", max_length=64, description="`clouddns`, required: name of the managed zone."
+        "", max_length=64, description="Required for `clouddns`: name of the managed zone."
     )
     zone_id: OneLine = Field(
-        "", max_length=32, description="`cloudflare`, `cloudflare-lb`, required: id of the zone."
+        "", max_length=32, description="Required for `cloudflare` and `cloudflare-lb`: id of the zone."
     )
     subscription: OneLine = Field(
-        "", max_length=64, description="`azure`, `traffic-manager`, required: id of the subscription."
+        "", max_length=64, description="Required for `azure` and `traffic-manager`: id of the subscription."
     )
     resource_group: OneLine = Field(
-        "", max_length=90, description="`azure`, `traffic-manager`, required: the resource group."
+        "", max_length=90, description="Required for `azure` and `traffic-manager`: the resource group."
     )
     account: OneLine = Field(
-        "", max_length=32, description="`cloudflare-lb`, required: id of the account that has the pools."
+        "", max_length=32, description="Required for `cloudflare-lb`: id of the account that has the pools."
     )
     traffic_manager_profile: OneLine = Field(
-        "", max_length=260, description="`traffic-manager`, required: name of the profile."
+        "", max_length=260, description="Required for `traffic-manager`: name of the profile."
     )
     control_panel: OneLine = Field(
-        "", max_length=255, description="`arc`, required: ARN of the control panel."
+        "", max_length=255, description="Required for `arc`: ARN of the control panel."
     )
     listener: OneLine = Field(
-        "", max_length=255, description="`global-accelerator`, required: ARN of the listener."
+        "", max_length=255, description="Required for `global-accelerator`: ARN of the listener."
     )
     cluster_endpoints: dict[OneLine, OneLine] = Field(
         {},
         max_length=5,
-        description="`arc`, required: the URL of each of the cluster's five endpoints, by region.",
+        description="Required for `arc`: the URL of each of the ARC cluster's five endpoints, by region.",
     )
     fence: Literal["best-effort", "selftested"] | None = Field(
         None,
@@ -89,33 +91,35 @@ class ZoneSpec(Document):
     endpoint: OneLine = Field(
         "",
         max_length=256,
-        description="All but `rfc2136`: HTTPS URL of the API, where it is not the provider's public one.",
+        description="All providers except `rfc2136`: HTTPS URL of the API, if you do not use the provider's public endpoint.",
     )
     requests_per_second: float = Field(
         0.0,
         ge=0,
         le=10_000,
-        description="All but `rfc2136`: requests that the account may send. 0 means 10, and 1 at `cloudflare`. Failovers have 40 % of the burst "
-        "to themselves.",
+        description="All providers except `rfc2136`: API requests per second that the account may send. 0 selects the default of "
+        "10, or 1 for `cloudflare`. 40 % of the burst allowance is reserved for failovers.",
     )
     changes_per_second: float = Field(
         ZONE_CHANGES_PER_S,
         ge=0.01,
         le=10_000,
-        description="Changes sent to this zone in a second. A failover sends one for each application. `requestsPerSecond` applies as well.",
+        description="Maximum number of changes sent to this zone per second. A failover sends one change "
+        "for each application. `requestsPerSecond` applies as well.",
     )
     resolvers: list[NameServerDocument] = Field(
         [],
-        description="Recursive servers that are asked for the changed names once the old TTL is over, and for the servers "
-        "that the zone is delegated to.",
+        description="Recursive resolvers that failover queries to verify changed DNS names after the old TTL "
+        "expires, and to look up the name servers that the zone is delegated to.",
     )
     adopt: bool = Field(
         False,
-        description="A change may adopt names that exist and were not written by failover. Without it "
-        "`failover dns adopt` adopts them.",
+        description="Lets any change take over existing DNS records that failover did not "
+        "write. If false, adopt them with `failover dns adopt`.",
     )
     repair: bool = Field(
-        False, description="The controller corrects records that differ from what its runs wrote."
+        False,
+        description="Lets the controller automatically correct DNS records that have drifted from the values that it wrote.",
     )
     prepare: bool = Field(
         False,
@@ -126,6 +130,6 @@ class ZoneSpec(Document):
     )
     patience: Duration | None = Field(
         None,
-        description="A run goes on without a provider that has not answered for this time, 30s to 1h. Default: 10m, or 2m "
-        "where another provider serves the same zone.",
+        description="How long a run waits for an unresponsive provider before it continues without that provider, "
+        "30s to 1h. Default: 10m, or 2m if another provider serves the same zone.",
     )

@@ -21,7 +21,7 @@ def refusal_of(address: str, allow_cidrs: Iterable[str]) -> str:
     if isinstance(ip, ipaddress.IPv6Address) and ip.ipv4_mapped is not None:
         ip = ip.ipv4_mapped
     if ip.is_link_local or ip == _METADATA:
-        return f"{address} is link-local, where cloud metadata services live"
+        return f"{address} is link-local and may not be probed, because cloud metadata services use such addresses"
     if ip.is_multicast or ip.is_unspecified:
         return f"{address} is not a unicast address"
     if not ip.is_global:

@@ -17,7 +17,7 @@ from failover.model.zones import ZoneServer
 from failover.probes.classify import DETAIL_MAX
 
 RETRY_S = 10.0
-"""A cluster's host name without an address is looked up again after so long."""
+"""The delay before another lookup of a cluster's host name that resolved to no address."""
 ADDRESSES_KEPT = 64
 """The most addresses remembered per host name. A cloud load balancer resolves to a changing subset of its addresses."""
 
@@ -65,7 +65,9 @@ class Aim:
 
 
 class NameClient:
-    """The cache of one vantage. For each request: look up the hosts of `lookups`, `learn` each answer, then `aim`."""
+    """The DNS cache of one vantage. For each request: resolve the hosts from `lookups`, pass each answer to `learn`, then call
+    `aim`.
+    """
 
     def __init__(self) -> None:
         self._cache: dict[tuple[tuple[ZoneServer, ...], str], _Cached] = {}

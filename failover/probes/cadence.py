@@ -53,7 +53,7 @@ LAG_SHARE = 0.1
 
 
 class LagMeter:
-    """Measures the lag of our own event loop. A probe that failed during a lag failed because of us (class `local`).
+    """Measures the prober's event loop lag. A probe that fails during a lag gets the outcome `local`.
 
     Sleeps for short times, and records how much longer each sleep took.
     """
@@ -170,7 +170,7 @@ class ProbeRunner:
             self._lag_task = None
 
     async def _run_series(self, definition: ProbeDefinition, spread_s: float) -> None:
-        """`spread_s`: the time over which the first requests of new checks are spread."""
+        """Sends one probe repeatedly until cancelled. `spread_s`: the time over which the first requests of new checks are spread."""
         digest, dice = definition.definition_hash, self._random
         first_s = definition.interval_s
         if definition.quickest_s:
@@ -225,7 +225,7 @@ class ProbeRunner:
     def _excused(self, definition: ProbeDefinition, result: ProbeResult, started: float) -> ProbeResult:
         if not (result.outcome.counts_as_failure and self.lag.excuses(started, definition.timeout_s)):
             return result
-        detail = f"our event loop lagged during this failure ({result.outcome})"
+        detail = f"the vantage's own event loop lagged during this failure ({result.outcome}), so the result is inconclusive"
         return replace(result, outcome=Outcome.LOCAL, detail=detail)
 
     def _emit(
@@ -273,5 +273,7 @@ async def _bounded(probe: Callable[[], Awaitable[ProbeResult]], limit_s: float) 
     except TimeoutError:
         return ProbeResult(outcome=Outcome.LOCAL, detail="the prober exceeded its own time limit")
     except Exception as error:
-        detail = one_line(f"the prober broke: {type(error).__name__}: {error}", DETAIL_MAX)
+        detail = one_line(
+            f"the prober failed with an internal error: {type(error).__name__}: {error}", DETAIL_MAX
+        )
         return ProbeResult(outcome=Outcome.LOCAL, detail=detail)

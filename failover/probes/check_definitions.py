@@ -24,7 +24,7 @@ Members = Mapping[tuple[str, str], tuple[str, ...]]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckScope:
-    """`serving`: the clusters that should serve an application now. `unchecked`: why it gets no check; "" if it does."""
+    """Where to check an application. `serving`: the clusters that should serve it now. `unchecked`: why it is not checked, or ""."""
 
     serving: frozenset[ClusterName] = frozenset()
     unchecked: str = ""
@@ -35,14 +35,14 @@ CheckScopes = Mapping[ApplicationName, CheckScope]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckBuilder:
-    """`read_ca(path)` returns the PEM text of a CA bundle."""
+    """Builds the application checks of a policy. `read_ca(path)` returns the PEM text of a CA bundle."""
 
     policy: Policy
     read_ca: Callable[[str], str]
     members: Members
 
     def build(self, duties: CheckScopes) -> tuple[tuple[ProbeDefinition, ...], tuple[ProbeDefinition, ...]]:
-        """The checks at clusters, and the requests by name."""
+        """Returns the checks sent directly to clusters, and the requests sent through DNS."""
         checks, by_name = list[ProbeDefinition](), list[ProbeDefinition]()
         for application in self.policy.applications:
             duty = duties.get(application.name)

@@ -32,7 +32,7 @@ _LOCAL_ERRNOS = frozenset(
 )
 _RESET_ERRNOS = frozenset({errno.ECONNRESET, errno.EPIPE, errno.ECONNABORTED, errno.ESHUTDOWN})
 OUR_STATUSES = frozenset({401, 403, 429})
-"""Statuses caused by our credentials, our request rate or a firewall. They never count against a region (I5)."""
+"""Statuses caused by the prober's credentials, its request rate or a firewall. They never count against a region (I5)."""
 _HAPPENED = {
     Outcome.REFUSED: "the connection was refused",
     Outcome.RESET: "the connection closed without a complete answer",
@@ -122,11 +122,11 @@ def outcome_of_readyz(status: int, body: bytes) -> ProbeResult:
         return ProbeResult(outcome=Outcome.OK)
     if status >= 500:
         return ProbeResult(outcome=Outcome.SERVER_ERROR, detail=f"HTTP {status}")
-    why = "this is no answer of an API server"
+    why = "the response does not look like that of a Kubernetes API server"
     if status in (401, 403):
-        why = "the API server tells nothing to strangers"
+        why = "the API server rejects anonymous requests to /readyz"
     elif status == 429:
-        why = "the API server has too many requests"
+        why = "the API server is rate-limiting requests"
     return ProbeResult(outcome=Outcome.LOCAL, detail=f"HTTP {status}: {why}")
 
 

@@ -35,13 +35,15 @@ def workloads_result(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> Pro
     ready = sum(min(state.ready, state.wanted) for _, state in states if state is not None)
     detail = f"{ready} of {wanted} replicas are ready"
     if absent:
-        detail += f"; {', '.join(absent)} does not exist there"
+        detail += f"; {', '.join(absent)} does not exist in this cluster"
     outcome = Outcome.OK if ready >= wanted else Outcome.WRONG_ANSWER
     return ProbeResult(outcome=outcome, detail=detail[:DETAIL_MAX])
 
 
 def result_of(error: TargetError) -> ProbeResult:
-    """The outcome of a failed read: our fault or the API server's. It says nothing about nodes or workloads."""
+    """Classifies a failed inventory read as a local fault or an API server error. The result says nothing about nodes or
+    workloads.
+    """
     local = isinstance(error, LocalFault | Throttled)
     return ProbeResult(
         outcome=Outcome.LOCAL if local else Outcome.SERVER_ERROR, detail=str(error)[:DETAIL_MAX]

@@ -26,10 +26,16 @@ def find_application(path: Path) -> Parsed:
         raise refused(path, "holds no Application with `apiVersion: failover/v1alpha1`")
     for item in documents:
         if item.document.kind != "Application":
-            sentence = f"a team pushes only its Application. A full administrator pushes a {item.document.kind} with `failover policy push`"
+            sentence = (
+                "a team pushes only its Application. A full administrator must push a "
+                f"{item.document.kind} with `failover policy push`"
+            )
             raise PolicyError([item.marked.problem(("kind",), sentence)])
     if len(documents) > 1:
-        raise refused(path, "holds several Applications: keep each in a file of its own, and name that file")
+        raise refused(
+            path,
+            "holds several Applications: keep each in a file of its own, and pass that file to the command",
+        )
     return documents[0]
 
 
@@ -88,7 +94,7 @@ def _in_namespace(item: Parsed, namespace: str) -> Parsed:
 
 
 def _pushed(written: Written, folder: Path) -> PushedObject:
-    """The file's name is relative, so two checkouts give the same push."""
+    """Converts an object for a push. The file name is relative, so that two checkouts give the same push."""
     paths = () if written.origin else (path for path, _ in walk(written.data))
     return PushedObject(
         file=os.path.relpath(written.origin or written.marked.file, folder),

@@ -107,7 +107,9 @@ def _require_sound(push: TeamPush) -> None:
     elif not all(file.isprintable() for file in files):
         sentence = "has a file name with a control character: rename the file"
     elif not all(_is_object(item.body) for item in push.objects):
-        sentence = f"has a body that is not a JSON object of at most {DEPTH_MAX} levels"
+        sentence = (
+            f"contains a manifest that is not a JSON object, or is nested more than {DEPTH_MAX} levels deep"
+        )
     else:
         return
     raise PolicyError([Problem(file="the push", sentence=sentence)])
@@ -187,7 +189,9 @@ def _all_problems(result: LoadResult) -> dict[ApplicationName, set[Problem]]:
 def _lost_fields(before: Team, after: Team) -> Iterator[Problem]:
     for name in before.own_fields:
         if before.merged.marked.get("spec", name) != after.merged.marked.get("spec", name):
-            yield before.merged.marked.problem(("spec", name), f"needs `team.fields: [{name}]`", key=True)
+            yield before.merged.marked.problem(
+                ("spec", name), f"needs `team.fields: [{name}]` in the platform's policy", key=True
+            )
 
 
 def shadowed_fields(result: LoadResult) -> Iterator[str]:
@@ -199,9 +203,12 @@ def shadowed_fields(result: LoadResult) -> Iterator[str]:
                 None,
                 merged.get("spec", field),
             ):
-                yield f"{name}: the team has pushed its own `{field}`, which stays in force"
+                yield f"{name}: the team has pushed its own `{field}`, which overrides the value in your policy"
         if team.push and platform.get("spec", "manifests"):
-            yield f"{name}: the team's manifests stay in force. Of yours, only the objects that the team may not deploy are used"
+            yield (
+                f"{name}: the team's manifests stay in force. From your own manifests, only "
+                "the objects that the team may not deploy are used"
+            )
 
 
 def part_of(result: LoadResult, name: str) -> Bundle:
