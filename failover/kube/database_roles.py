@@ -14,7 +14,7 @@ FENCED_INSTANCES = "cnpg.io/fencedInstances"
 FENCED_BY_US = "failover/fenced"
 """Distinguishes failover's fence from the one that the operator sets and lifts during a demotion."""
 ROLE_FIELDS = ("enabled", "self", "primary", "source", "promotionToken")
-"""Of `spec.replica`."""
+"""The fields of `spec.replica` that determine the role."""
 
 
 def path_of(member: DatabaseMember) -> str:

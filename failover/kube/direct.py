@@ -79,7 +79,7 @@ class DirectRequests:
     async def missing(self, rights: Iterable[Right]) -> list[RightProblem]:
         """Reports which of these permissions are missing, with the remedy. Raises TargetError."""
         name = ClusterName(self._transport.target)
-        remedy = f"join it again, or apply `failover rbac --cluster {name}` there"
+        remedy = f"run `failover join` for this cluster again, or apply the output of `failover rbac --cluster {name}` there"
         return missing_rights(name, await GrantedPermissions(self._transport).lacking(rights), remedy)
 
     async def _to_pod(
@@ -108,5 +108,5 @@ class DirectRequests:
     def _check(self, permit: Permit) -> None:
         if not permit.still_good(self._clock.now().mono):
             name = self._transport.target
-            sentence = f"{name}: the permit expired before the request was sent; nothing was changed"
+            sentence = f"{name}: the controller's short-lived write permit expired before the request was sent; nothing was changed"
             raise Conflict(sentence, target=name)

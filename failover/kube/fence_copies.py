@@ -22,7 +22,10 @@ async def write_copy(
     """
     fence, name = await requests.get(FENCE_PATH), permit.target
     if key.fenced and (epoch := epoch_of(fence) or 0) > permit.epoch:
-        raise FencedOff(f"{name}: the fence has epoch {epoch}, ours is {permit.epoch}", target=name)
+        raise FencedOff(
+            f"{name}: the fence has epoch {epoch}, but this controller has epoch {permit.epoch}: a newer leader has taken over",
+            target=name,
+        )
     metadata = fence.get("metadata")
     version = metadata.get("resourceVersion") if isinstance(metadata, dict) else None
     if not version or _text_in(fence, key) != before:

@@ -92,11 +92,11 @@ class ClusterConfig:
 
     @property
     def credential(self) -> str:
-        """Names the credential and its place, for messages."""
+        """Describes the credential and where it comes from, for messages."""
         if self.token_file:
             return f"the token in {self.token_file}"
         if self.plugin is not None:
-            return f"the credential that {self.plugin.command} gives"
+            return f"the credential returned by {self.plugin.command}"
         if self.oidc is not None:
             return f"the id-token in {self.user}"
         kind = "token" if self.token else "password" if self.username or self.password else CERTIFICATE
@@ -116,5 +116,5 @@ class ClusterConfig:
 
     @property
     def path(self) -> str:
-        """The path under which the API lies, such as `/k8s/clusters/c-b`; "" for the root."""
+        """The API's path prefix, such as `/k8s/clusters/c-b`; "" if there is none."""
         return urlsplit(self.server).path

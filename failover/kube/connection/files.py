@@ -67,12 +67,12 @@ def text_in(fields: Mapping[str, Any], key: str, place: str) -> str:
     if found is None:
         return ""
     if not isinstance(found, str):
-        raise LocalFault(f"{place}: {key} is not text; write it in quotes")
+        raise LocalFault(f"{place}: {key} is not a string; write it in quotes")
     return found
 
 
 def beside(file: Path, text: str) -> Path:
-    """A path as a kubeconfig names it: from the folder of that file."""
+    """Resolves a path in a kubeconfig relative to the kubeconfig's directory."""
     try:
         return file.parent / Path(text).expanduser()
     except RuntimeError:
@@ -81,14 +81,14 @@ def beside(file: Path, text: str) -> Path:
 
 @dataclass(frozen=True, slots=True)
 class Kubeconfig:
-    """One file, or several merged: of entries with the same name the first one counts, whole."""
+    """One kubeconfig file, or several merged. If entries share a name, the first one wins; their fields are not merged."""
 
     files: tuple[Path, ...]
     current_context: str
     entries: Mapping[tuple[str, str], ConfigEntry]
 
     def entry(self, kind: str, name: str) -> ConfigEntry:
-        """Raises LocalFault that lists the entries of this kind."""
+        """Returns the named entry. If it is missing, raises a LocalFault that lists the entries of this kind."""
         if (kind, name) in self.entries:
             return self.entries[kind, name]
         there = ", ".join(name for one, name in self.entries if one == kind) or "none"
@@ -97,7 +97,7 @@ class Kubeconfig:
 
 
 _latest: dict[Path, tuple[tuple[int, ...], Kubeconfig | str]] = {}
-"""The last version of each file: its times, size and inode, and what it says or what is wrong with it."""
+"""Cache by path: the file's times, size and inode, and its parsed content or error message."""
 
 
 def load(names: Sequence[str]) -> Kubeconfig:
@@ -160,7 +160,7 @@ def update_auth_provider(user: ConfigEntry, values: Mapping[str, str]) -> None:
 
 
 def _document(text: str) -> Any:
-    """The first document: as for kubectl, a second one counts for nothing."""
+    """Parses the first YAML document. Like kubectl, ignores any others."""
     return next(yaml.load_all(text, _Loader), None)
 
 

@@ -24,7 +24,8 @@ SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 INSTEAD_OF_PROVIDER = {
     "gcp": "install gke-gcloud-auth-plugin and run `gcloud container clusters get-credentials` again",
     "azure": "run `kubelogin convert-kubeconfig`",
-    "oidc": "a controller cannot use a person's login: `failover join CONTEXT` takes it, and gives the controller its own token",
+    "oidc": "a controller cannot use a person's login: run `failover join CONTEXT`, which "
+    "uses your login to give the controller its own token",
 }
 
 
@@ -145,11 +146,14 @@ def _impersonation(user: ConfigEntry) -> Impersonation | None:
     lists = [groups, *(extra.values() if isinstance(extra, dict) else [None])]
     if not all(isinstance(one, list) and all(isinstance(item, str) for item in one) for one in lists):
         raise LocalFault(
-            f"{user}: as-groups must be a list of texts, and as-user-extra lists of texts by name"
+            f"{user}: as-groups must be a list of strings, and as-user-extra must map names to lists of strings"
         )
     name, uid = user.text("as"), user.text("as-uid")
     if not "".join([name, uid, *(item for one in lists for item in one)]).isprintable():
-        raise LocalFault(f"{user}: a field of `as` holds a line break or a control character")
+        raise LocalFault(
+            f"{user}: an impersonation field (as, as-uid, as-groups or as-user-extra) "
+            "contains a line break or a control character"
+        )
     if not name:
         if uid or groups or extra:
             raise LocalFault(f"{user}: as-uid, as-groups and as-user-extra need a user in `as`")

@@ -21,7 +21,7 @@ from failover.secret_files import bearer_token
 from failover.supervision import start_thread
 
 RENEW_AHEAD_S = 10.0
-"""As for kubectl."""
+"""How long before its expiry an id-token is refreshed. kubectl uses the same value."""
 TIMEOUT_S = 30.0
 AUTHORITY = "idp-certificate-authority"
 EXPIRED = "e30.eyJleHAiOjB9.x"
@@ -136,11 +136,11 @@ def _refresh(config: Mapping[str, str]) -> tuple[BaseException | None, dict[str,
 def _refusal(answer: Mapping[str, Any]) -> str:
     """Why the token endpoint gave no id-token."""
     if not answer.get("error"):
-        return f"its token endpoint answers {answer['status']}, with no id_token"
+        return f"the issuer's token endpoint answers {answer['status']}, with no id_token"
     said = ": ".join(str(answer[key]) for key in ("error", "error_description") if answer.get(key))
     if answer["error"] == "invalid_client":
-        return f"it refuses the client ({said}); check client-id and client-secret"
-    return f"it refuses the refresh-token ({said}); log in again"
+        return f"the issuer refuses the client ({said}); check client-id and client-secret"
+    return f"the issuer refuses the refresh-token ({said}); log in again"
 
 
 def _cause(error: BaseException | None) -> str:
@@ -149,13 +149,13 @@ def _cause(error: BaseException | None) -> str:
     while first and (earlier := first.__cause__ or first.__context__):
         first = earlier
     if isinstance(first, ssl.SSLCertVerificationError):
-        return f"its certificate is not trusted ({first.verify_message}); name its CA in {AUTHORITY}"
+        return f"the issuer's certificate is not trusted ({first.verify_message}); set its CA in {AUTHORITY}"
     if isinstance(first, OSError):
-        return f"it cannot be reached: {first.strerror or first}"
+        return f"the issuer cannot be reached: {first.strerror or first}"
     if getattr(error, "error", None) == "insecure_transport":
         return "its token endpoint is not an https address"
     if status := getattr(error, "status", None):
-        return f"it answers {status} for /.well-known/openid-configuration; check idp-issuer-url"
+        return f"the issuer answers {status} for /.well-known/openid-configuration; check idp-issuer-url"
     if isinstance(error, KeyError):
-        return f"its answer has no {error.args[0]}"
-    return "it does not answer as an OpenID Connect issuer"
+        return f"the issuer's response has no {error.args[0]}"
+    return "the server does not answer as an OpenID Connect issuer"

@@ -12,7 +12,7 @@ from requests_oauthlib import OAuth2Session
 
 
 class TokenSession(OAuth2Session):  # type: ignore[misc]
-    """`answer` gets the issuer's answer, most of which the client drops."""
+    """An OAuth2 session that saves the issuer's full response in `answer`, because the client discards most of it."""
 
     answer: ContextVar[dict[str, Any]] = ContextVar("answer")
 

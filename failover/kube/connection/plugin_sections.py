@@ -35,7 +35,9 @@ def plugin_of(
         environment = tuple((_text(item["name"]), _text(item["value"])) for item in section.get("env") or [])
         arguments = tuple(_text(item) for item in section.get("args") or [])
     except (KeyError, TypeError):
-        raise LocalFault(f"{place}: args must be texts, and env pairs of name and value") from None
+        raise LocalFault(
+            f"{place}: args must be a list of strings, and each env entry must have a name and a value that are strings"
+        ) from None
     informed = section.get("provideClusterInfo") is True
     return ExecPlugin(
         command=_allowed_command(text_in(section, "command", place), user, allowed),
@@ -57,7 +59,7 @@ def _check_mode(section: Mapping[str, Any], version: str, place: str) -> None:
     mode = text_in(section, "interactiveMode", place)
     if mode == "Always":
         raise LocalFault(
-            f"{place}: interactiveMode Always needs a person at a terminal; use a plugin that does not"
+            f"{place}: interactiveMode Always needs a person at a terminal; use a non-interactive credential plugin"
         )
     if mode not in ("Never", "IfAvailable") and (mode or version == VERSIONS[0]):
         raise LocalFault(
@@ -93,6 +95,6 @@ def _cluster_info(cluster: ConfigEntry, server: str, authority: bytes) -> dict[s
     }
     extensions = cluster.fields.get("extensions") or []
     if not isinstance(extensions, list) or not all(isinstance(one, dict) for one in extensions):
-        raise LocalFault(f"{cluster}: extensions must be a list of names and extensions")
+        raise LocalFault(f"{cluster}: extensions must be a list of entries with `name` and `extension`")
     config = next((one.get("extension") for one in extensions if one.get("name") == EXTENSION), None)
     return {key: value for key, value in named.items() if value} | {"config": config}

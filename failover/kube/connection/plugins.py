@@ -135,14 +135,14 @@ def _credential(output: bytes, plugin: ExecPlugin, now: float) -> Credential:
         expires = status.get("expirationTimestamp")
         ends = datetime.fromisoformat(expires).timestamp() if expires else NEVER
         if not all(isinstance(one, str) for one in (token, certificate, key)):
-            raise ValueError("its token or certificate is not text")
+            raise ValueError("its token or certificate is not a string")
         token = bearer_token(token, "status.token") if token else ""
     except (LocalFault, ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise LocalFault(f"printed no ExecCredential: {plain(str(error))}") from None
     version = answer.get("apiVersion", plugin.api_version)
     if version != plugin.api_version:
         raise LocalFault(
-            f"answers in {plain(str(version))}, but the kubeconfig asks for {plugin.api_version}"
+            f"returned apiVersion {plain(str(version))}, but the kubeconfig asks for {plugin.api_version}"
         )
     if bool(certificate) != bool(key) or not (token or certificate):
         raise LocalFault("printed no ExecCredential: neither a token nor a certificate with its key")

@@ -38,7 +38,7 @@ _UNDECIDED = re.compile(
 _DENIED = re.compile(
     rf"denied (the )?request|exceeded quota|failed quota| is forbidden: |^{_UNTYPED}|{_OLDER_VERSION.pattern}"
 )
-"""The last ones come with a 500: for an apply with a field that the kind, or its older version, does not have."""
+"""The last patterns come with HTTP 500, when an apply has a field that the kind, or its older version, lacks."""
 
 
 def is_of_older_version(message: str) -> bool:

@@ -47,7 +47,7 @@ class BodyTooLarge(aiohttp.ClientPayloadError):
 
 
 class AnswerTooLarge(Unavailable):
-    """An answer to a read is larger than we take. Shorter pages may fit."""
+    """The response to a read exceeds the size limit. Smaller pages may fit."""
 
 
 class FenceUnreadable(Unavailable):
@@ -123,7 +123,10 @@ def error_of_response(
         if refusal is not None:
             return refusal
     if status == 403:
-        return Forbidden(f"{sentence}; perhaps something in front of the API server refuses", target=target)
+        return Forbidden(
+            f"{sentence}; perhaps something in front of the API server, such as a proxy, refused the request",
+            target=target,
+        )
     if status == 404:
         unserved = not reason or any(words in message for words in NO_PATH)
         return (NoSuchPath if unserved else NotFound)(sentence, target=target)
@@ -141,10 +144,12 @@ def error_of_response(
 
 
 def _refusal(target: str, sentence: str, message: str, *, write: bool) -> TargetError | None:
-    """The error for a refusal; None if the status alone tells. Only a newer leader fences us off."""
+    """The error for a refusal, or None if the HTTP status alone decides. Returns FencedOff only if a newer leader exists."""
     by = refused_by(message)
     if by is RefusedBy.RIGHTS:
-        remedy = "`failover join` grants the rights that the policies need, and `failover rbac` prints them"
+        remedy = (
+            "`failover join` grants the permissions that the policies need, and `failover rbac` prints them"
+        )
         return MissingRight(f"{sentence}; {remedy}", target=target, right=_right_in(message))
     if not write:
         return None

@@ -56,7 +56,9 @@ class SocksConnector(ProxyConnector):
         except (ProxyError, ConnectionResetError, BrokenPipeError) as error:
             code = getattr(error, "error_code", None)
         if code is None:
-            raise LocalFault(f"{self._named} does not speak SOCKS5, or wants another user and password")
+            raise LocalFault(
+                f"{self._named} does not speak SOCKS5, or requires a different user and password"
+            )
         if code == NOT_ALLOWED:
-            raise LocalFault(f"{self._named} does not let us through to {server}")
+            raise LocalFault(f"{self._named} does not allow connections to {server}")
         raise OSError(REASONS.get(code, errno.EHOSTUNREACH), f"the proxy cannot reach {server}")

@@ -195,7 +195,7 @@ class Connection:
 
     @asynccontextmanager
     async def websocket(self, path: str, protocol: str) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
-        """Raises what `request` raises."""
+        """Opens a WebSocket to the API server. Raises the same errors as `request`."""
         identity, client = await self._credentials.identity(), self._unlimited()
         async with client.session.ws_connect(
             self.config.server + path,
@@ -209,11 +209,15 @@ class Connection:
             yield socket
 
     def _refused_by_proxy(self, error: aiohttp.ClientHttpProxyError) -> TargetError:
-        """A proxy that reports a dead server says so with 502, 503 or 504. Any other refusal is about us."""
+        """The error for a proxy's refusal. 502, 503 and 504 mean an unreachable API server; any other status is a local fault."""
         name = self.config.name
         if error.status in (502, 503, 504):
             return Unavailable(f"{name}: the proxy cannot reach the API server: {error.status}", target=name)
-        why = "wants a user and a password in proxy-url" if error.status == 407 else "does not let us through"
+        why = (
+            "requires a user and a password in proxy-url"
+            if error.status == 407
+            else "does not allow the connection"
+        )
         return LocalFault(f"{name}: the proxy {why}: {error.status} {error.message}", target=name)
 
     def _tls(self, identity: RequestIdentity) -> ssl.SSLContext:
@@ -346,8 +350,8 @@ class Transport:
             )
         if answer.is_from_elsewhere:
             sentence = (
-                f"{self.target}: a web page or a redirect answers instead of the API server ({answer.status}): "
-                "a proxy or a login stands in the way, or `server` in the kubeconfig is wrong"
+                f"{self.target}: received a web page or a redirect instead of an API server response ({answer.status}): a "
+                "proxy or a login page intercepts requests, or `server` in the kubeconfig is wrong"
             )
             raise (OutcomeUnknown if write else Unavailable)(sentence, target=self.target)
         return answer.body
