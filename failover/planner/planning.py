@@ -83,7 +83,11 @@ def plan(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
 
 
 def _of_database(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
-    """The applications beside a database follow it as in a `sync`. Those in a lost region are evacuated, so a failback undoes both."""
+    """Plans a database switchover or rejoin.
+
+    Applications with `beside` follow the writer as in a `sync`. Those in a lost region are evacuated instead, so that one
+    failback undoes both moves.
+    """
     found = next(one for one in situations_of(snapshot, policy) if one.name == request.database)
     assert request.member is not None
     if request.run_kind is RunKind.REJOIN:
@@ -136,20 +140,20 @@ def _with_equal_rows(fleet: FleetView, part: ApplicationSteps) -> ApplicationSte
 
 
 def _completed(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
-    """The part in steps that respect `sharePerStep`, with the objects that they need, unless more clients would fail."""
+    """Splits the steps to respect `sharePerStep` and adds the objects that they need. Refuses the part if more clients would fail."""
     checked = unless_check_fails(fleet, _with_objects(fleet, within_share(fleet, part)))
     return unless_clients_suffer(fleet, checked)
 
 
 def _with_objects(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
-    """The part, with what a cluster lacks created before replicas go there, and its webhooks left running."""
+    """Adds steps that create missing objects before a cluster is scaled up, and keeps the application's webhooks running."""
     made, steps = keep_residents(fleet.residents, part.plan, part.steps)
     made, steps = create_before_scale(fleet.creations, made, steps, fleet.residents)
     return ApplicationSteps(plan=made, steps=steps)
 
 
 ROUNDS_MAX = 40
-"""Rounds in which one application at a time is left out; after these, all refused ones are."""
+"""The number of rounds that leave out one refused application at a time. Later rounds leave out all refused applications."""
 
 
 def _plan_jointly(fleet: FleetView, concerned: tuple[Application, ...]) -> list[ApplicationSteps]:
@@ -243,7 +247,7 @@ def _failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
         refusals = (
             Refusal(
                 code="nothing-to-fail-back",
-                sentence=f"no finished run has moved anything off {fleet.request.domain} that is not back yet",
+                sentence=f"nothing to fail back: no finished run that moved anything off {fleet.request.domain} is awaiting failback",
                 overridable=False,
             ),
         )
@@ -286,8 +290,8 @@ def _with_unproven(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps
     if name not in fleet.unproven:
         return part
     sentence = (
-        f"the rollout of version {fleet.unproven[name]} has not succeeded: `failover deploy {name}` goes on with it, "
-        f"`failover deploy {name} --previous` goes back"
+        f"the rollout of version {fleet.unproven[name]} has not succeeded: `failover deploy {name}` "
+        f"continues the rollout, `failover deploy {name} --previous` rolls back"
     )
     held_back = (*part.plan.held_back, Refusal(code="unproven", sentence=sentence, application=name))
     return replace(part, plan=replace(part.plan, held_back=held_back, notes=(*part.plan.notes, sentence)))
@@ -342,9 +346,10 @@ def _still_publishes(fleet: FleetView, application: Application) -> bool:
 
 
 def _never_served(fleet: FleetView, application: Application) -> bool:
-    """Whether automation would steer by the application's own probe, away from clusters in which it has not served yet.
+    """Whether automation would steer away from clusters in which the application's probe fails only because it has not served yet.
 
-    Runs have just started it there, or a workload did not start. Then the move that opened the cluster places its replicas anew.
+    Either a run has just started the application there, or a workload did not start. The move that added the cluster then
+    places those replicas again.
     """
     request = fleet.request
     if request.run_kind is not RunKind.STEERING or not request.applications or request.by_person:
@@ -394,8 +399,8 @@ def _unreachable(fleet: FleetView) -> tuple[Refusal, ...]:
     refusal = Refusal(
         code="source-unreachable",
         sentence=(
-            f"a drain needs the source's API server, and {', '.join(silent)} does not answer or has no recent "
-            "inventory; `failover evacuate` works without it"
+            f"a drain needs the source's API server, and {', '.join(silent)} does not answer or has no "
+            "recent inventory; `failover evacuate` works without the API server"
         ),
         evidence=tuple(f"{cluster}={fleet.kind(cluster)}" for cluster in silent),
         overridable=True,
@@ -466,7 +471,7 @@ def _reasons(
     sources = ", ".join(f"{cluster} {word} {fleet.kind(cluster)}" for cluster in sorted(fleet.sources))
     reasons = [f"{request.run_kind} of {request.domain}: {sources or 'no clusters'}"]
     if request.failing_percent < 100:
-        reasons.append(f"{request.failing_percent} % of the requests there fail, again and again")
+        reasons.append(f"{request.failing_percent} % of the requests to these clusters fail, again and again")
     if request.run_kind is RunKind.REBALANCE:
         moves = request.moves or fleet.policy.guards.rebalance_moves
         reasons = [f"rebalance of {request.domain}: at most {moves} replicas may move"]
@@ -477,14 +482,21 @@ def _reasons(
         reasons.append(f"{headroom:g} % of each cluster's free capacity stays unused (headroom)")
     reasons += [refusal.sentence for refusal in refusals]
     if not parts:
-        return (*reasons, *(() if refusals else ("no application runs or is published there",)))
+        return (
+            *reasons,
+            *(
+                ()
+                if refusals
+                else ("no application runs in these clusters or has a DNS record that points to them",)
+            ),
+        )
     acting = [part.plan for part in parts if part.plan.left_out is None]
     reasons.append(totals(request.run_kind, [part.plan for part in parts]))
     shed = [row for part in acting for row in part.sheds if row.after < row.before]
     if shed:
         given = sum(row.before - row.after for row in shed)
         owners = ", ".join(sorted({str(row.owner) for row in shed}))
-        reasons.append(f"{given} replicas of later tiers are shed to make room: {owners}")
+        reasons.append(f"{given} replicas of lower-priority applications are shed to free capacity: {owners}")
     unplaced = sum(part.unplaced for part in acting)
     if unplaced:
         reasons.append(f"{unplaced} replicas cannot be replaced")

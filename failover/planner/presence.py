@@ -9,7 +9,11 @@ from failover.planner.fleet_view import FleetView
 
 
 class Presence(Enum):
-    """For example, a drain of `east` leaves an application AWAY from it. If its clients are sent there again, it is USED_AGAIN."""
+    """An application's relation to a cluster.
+
+    For example, after a drain of `east` the application is `AWAY` from `east`. If its clients are sent there again, it is
+    `USED_AGAIN`.
+    """
 
     PRESENT = auto()
     """No move away from the cluster awaits its failback."""

@@ -64,7 +64,9 @@ class Shift:
         return self.after - self.state.wanted
 
     def resize(self, reason: str) -> Resize:
-        """A rebalancing sets the baseline, so it leaves an autoscaler's minimum alone: no failback would lower it again."""
+        """Converts the shift to a resize. Leaves an autoscaler's minimum unchanged, because no failback would lower it after a
+        rebalance.
+        """
         return replace(Resize.of(self.cluster, self.state, self.after, reason), autoscaler=None)
 
 
@@ -158,7 +160,9 @@ def _all_changes(
 def _sparing_short_clusters(
     fleet: FleetView, case: PlacementRequest, changes: tuple[Shift, ...]
 ) -> tuple[Shift, ...]:
-    """Takes no replica that a cluster needs for the clients that it keeps. The clusters that would grow most get fewer instead."""
+    """Keeps the replicas that each cluster needs for its share of the traffic. The clusters that would grow most get fewer
+    instead.
+    """
     rows = {one.cluster: one for one in changes if one.workload.ref == case.workload.ref}
     if all(one.more >= 0 for one in rows.values()):
         return changes
@@ -175,8 +179,11 @@ def _sparing_short_clusters(
 
 def _for_clients(change: Shift) -> str:
     if change.more < 0:
-        return f"gives {-change.more}: its share of the clients needs the rest"
-    return "each cluster keeps what its share of the clients needs"
+        return (
+            f"gives {-change.more} to other clusters: the remaining replicas are "
+            "needed for this cluster's share of the traffic"
+        )
+    return "each cluster keeps the replicas needed for its share of the traffic"
 
 
 def _least_for_clients(
@@ -206,7 +213,7 @@ def _beside_probe(change: Shift, after: Replicas) -> Shift:
     number = after[change.cluster, change.workload.ref]
     if number == change.after:
         return change
-    reason = "a replica stays wherever it answers the cluster's own probe or its API server"
+    reason = "one replica stays in each cluster whose health probe or API server depends on this workload"
     return replace(change, after=number, reason=reason, rule="probe", would_change="")
 
 
@@ -245,7 +252,8 @@ def _not_now(fleet: FleetView, application: Application) -> Refusal | None:
     if emptied := some(emptied_by_lost_move(fleet, application)):
         forgotten = Refusal(
             code="not-serving",
-            sentence=f"a move that the journal has lost has emptied {emptied}; `failover sync {application.name}` refills it first",
+            sentence=f"a move that is missing from the journal has emptied {emptied}; run `failover "
+            f"sync {application.name}` first to restore the replicas",
             application=application.name,
             overridable=True,
         )
@@ -262,7 +270,8 @@ def _not_now(fleet: FleetView, application: Application) -> Refusal | None:
     names = ", ".join(sorted(set(unseen)))
     refusal = Refusal(
         code="not-serving",
-        sentence=f"{names} is unreachable or has no recent inventory; rebalancing waits for it",
+        sentence=f"{names} is unreachable or has no recent inventory; rebalancing waits "
+        "until every cluster of the application can be read",
         evidence=tuple(f"{cluster}={fleet.kind(cluster)}" for cluster in sorted(set(unseen))),
         application=application.name,
         overridable=True,
@@ -285,8 +294,9 @@ def _prepared(fleet: FleetView, application: Application) -> Refusal | None:
     refusal = Refusal(
         code="incident",
         sentence=(
-            f"replicas of {application.name} that were prepared for a loss still run in {some(holding)}. Rebalancing waits "
-            f"until the controller removes them; `failover sync {application.name}` removes them now"
+            f"replicas of {application.name} that were pre-scaled for a suspected outage still "
+            f"run in {some(holding)}. Rebalancing waits until the controller removes them; "
+            f"`failover sync {application.name}` removes them now"
         ),
         application=application.name,
         overridable=True,
@@ -345,7 +355,7 @@ def _changes(
 def _why(
     fleet: FleetView, case: PlacementRequest, cluster: ClusterName, why: Why, targets: Eligibility
 ) -> tuple[str, str, str]:
-    """(sentence, rule, what would change it). The planner knows better than the engine why a cluster is no eligible target."""
+    """Returns (message, deciding rule, what would change the count). For an ineligible cluster, the planner's reason is used."""
     refusal = targets.get(cluster) or broken_there(fleet, case.application, cluster)
     if refusal is not None and why.rule not in ("moved", "closed"):
         return refusal.sentence, refusal.code, ""
@@ -388,9 +398,10 @@ def _part(
 def _passing_trouble(
     fleet: FleetView, application: Application, changes: tuple[Shift, ...], targets: Eligibility
 ) -> Refusal | None:
-    """Refuses to take replicas from a cluster that is unwell for the moment, for example one that is held down after it flapped.
+    """Refuses to take replicas from a temporarily ineligible cluster, for example one that is held down after it flapped.
 
-    The engine empties every cluster that may take no replicas. A rebalancing changes the baseline, so no failback would refill it.
+    The engine empties every cluster that may take no replicas. A rebalance changes the baseline, so no failback would refill
+    the cluster.
     """
     for cluster in sorted({change.cluster for change in changes if change.more < 0}):
         cause = targets.get(cluster) or broken_there(fleet, application, cluster)
@@ -402,7 +413,8 @@ def _passing_trouble(
             continue
         refusal = Refusal(
             code="not-serving",
-            sentence=f"{cause.sentence}; rebalancing waits for it. To empty it for good, cordon it first",
+            sentence=f"{cause.sentence}; rebalancing waits until the cluster is eligible again. "
+            "To empty the cluster permanently, cordon it first",
             evidence=cause.evidence,
             application=application.name,
             overridable=True,
@@ -462,7 +474,9 @@ def _steps(
         needs=ids(grow),
         reason="new replicas must be ready before others stop",
     )
-    records = build.change_zones(fleet, traffic.changes, (ready.id,), "clients follow the replicas")
+    records = build.change_zones(
+        fleet, traffic.changes, (ready.id,), "send traffic to the clusters that now run the replicas"
+    )
     if records:
         records.append(build.wait_for_old_ttl(records, needs=(ready.id,)))
     surplus = (

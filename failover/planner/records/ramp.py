@@ -125,7 +125,9 @@ def plan_ramp(
         elif way.stages:
             ways.append(_with_former_ttl(fleet, application, way))
             if publishes_one(name) and len(application.failback_steps) > 1 and fleet.sources:
-                notes.append(f"{what} publishes one cluster: it returns in one step")
+                notes.append(
+                    f"{what} points to only one cluster at a time, so its traffic returns in one step"
+                )
     if held_back and fleet.sources:
         return Ramp(refusal=held_back[0])
     net = tuple((way.name.zone, RecordChange(before=way.held, after=way.stages[-1])) for way in ways)
@@ -181,7 +183,7 @@ def _with_former_ttl(fleet: FleetView, application: Application, way: _RecordRam
 
 
 def _left_by_a_run(fleet: FleetView, name: DNSName) -> bool:
-    """Whether a run has changed the name, so that a failback has to change it again."""
+    """Whether a run has changed the DNS name, so that a failback has to change it back."""
     held, key = current_set(fleet, name), (absolute_name(name.name), name.record_type.value)
     return bool(held and held.resting) or any(one.key == key for one in fleet.snapshot.written)
 
@@ -237,19 +239,20 @@ def _switching_notes(fleet: FleetView, application: Application, way: _RecordRam
         and way.home.intersection(way.stages[-1].answered)
     ):
         notes.append(
-            f"{held.label} has {held.routing} records, which are on or off: its clients return in one stage"
+            f"{held.label} has {held.routing} records, which can only be on or off: its clients return in one stage"
         )
     if way.stages and held.steered:
         notes.append(shares_sentence(fleet, application, way.stages[-1]))
     notes += [
-        f"{member.value} returns to {held.label} without a health check: its own, {one.deleted_check}, was deleted. Attach another"
+        f"{member.value} returns to {held.label} without a health check: its health check "
+        f"{one.deleted_check} was deleted. Attach another health check to the record"
         for member in held.members
         for one in member.records
         if one.deleted_check and member.value in way.home
     ]
     own = cluster_values(fleet, held)
     return notes + [
-        f"{value} is a standby in {held.label}, so no clients return to it"
+        f"{value} is a standby record in {held.label}, so no clients return to it"
         for value, clusters in own.items()
         if held.is_standby(value)
         and fleet.sources.issuperset(clusters)
@@ -283,13 +286,13 @@ def ramp_steps(
                 needs=needs,
                 reason=stage.reason
                 if fleet.sources
-                else "the name gets the clusters that serve the application",
+                else "point the DNS name to the clusters that serve the application",
             )
         ]
         steps += changes
         if then_shrinks or not last:
             reason = "the old TTL of {ttl:g} s before the " + (
-                "substitute clusters shrink" if last else "next stage"
+                "replacement replicas are removed" if last else "next stage"
             )
             steps.append(build.wait_for_old_ttl(changes, then_shrinks=last, reason=reason))
             needs = (steps[-1].id,)
@@ -314,9 +317,10 @@ def _nearest(percent: int, home: int, others: int) -> int:
 
 
 def _weight(percent: int, home: int, others: int) -> int:
-    """The weight of each of `home` values beside `others` of WHOLE that gives `percent` of what all of home would get.
+    """Returns the weight that gives `home` returning values `percent` of their full share, beside `others` values of weight
+    `WHOLE`.
 
-    w * home / (w * home + WHOLE * others) = percent / 100 * home / (home + others), solved for w.
+    Solves `w * home / (w * home + WHOLE * others) = percent / 100 * home / (home + others)` for w.
     """
     weight = Fraction(WHOLE * percent * others, 100 * (home + others) - percent * home)
     return max(1, round(weight))
@@ -343,15 +347,15 @@ def _describe_stage(way: _RecordRamp, after: RecordSet, share: int) -> str:
         return (
             f"{after.label} sets the traffic dial of {dials}"
             if dials
-            else f"{after.label} gets its baseline dials"
+            else f"{after.label} returns to its baseline traffic dials"
         )
     if after.by_place:
-        return f"{after.label} sends the returning clusters the clients of their places"
+        return f"{after.label} routes clients to the returning clusters by location"
     if after.weights:
         how = ", by weight" if is_weighted(after) else ""
         return f"{after.label} sends {share} % of clients to the returning clusters{how}"
     count = len(values_of(way.name, after) & way.home)
-    return f"{after.label} publishes {count} of {len(way.home)} returning addresses, {share} % of all"
+    return f"{after.label} publishes {count} of {len(way.home)} returning addresses, {share} % of all published addresses"
 
 
 def _key(way: _RecordRamp) -> tuple[str, str, str]:
@@ -359,7 +363,7 @@ def _key(way: _RecordRamp) -> tuple[str, str, str]:
 
 
 def _stages(fleet: FleetView, application: Application, ways: list[_RecordRamp]) -> tuple[Stage, ...]:
-    """The stages of all names together, without those that change nothing."""
+    """Merges the stages of all DNS names, and omits the stages that change nothing."""
     stages: list[Stage] = []
     held: dict[tuple[str, str, str], RecordSet | None] = {_key(way): way.held for way in ways}
     for index, percent in enumerate([*_percents(application), 100]):

@@ -43,13 +43,13 @@ def plan_traffic(
     takes_traffic: Callable[[ClusterName], bool],
     carry: Callable[[Collection[ClusterName]], bool] = bool,
 ) -> Traffic:
-    """Takes the sources out of the application's record sets and brings in the clusters that carry it.
+    """Removes the source clusters from the application's record sets, and adds the clusters that now serve the application.
 
-    `added`: clusters that get replicas by this plan. `takes_traffic(cluster)`: it may be added to a record set.
-    `carry(clusters)`: they can serve all clients without a standby.
+    `added`: clusters that get replicas by this plan. `takes_traffic(cluster)`: whether the cluster may be added to a record
+    set. `carry(clusters)`: whether these clusters can serve all clients without a standby cluster.
 
-    Each name goes by itself: one whose zone cannot be read, or that would lose its last serving cluster, keeps its values,
-    and the plan says so. A drain changes all names or none (I13).
+    Each DNS name is planned separately. One whose zone cannot be read, or that would lose its last serving cluster, keeps its
+    values, and the plan says so. A drain changes all DNS names or none (I13).
     """
 
     def serves(cluster: ClusterName) -> bool:
@@ -78,7 +78,9 @@ def plan_traffic(
             continue
         before = current_set(fleet, name)
         for value in foreign_values(fleet, name, before):
-            notes[f"{name.label} holds {value}, which belongs to no cluster; it stays"] = None
+            notes[
+                f"{name.label} contains {value}, which belongs to no cluster; that value is left unchanged"
+            ] = None
         after = _passing_first(fleet, application, name, may_join, serves, carry)
         if after is None:
             continue
@@ -127,7 +129,7 @@ def _falls_to_foreign(fleet: FleetView, after: RecordSet) -> bool:
 
 
 def _moves_clients(change: RecordChange) -> bool:
-    """False where only a secondary is switched."""
+    """Whether the change alters the DNS answers. Turning only a secondary record on or off does not."""
     return change.before is None or change.before.answered != change.after.answered
 
 
@@ -138,7 +140,7 @@ def _leaving_share(fleet: FleetView, application: Application, change: RecordCha
 
 
 def switches(name: DNSName, held: RecordSet) -> bool:
-    """Whether the values of a name are switched off and on by their weights, and not removed and added."""
+    """Whether a DNS name's values are turned off and on by their weights, instead of being removed and added."""
     return held.steered or (name.weighted and held.has_owners_weights)
 
 
@@ -177,7 +179,7 @@ def record_set(name: DNSName, values: frozenset[str], weights: Mapping[str, int]
 
 
 def values_of(name: DNSName, held: RecordSet | None) -> frozenset[str]:
-    """The values that its clients get, in canonical form."""
+    """Returns the values that the DNS name's clients receive, in canonical form."""
     return (
         frozenset(canonical_value(name.record_type, value) for value in held.answered)
         if held
@@ -219,10 +221,9 @@ def publishes_one(name: DNSName) -> bool:
 
 
 def unreadable_beside(fleet: FleetView, application: Application, name: DNSName) -> str | None:
-    """A note if this zone cannot be read but the same name can change at another provider.
+    """Returns a note if this zone cannot be read but the same DNS name can be changed at another provider.
 
-    None if nothing can go ahead: no other provider is readable, or this is a drain, which must not leave clients of
-    this zone behind.
+    Returns None if no other provider is readable, or for a drain, which must not leave this zone's clients behind.
     """
     if fleet.request.run_kind is RunKind.DRAIN:
         return None
