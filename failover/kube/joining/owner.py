@@ -36,9 +36,9 @@ FLEET_MARK, RIGHTS_MARK = "failover/fleet", "failover/rights"
 TOKEN = "failover-token"  # noqa: S105 - the name of a Secret
 ACCOUNT_PATH = f"/api/v1/namespaces/{FENCE_NAMESPACE}/serviceaccounts/{ACCOUNT}"
 ESCALATION = "is attempting to grant RBAC permissions not currently held"
-"""An API server's words for a role with rules that its writer lacks."""
+"""The API server's message when a user writes a role with permissions that the user lacks."""
 ADDRESS_WITHIN_S = 180.0
-"""A cloud needs a minute or two for a load balancer."""
+"""How long to wait for a load balancer's address. A cloud needs a minute or two."""
 REGION = ("topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region")
 ZONE = ("topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone")
 TOKEN_SECRET = {
@@ -143,7 +143,7 @@ def for_an_administrator(objects: Sequence[dict[str, Any]], user: str) -> str:
 
 
 class OwnedCluster:
-    """One cluster, by its owner's credentials."""
+    """A client for one cluster that uses the owner's credentials."""
 
     def __init__(self, config: ClusterConfig, clock: Clock) -> None:
         self.config, self.clock = config, clock
@@ -321,6 +321,6 @@ def _most(words: Iterable[str]) -> str:
 
 
 def _only(words: Iterable[str]) -> str:
-    """The word, if all of them are the same."""
+    """The common value if all values are equal; "" otherwise."""
     found = set(words)
     return found.pop() if len(found) == 1 else ""

@@ -37,9 +37,11 @@ async def run_in_pod(
     except aiohttp.WSServerHandshakeError as error:
         if error.status == 403:
             raise MissingRight(
-                f"you may not run a command in pod {name} (pods/exec)", target=target
+                f"you do not have permission to run a command in pod {name} (pods/exec)", target=target
             ) from None
-        raise Unavailable(f"no command starts in pod {name}: HTTP {error.status}", target=target) from None
+        raise Unavailable(
+            f"cannot start a command in pod {name}: HTTP {error.status}", target=target
+        ) from None
     except (TimeoutError, aiohttp.ClientError, ConnectionError, EOFError) as error:
         raise error_of_exception(target, error, write=False) from None
     try:

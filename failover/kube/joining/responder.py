@@ -86,10 +86,14 @@ async def wait_until_ready(transport: Transport, clock: Clock) -> None:
         trouble = _condition([status], "ReplicaFailure", "True") or _failed_container(pods)
         untroubled = untroubled if trouble else now
         if now - untroubled >= TROUBLE_FOR_S or now - began >= READY_WITHIN_S:
-            why = trouble or _condition(pods, "PodScheduled", "False") or f"not within {READY_WITHIN_S:g} s"
+            why = (
+                trouble
+                or _condition(pods, "PodScheduled", "False")
+                or f"timed out after {READY_WITHIN_S:g} s"
+            )
             raise LocalFault(
-                f"the responder does not get ready: {one_line(why, 400)}. Look at `kubectl --namespace {FENCE_NAMESPACE} "
-                f"describe deployment {NAME}`, then join again; probes go where they went before"
+                f"the responder pods did not become ready: {one_line(why, 400)}. Look at `kubectl --namespace {FENCE_NAMESPACE} "
+                f"describe deployment {NAME}`, then join again; the cluster's probe target is unchanged"
             )
         await asyncio.sleep(0.5)
 

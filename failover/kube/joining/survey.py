@@ -20,7 +20,7 @@ SYSTEM = frozenset({"kube-system", "kube-public", "kube-node-lease", FENCE_NAMES
 
 
 def _words(text: str) -> re.Pattern[str]:
-    """Matches one of these between the separators of a name."""
+    """A pattern that matches any of these space-separated words as a whole component of a name."""
     return re.compile(rf"(?:^|[-_./])(?:{'|'.join(text.split())})(?:$|[-_./])")
 
 
@@ -134,7 +134,7 @@ def infrastructure_of(workload: Item, controllers: frozenset[tuple[str, str]] = 
     if any(one.get("controller") for one in metadata.get("ownerReferences") or ()):
         return "an operator sets its replicas"
     if (metadata["namespace"], pod.get("serviceAccountName")) in controllers:
-        return "it has a controller's rights in the whole cluster"
+        return "it has cluster-wide permissions typical of a Kubernetes controller"
     return ""
 
 

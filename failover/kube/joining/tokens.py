@@ -30,7 +30,10 @@ async def make_token(cluster: OwnedCluster, lasting_s: int | None) -> str:
         await cluster.delete(SECRET_PATH)
         token = await _token_of_secret(cluster)
         if await is_refused(cluster, token):
-            sentence = "it refuses even a new token of the account: something in front of its API server may not take them"
+            sentence = (
+                "the cluster refuses even a new token of failover's ServiceAccount: a proxy or gateway in "
+                "front of its API server might not accept ServiceAccount tokens"
+            )
             raise LocalFault(sentence, target=cluster.config.name)
     return token
 
@@ -60,7 +63,8 @@ async def _token_of_secret(cluster: OwnedCluster) -> str:
             await cluster.apply(TOKEN_SECRET)
         await asyncio.sleep(0.2)
     sentence = (
-        f"{cluster.config.name} makes no tokens that last: use `--token-for 720h`, and renew it in time"
+        f"{cluster.config.name} does not issue long-lived ServiceAccount tokens: use "
+        "`--token-for 720h`, and renew the token before it expires"
     )
     raise LocalFault(sentence, target=cluster.config.name)
 

@@ -28,7 +28,9 @@ class GrantedPermissions:
         self._reviewed: dict[Right, bool] = {}
 
     async def allows(self, right: Right) -> bool:
-        """Whether we may do this. A cloud's own authorizer lists no rules: it is asked about the kind, by an access review."""
+        """Whether the caller has this permission. Falls back to an access review for the kind if a cloud authorizer lists no
+        rules.
+        """
         if await self._holds(right):
             return True
         if self._complete:

@@ -22,7 +22,7 @@ from failover.model.rbac import GROUP, ROLES, Right, is_role_or_binding, rules_o
 RbacObject = dict[str, Any]
 RBAC = f"/apis/{GROUP}/v1"
 GONE_WITHIN_S = 60.0
-"""How long a namespace that is being deleted may take to go."""
+"""How long to wait for a terminating namespace to disappear."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -231,7 +231,7 @@ async def lacking_to_add(cluster: OwnedCluster, addition: MissingGrant) -> list[
 
 
 async def add(cluster: OwnedCluster, addition: MissingGrant) -> None:
-    """Carry an addition out. Raises TargetError."""
+    """Creates the namespaces, roles and bindings that `plan_addition` planned. Raises TargetError."""
     for item in addition.namespaces:
         await _create_namespace(cluster, item)
     for item in addition.documents:

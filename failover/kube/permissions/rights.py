@@ -22,7 +22,7 @@ from failover.model.rbac import MissingRights, Right
 
 MERGE = "application/merge-patch+json"
 NO_DRY_RUN = "does not support dry run"
-"""What the API server says of a webhook that would act on a dry run."""
+"""The API server's message for a webhook that has side effects and therefore rejects dry runs."""
 NO_NUMBER = "failover-eproof"
 """A field manager that the admission policy refuses whatever the epoch is."""
 FENCE_READ_WITHIN_S = 5
@@ -53,7 +53,7 @@ async def check_rights(
     problems: list[RightProblem] = []
     access, remedy = (
         GrantedPermissions(transport),
-        f"join it again, or apply `failover rbac --cluster {name}` there",
+        f"run `failover join` for this cluster again, or apply the output of `failover rbac --cluster {name}` there",
     )
     try:
         problems += missing_rights(name, await access.lacking(needed_rights(workloads, fence=fence)), remedy)
@@ -90,9 +90,10 @@ async def _dry_runs(
             continue
         if state.autoscaler is not None and state.autoscaler.owner:
             sentence = (
-                f"{state.autoscaler.owner} made the autoscaler {state.autoscaler.name} of {state.ref} and may set its minimum "
-                "back: a failover then gets no more replicas there than the load asks for"
-                f"{'. Join it again, for the right to change ScaledObjects' * state.autoscaler.owner.startswith(KIND)}"
+                f"{state.autoscaler.owner} manages the autoscaler {state.autoscaler.name} of {state.ref} "
+                "and may reset its minimum: a failover then gets only as many replicas there as the "
+                "current load "
+                f"requires{'. Join the cluster again to grant permission to change ScaledObjects' * state.autoscaler.owner.startswith(KIND)}"
             )
             problems.append(RightProblem(target=name, sentence=sentence, warning=True))
         try:
@@ -102,11 +103,13 @@ async def _dry_runs(
                 (state,) = await reader.workloads([state.ref])
                 await _dry_run(transport, state)
         except Conflict:
-            sentence = f"{state.ref} is changed by others all the time, so a dry run cannot tell whether it may be scaled"
+            sentence = f"other clients keep changing {state.ref}, so a dry run cannot tell whether failover can scale it"
             problems.append(RightProblem(target=name, sentence=sentence, warning=True))
         except TargetError as error:
             untried = NO_DRY_RUN in str(error)
-            sentence = f"{'cannot try' if untried else 'refuses'} to scale {state.ref}: {error}"
+            sentence = (
+                f"{'does not support the dry run' if untried else 'refuses'} to scale {state.ref}: {error}"
+            )
             problems.append(RightProblem(target=name, sentence=sentence, warning=untried))
     return problems
 
@@ -155,7 +158,7 @@ async def _fence_problems(
     }
     if proof not in causes:
         return []
-    sentence = f"does not refuse a controller that no longer leads: {causes[proof]}"
+    sentence = f"does not reject writes from a former leader: {causes[proof]}"
     return [RightProblem(target=name, sentence=sentence)]
 
 

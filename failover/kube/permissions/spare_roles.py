@@ -50,7 +50,7 @@ def binding_rights(namespace: str) -> list[Right]:
 
 
 def policy_spec() -> dict[str, Any]:
-    """Judges every binding that refers to a spare role or has the name of one, and no other binding."""
+    """The spec of the admission policy. It checks only bindings that refer to a spare role or are named like one."""
     bindings = {
         "apiGroups": [GROUP],
         "apiVersions": ["*"],
