@@ -69,12 +69,14 @@ def part_of(weight: Weight, share: Fraction) -> Weight:
 
 
 def switched_off(held: RecordSet, values: Collection[str]) -> dict[str, Weight]:
-    """The weight 0 for each of these values that the record set has, in the provider's kind of number."""
+    """Returns weight 0 for each of these values that the record set has, as an int or float to suit the provider."""
     return {value: part_of(held.weight_of(value), Fraction(0)) for value in values if value in held.values}
 
 
 def usual_weight(held: RecordSet, own: Collection[str]) -> Weight:
-    """The weight of a cluster that a name with `weights: true` does not hold yet: the mean of the other clusters'."""
+    """Returns the weight for a cluster that is new to a DNS name with `weights: true`: the mean of the other clusters' baseline
+    weights.
+    """
     weights = [weight for value in own if (weight := held.resting_weight(value))]
     return max(1, round(sum(weights) / len(weights))) if weights else WHOLE
 
@@ -217,10 +219,10 @@ def shares_sentence(fleet: FleetView, application: Application, held: RecordSet)
     """Describes the resulting shares, for example `shop.example. then sends its clients: 60 % to south-1, 40 % to west-1`."""
     shares = client_shares(fleet, application, held)
     if held.by_place and len(shares) > 1:
-        return f"{held.label} then sends its clients to {', '.join(shares)} by their place: the shares are unknown"
+        return f"{held.label} then sends its clients to {', '.join(shares)} by client location: the shares are unknown"
     told = ", ".join(f"{round(100 * share)} % to {value}" for value, share in shares.items())
     assumed = (
-        ", if latency divides them as the replicas were"
+        ", assuming that latency routing divides clients in proportion to the previous replica counts"
         if held.routing is Routing.LATENCY and len(shares) > 1
         else ""
     )

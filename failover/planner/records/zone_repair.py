@@ -95,10 +95,15 @@ def _part(fleet: FleetView, application: Application, zone: ZoneName) -> _Part:
             return _Part(plan=replace(part, notes=unadopted, left_out=refused[0] if refused else None))
         if fence is not None and not held:
             return _Part(
-                plan=replace(part, notes=(f"its names in zone {zone} are adopted already: {fence.text}",))
+                plan=replace(
+                    part,
+                    notes=(f"the application's DNS names in zone {zone} are adopted already: {fence.text}",),
+                )
             )
         changes = tuple(RecordChange(before=item, after=item) for item in held)
-        return _steps(fleet, part, zone, changes, "adopts existing names unchanged", unadopted)
+        return _steps(
+            fleet, part, zone, changes, "adopts existing DNS records without changing them", unadopted
+        )
     changes, notes = _repairs(
         fleet, application, [name for name in names if is_ours(fleet, application.name, name)]
     )
@@ -112,7 +117,7 @@ def _part(fleet: FleetView, application: Application, zone: ZoneName) -> _Part:
         if not changes:
             return _Part(plan=replace(part, left_out=refusal))
         notes = [*notes, refusal.sentence]
-    return _steps(fleet, part, zone, changes, "restores the intended content", tuple(notes))
+    return _steps(fleet, part, zone, changes, "restores the desired DNS records", tuple(notes))
 
 
 def _why_not_adopted(fleet: FleetView, application: Application, name: DNSName) -> str:
@@ -139,7 +144,8 @@ def _repairs(
             wanted = _as_intended(fleet, application, name, wanted)
         if wanted is None:
             notes.append(
-                f"{name.label}: no run wrote it, no other provider has it and no cluster is known to serve it, so its wanted content is unknown"
+                f"{name.label}: the desired content is unknown, because no run wrote this record, no "
+                "other provider has it and no cluster is known to serve it"
             )
         elif not wanted.same_data(held):
             changes.append(RecordChange(before=held, after=wanted))
@@ -224,7 +230,10 @@ def _as_intended(
 
 
 def _decided(fleet: FleetView, application: Application, name: DNSName) -> RecordSet | None:
-    """The content that was written last, with the policy's TTL; None if neither a run nor another provider tells."""
+    """Returns the record set last written by a run, or else the one at another provider or in this zone, with the policy's TTL.
+
+    Returns None if there is none of these.
+    """
     key = (absolute_name(name.name), name.record_type.value)
     written = next((item for item in fleet.snapshot.written if item.key == key), None)
     if written is not None:

@@ -157,7 +157,7 @@ def _counts(cluster: ClusterName, state: WorkloadState) -> dict[str, str]:
 
 
 def _text(held: RecordSet | None) -> str:
-    """A record set on one line; the TTL belongs to it."""
+    """Formats a record set as one line, including its TTL."""
     if held is None:
         return ABSENT
     weights = f" weights {' '.join(map(str, held.weights))}" if held.weights else ""

@@ -30,7 +30,9 @@ from failover.planner.fleet_view import FleetView
 WAIT_MARGIN_S = 5.0
 """Added to the old TTL before a source is emptied: each resolver counts from its own last answer (I15)."""
 
-OLD_ANSWER = "resolvers may use the old answer for its TTL of {ttl:g} s; {margin:g} s of margin"
+OLD_ANSWER = (
+    "resolvers may use the old answer for its TTL of {ttl:g} s; the wait adds a margin of {margin:g} s"
+)
 
 ReadyTarget = tuple[ClusterName, WorkloadRef, int]
 
@@ -141,19 +143,24 @@ class Builder:
         return [step for row in rows for step in self._grow(row, needs)]
 
     def _grow(self, row: Resize, needs: Sequence[StepId]) -> list[ScaleStep]:
-        """An autoscaler does nothing at 0 replicas: then raise the minimum first, and set the replicas to start it."""
+        """Returns the steps of one scale-up. An autoscaler is inactive at 0 replicas, so the replicas are then set after its
+        minimum.
+        """
         if (autoscaler := row.autoscaler) is None:
             return [self.scale(row, Phase.CAPACITY, needs)]
         owner = autoscaler_text(row.workload.namespace, autoscaler.name)
         least, _ = limit_fields(autoscaler.name)
         why = f"{row.reason}; {owner} owns the replicas, so its {least} is changed instead"
         if autoscaler.owner:
-            why += f"; {autoscaler.owner} made it, and may set it back"
+            why += f"; {autoscaler.owner} created the autoscaler and may revert this change"
         steps: list[ScaleStep] = []
         if autoscaler.min_replicas < row.after:
             steps.append(self.scale_minimum(replace(row, reason=why), Phase.CAPACITY, needs))
         if row.before == 0:
-            why = f"{row.reason}; {owner} is inactive at 0 replicas and takes over from there"
+            why = (
+                f"{row.reason}; {owner} is inactive at 0 replicas, so the replicas are "
+                "set directly and the autoscaler then takes over"
+            )
             start = replace(row, reason=why, needs=(*row.needs, *ids(steps)))
             steps.append(self.scale(start, Phase.CAPACITY, needs))
         return steps or [self.scale(row, Phase.CAPACITY, needs)]
@@ -245,7 +252,9 @@ class Builder:
         reason: str,
         adopt: bool = False,
     ) -> tuple[ChangeRecordsStep, ...]:
-        """Changes the names of one zone atomically if the provider can hold that; otherwise several in sequence, removals last."""
+        """Changes one zone's records in a single atomic step if the provider allows that size, or else in several steps, removals
+        last.
+        """
         entry = fleet.policy.zone(zone)
         parts = in_parts(changes, CAPABILITIES[entry.provider], absolute_name(entry.apex))
         steps: list[ChangeRecordsStep] = []

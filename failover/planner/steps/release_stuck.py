@@ -21,7 +21,10 @@ class StuckRelease:
 
     @property
     def reason(self) -> str:
-        return f"{self.state.wanted - self.after} replicas that cannot start here run elsewhere: {self.why}"
+        return (
+            f"removes {self.state.wanted - self.after} replicas that are replaced in other "
+            f"clusters because they cannot start here: {self.why}"
+        )
 
 
 def stuck_to_release(fleet: FleetView, case: PlacementRequest, capacity: int) -> tuple[StuckRelease, ...]:

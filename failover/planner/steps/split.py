@@ -55,7 +55,7 @@ def chain(step: ScaleStep, limit: int) -> list[ScaleStep]:
             after=number,
             autoscaler_max=step.autoscaler_max and max(step.autoscaler_max, number),
             needs=needs,
-            reason=f"{step.reason}; at most {limit} at once",
+            reason=f"{step.reason}; at most {limit} at once (sharePerStep)",
         )
         links.append(link)
         before, needs = number, (link.id,)

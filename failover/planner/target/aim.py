@@ -78,8 +78,9 @@ def _room_refusal(fleet: FleetView, application: Application, targets: Targets, 
             refusal = Refusal(
                 code="no-target",
                 sentence=(
-                    f"{home} has room for {fits} of the {missing} replicas of {target.ref} that return"
-                    f"{_limited_by(fleet, home, state, missing)}; the substitute clusters stay as they are"
+                    f"{home} has free capacity for only {fits} of the {missing} replicas of {target.ref} "
+                    f"that would fail back{_limited_by(fleet, home, state, missing)}; the replacement "
+                    "replicas in the other clusters stay as they are"
                 ),
                 evidence=(f"room={fits}", f"missing={missing}"),
                 application=application.name,
@@ -98,9 +99,11 @@ def _limited_by(fleet: FleetView, cluster: ClusterName, state: WorkloadState, re
     if quotas := [one.name for one in rules.quotas if one.replicas < replicas]:
         return f" (the quota {quotas[0]} allows no more)"
     if rules.because:
-        return f" (under its {rules.because})"
+        return f" (limited by the workload's {rules.because})"
     if tainted := sum(node.reserved and not node.admits(rules) for node in nodes):
-        return f" (it does not tolerate the taints of {tainted} of its {len(nodes)} nodes)"
+        return (
+            f" (the workload does not tolerate the taints on {tainted} of the cluster's {len(nodes)} nodes)"
+        )
     return ""
 
 
@@ -189,7 +192,8 @@ def too_small(
             rests = not target.others_away and 0 < ran <= target.goal.get(name, 0)
             if name in new and name in target.goal and not rests:
                 found[name] = (
-                    f"{name} can run {target.goal[name]} replicas of {target.ref}, and its share of the clients needs at least {least}"
+                    f"{name} can run {target.goal[name]} replicas of {target.ref}, but needs "
+                    f"at least {least} for its share of the traffic"
                 )
     return found
 

@@ -133,7 +133,7 @@ def shrink_steps(build: Builder, change: TargetChange, needs: tuple[StepId, ...]
             change.cluster,
             state,
             change.minimum,
-            "restores the autoscaler's limits; it then shrinks with the load",
+            "restores the autoscaler's limits; the autoscaler then scales down as the load drops",
         )
         steps.append(build.scale_minimum(limits, Phase.RELEASE, needs, maximum=change.maximum))
     if change.added < 0 and (not steps or not change.after):

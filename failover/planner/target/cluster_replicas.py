@@ -44,7 +44,7 @@ class ClusterReplicas(Struct, frozen=True, kw_only=True):
     waived: int = 0
     limits: FormerLimits | None = None
     by_person: bool = False
-    """A person has set the number since it was recorded."""
+    """Whether a person has set the replica count since it was recorded."""
     unclear: bool = False
     """The number differs from the record, and the evidence does not show who set it. The baseline stays."""
 
@@ -99,7 +99,10 @@ def _owner_of_replicas(
 def _without_autoscaler(
     kept: ClusterReplicas, record: RestingRecord, state: WorkloadState, owner: Owner, *, away: bool
 ) -> ClusterReplicas:
-    """A person's number becomes the baseline. So does the first number of a workload whose baseline was not known."""
+    """Returns the counts of a workload without an autoscaler.
+
+    A count set by a person becomes the baseline, as does the first count seen for a workload whose baseline was unknown.
+    """
     row, differs = record.resting, state.wanted != record.set_to
     kept = structs.replace(kept, current=state.wanted, limits=None)
     if owner is Owner.STALE:
@@ -126,7 +129,7 @@ def _only_found(record: RestingRecord) -> int | None:
 
 
 def _with_minimum(kept: ClusterReplicas, record: RestingRecord, seen: SeenNumber) -> ClusterReplicas:
-    """A minimum that a person has set replaces the former one."""
+    """Updates the recorded autoscaler limits. A minimum set by a person replaces the one that failover would restore."""
     if kept.limits is None:
         return kept
     owner = owner_of(seen, record.expected_minimum, record.minimum_write)
