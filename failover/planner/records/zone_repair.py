@@ -124,7 +124,11 @@ def _why_not_adopted(fleet: FleetView, application: Application, name: DNSName) 
     refusal = unwritable(fleet, application.name, name)
     if refusal is not None:
         return refusal.sentence
-    return f"{name.label} is steered: it stays its owner's, and needs no adoption" if name.steered else ""
+    return (
+        f"{name.label} is steered: its records still belong to their current owner, so it needs no adoption"
+        if name.steered
+        else ""
+    )
 
 
 def _repairs(

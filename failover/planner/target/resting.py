@@ -159,7 +159,7 @@ def _with_unread_sources(
 def _without_standbys(
     fleet: FleetView, application: Application, item: WorkloadReplicas, others: BaselineRows
 ) -> WorkloadReplicas:
-    """The replica that a webhook's server keeps in a standby cluster is not part of the total."""
+    """Excludes from the total the one replica that a webhook server keeps in a standby cluster."""
     beside = (
         [others[one.ref] for one in companions(application, item.workload)]
         if is_resident(item.workload)

@@ -47,7 +47,9 @@ class Room:
         return self._free.places(cluster, asked_by(workload, state), state.scheduling)
 
     def places_at_most(self, cluster: ClusterName, workload: Workload, state: WorkloadState) -> int:
-        """How many more its scheduling rules and quotas would allow there if the nodes were empty."""
+        """Returns how many more replicas the workload's scheduling rules and quotas would allow in the cluster if its nodes were
+        empty.
+        """
         return self._free.places_at_most(cluster, asked_by(workload, state), state.scheduling)
 
     def unclaimed_places(self, cluster: ClusterName, workload: Workload, state: WorkloadState) -> int:

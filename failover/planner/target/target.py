@@ -94,7 +94,7 @@ def may_change(fleet: FleetView, cluster: ClusterName) -> bool:
 
 
 def as_it_runs(fleet: FleetView, application: Application, homes: frozenset[ClusterName]) -> Targets:
-    """Targets that change nothing yet. `homes`: clusters that count as returned."""
+    """Returns targets equal to the current replica counts. `homes`: the clusters that count as failed back."""
     found = {}
     presence = {name: presence_in(fleet, application, name) for name in application.clusters}
     left = {name for name, value in presence.items() if value is not Presence.PRESENT} - homes

@@ -56,7 +56,8 @@ def _complete(
         if state is None:
             name = group.application.name
             why = (
-                fleet.unread(cluster, ref) or f"it does not exist there; `failover deploy {name}` creates it"
+                fleet.unread(cluster, ref)
+                or f"the workload does not exist there; `failover deploy {name}` creates it"
             )
             sentence = f"{cluster} cannot serve {name} without {ref}: {why}"
             return Refusal(code="no-target", sentence=sentence, application=name)
@@ -71,7 +72,9 @@ def _complete(
         target.goal[cluster] += fits
         if fits < lacking and cluster in homes_of(fleet):
             name = group.application.name
-            sentence = f"{cluster} cannot serve {name} without {ref}, and has no room for it"
+            sentence = (
+                f"{cluster} cannot serve {name} without {ref}, and has no free capacity for that workload"
+            )
             return Refusal(code="no-target", sentence=sentence, application=name)
         if fits < lacking:
             target.no_room[cluster] = lacking - fits

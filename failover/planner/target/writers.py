@@ -39,7 +39,7 @@ def runs_elsewhere(fleet: FleetView, target: Target) -> tuple[list[ClusterName],
 
 
 def bring_writers_home(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
-    """Stops each returning writer elsewhere. Refuses where two copies could write."""
+    """Sets each returning single writer's target to 0 in the other clusters. Refuses if two instances could write."""
     sentences, moving = {}, []
     for target in (one for one in targets.values() if one.single):
         stopping, unreachable = runs_elsewhere(fleet, target)
@@ -66,13 +66,14 @@ def _why_not(
     homes = writer_homes(fleet, target)
     if unreachable and any(target.change(name) > 0 for name in homes):
         return (
-            f"{target.ref} has a single writer, which may still run in {', '.join(unreachable)}; that is unreachable. "
+            f"{target.ref} has a single writer, which may still run in {', '.join(unreachable)} (unreachable). "
             "Make sure that the writer is stopped, then use --override single-writer"
         )
     if stopping and any(target.replicas.at(name).current for name in homes):
         return (
-            f"{target.ref} has a single writer but runs in both {homes[0]} and {stopping[0]}; stop it in {homes[0]} and "
-            "bring its data there to return it, or leave the application out of the failback"
+            f"{target.ref} has a single writer but runs in both {homes[0]} and {stopping[0]}; "
+            f"to fail back, first stop the workload in {homes[0]} and copy its data there, or "
+            "leave the application out of the failback"
         )
     if stopping and not fleet.request.by_person:
         return f"{target.ref} has a single writer, which automation never moves; use `failover failback`"

@@ -38,7 +38,9 @@ OPENING_ROUNDS = 12
 def place_together(
     fleet: FleetView, cases: Cases, free: FreeCapacity, targets: Eligibility
 ) -> tuple[dict[ApplicationName, tuple[PlacementRequest, ...]], JointPlacement]:
-    """The cases as they were finally asked, and their placement. A deploy passes only workloads that are to run."""
+    """Places the cases, and returns them as last passed to the engine, with their placement. A deploy passes only workloads that
+    are to run.
+    """
     deploys = fleet.request.run_kind is RunKind.DEPLOY
     plans = [
         _GroupPlan(fleet, group, some, free, targets)
@@ -192,8 +194,9 @@ class _GroupPlan:
             self._open_a_first_cluster()
 
     def _looks_further(self, case: PlacementRequest, free: FreeCapacity) -> bool:
-        """Whether a further cluster may be better even if those that run the group can take all: by its group, by a rule of
-        the workload, or because they would need new nodes.
+        """Whether opening another cluster may be better although the clusters that run the group can take all replicas.
+
+        The reason may be an earlier placement group, a spread or standby rule, or the need for new nodes.
         """
         groups = {name: rule.group for name, (rule, _) in case.candidates.items()}
         running = [name for name in (*self._whole, *self._opened) if name in groups]
@@ -207,7 +210,7 @@ class _GroupPlan:
         self._unopened = [name for name in self._unopened if name not in clusters]
 
     def _open_a_first_cluster(self) -> bool:
-        """Opens the best cluster if no other would be left for the group, or for one of the application's names."""
+        """Opens the best cluster if the group, or one of the application's DNS names, would otherwise have no cluster."""
         fleet, application = self._fleet, self._group.application
         if not (self._deploys or self._ran or self._failed or self._is_unseen()):
             return False
@@ -279,14 +282,15 @@ class _GroupPlan:
         return self._lead is not None or self._open_a_first_cluster()
 
     def requests(self) -> list[PlacementRequest]:
-        """The cases as the engine is asked now."""
+        """Returns the placement requests for the next engine run."""
         notes = tuple(
-            f"{name} cannot run all of {self._group.application.name}: it has no room for {ref} beside the other workloads"
+            f"{name} cannot run all workloads of {self._group.application.name}: it has no "
+            f"free capacity for {ref} in addition to the other workloads"
             for name, ref in sorted(self._refused.items())
         )
         torn = frozenset[ClusterName]() if self._deploys else self._torn.difference(self._opened)
         notes += tuple(
-            f"{name} runs only a part of {self._group.application.name}, so its replicas do not count"
+            f"{name} runs only some workloads of {self._group.application.name}, so its replicas do not count as serving"
             for name in sorted(torn)
         )
         cases = [
@@ -351,9 +355,9 @@ class _GroupPlan:
 
 
 def _loss_without(fleet: FleetView, case: PlacementRequest, useless: frozenset[ClusterName]) -> Loss:
-    """The loss if these clusters carry nothing.
+    """Returns the loss, assuming that the `useless` clusters serve no clients.
 
-    The demand counts their ready replicas and also the replacements, so it is limited to the intended total.
+    The demand counts both their ready replicas and the replacement replicas, so it is capped at the baseline total.
     """
     found = measure_loss(fleet, case.application, case.workload, useless)
     ran = resting_of(fleet, case.application)[case.workload.ref].total

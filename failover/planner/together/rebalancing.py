@@ -95,7 +95,10 @@ def _start_group(
     name, needed = group.application.name, sum(lacking.values())
     notes = opening.notes.setdefault(name, [])
     if opening.moves + needed > moves:
-        notes.append(f"{cluster} needs {needed} replicas at once to run all of {name}; `--moves` allows more")
+        notes.append(
+            f"{cluster} needs {needed} replicas at once to run all of {name}, which would exceed "
+            "the limit on moved replicas; raise the limit with `--moves`"
+        )
         return False
     savepoint = free.savepoint()
     for workload, number in lacking.items():
@@ -103,7 +106,8 @@ def _start_group(
         if free.places(cluster, asked_by(workload, state), state.scheduling) < number:
             free.rollback(savepoint)
             notes.append(
-                f"{cluster} cannot run all of {name}: it has no room for {workload.ref} beside the other workloads"
+                f"{cluster} cannot run all workloads of {name}: it has no free capacity for "
+                f"{workload.ref} in addition to the other workloads"
             )
             return False
         free.take(cluster, asked_by(workload, state), number, state.scheduling)
