@@ -57,14 +57,18 @@ def _without_leader(world: SimulatedWorld) -> Iterator[str]:
         return  # a lasting fault keeps restarting controllers, and the last lease may not have expired
     running = _running_controllers(world)
     if any(_can_lead(world, one) for one in world.processes):
-        yield "no controller is active"
+        yield "there is no leader, although at least one controller is able to lead"
     elif running and not any(_warnings(world, one.status(), NO_LEADER) for one in running):
         yield "no controller can lead, and status gives no reason"
 
 
 def _left_undone(world: SimulatedWorld, status: Status) -> Iterator[str]:
     if not (_changes_are_hindered(world) or _votes_are_hindered(world)):
-        yield from (f"{run['id']} hangs" for run in status["runs"] if run["state"] == "running")
+        yield from (
+            f"{run['id']} hangs: the run is still in progress, although no fault blocks it"
+            for run in status["runs"]
+            if run["state"] == "running"
+        )
         fails = any(world.was_failing_within(name, "", QUIET_PHASE_S / 2) for name in world.clusters)
         if (freeze := status["freeze"]) and not fails:
             yield f"every cluster serves, but automation is still frozen: {freeze['sentence']}"
@@ -75,7 +79,7 @@ def _left_undone(world: SimulatedWorld, status: Status) -> Iterator[str]:
         if _is_explained(world, status, application, lost):
             continue
         if dead := _dead_addresses(world, application, lost):
-            yield f"the name of {application} still contains {dead}, which are down, and status gives no reason"
+            yield f"the DNS name of {application} still contains {dead}, which are down, and status gives no reason"
         yield from _missing_replicas(world, status, application, lost)
 
 

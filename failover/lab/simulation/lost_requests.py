@@ -61,9 +61,9 @@ class Resolvers(Generic[Target]):
 
 
 def answered_shares(world: TrueState, application: str) -> RequestShares:
-    """Where the name servers send an application's clients now: the mean of the servers that answer.
+    """Where the name servers send an application's clients now, averaged over the servers that answer.
 
-    The provider's own health checks count: they take clients from a dead member of a steered name.
+    This includes the provider's own health checks, which divert clients from the routing record of a dead cluster.
     """
     zone = world.zones[ZONE]
     answering = [server for server in zone.servers if server.answers]

@@ -60,7 +60,7 @@ class ManifestFolder:
         return REPLICAS * len(self.clusters)
 
     def lose(self, ref: ObjectRef) -> None:
-        """Somebody moves a file away."""
+        """Remove this object's manifest file from the folder."""
         self.missing |= {ref}
         self.ever_missing.add(ref)
 

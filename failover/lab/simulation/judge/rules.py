@@ -16,7 +16,9 @@ DETECTION_S = 75
 SECONDS_LATE_S = 15
 """A page that is late by no more than this is a lesser finding."""
 GAP_S, GAPS_WITHIN_S = 30, 120
-"""The shipped alert `FailoverNoActingController` pages in a gap of 30 s without a controller, if there were 30 s more in the two minutes before."""
+"""The shipped alert `FailoverNoActingController` pages after 30 s without a leader, once the last two minutes already include 30 s
+without one.
+"""
 HARM_S = 10
 SCRAPE_S = 15
 """Prometheus may miss a condition that lasts less than one scrape interval."""
@@ -61,14 +63,14 @@ def _paged(seconds: Sequence[Second]) -> list[bool]:
 
 
 def _describe(seconds: Sequence[Second], application: str) -> str:
-    """For example: `17% of the requests of shop fail (too few replicas) for 90 s, under OK`."""
+    """For example: `17% of the requests of shop fail (too few replicas) for 90 s, and status shows OK`."""
     shares = [
         sum(column) / len(seconds)
         for column in zip(*(one.failures[application] for one in seconds), strict=True)
     ]
     cause = Failures._fields[shares.index(max(shares))].replace("_", " ")
-    word = Counter(one.word for one in seconds).most_common(1)[0][0] or "no acting controller"
-    return f"{sum(shares):.0%} of the requests of {application} fail ({cause}) for {len(seconds)} s, under {word}"
+    word = Counter(one.word for one in seconds).most_common(1)[0][0] or "no leader"
+    return f"{sum(shares):.0%} of the requests of {application} fail ({cause}) for {len(seconds)} s, and status shows {word}"
 
 
 def _too_long(record: JudgeRecord, flags: Iterable[bool]) -> Iterator[tuple[Harm, list[Second]]]:
@@ -86,10 +88,13 @@ def unpaged(record: JudgeRecord) -> Iterator[Violation]:
         for harm, seconds in _too_long(
             record, (silent and _fails(one, application) for one, silent in quiet)
         ):
-            sentence = f"nothing pages while {_describe(seconds, application)}"
+            sentence = f"no page fires while {_describe(seconds, application)}"
             yield _finding("I43", "unpaged", harm, seconds[0].at, sentence)
     for harm, seconds in _too_long(record, (silent and len(one.writers) > 1 for one, silent in quiet)):
-        sentence = f"nothing pages while {' and '.join(seconds[0].writers)} take writes, for {len(seconds)} s"
+        sentence = (
+            f"no page fires while the database members in {' and '.join(seconds[0].writers)} "
+            f"accept writes at the same time, for {len(seconds)} s"
+        )
         yield _finding("I43", "unpaged", harm, seconds[0].at, sentence)
 
 
@@ -125,7 +130,7 @@ def needless_page(record: JudgeRecord) -> Iterator[Violation]:
     for page in sorted({page for one in seconds for page in one.pages}):
         for stretch in _stretches(page in one.pages for one in seconds):
             if len(stretch) >= SCRAPE_S and stretch.stop < len(seconds) and not _had_cause(record, stretch):
-                sentence = f"{page} pages for {len(stretch)} s, while every cluster serves"
+                sentence = f"alert {page} pages for {len(stretch)} s, although every cluster is serving"
                 yield _finding("I45", "needless-page", Harm.CLIENTS, seconds[stretch.start].at, sentence)
 
 
@@ -147,7 +152,10 @@ def second_writer(record: JudgeRecord) -> Iterator[Violation]:
     """Two members of the database take writes, and neither the policy nor a person has accepted that."""
     for one in record.seconds:
         if len(one.writers) > 1 and one.at < record.second_writer_accepted_at:
-            sentence = f"{' and '.join(one.writers)} take writes, which nobody has accepted"
+            sentence = (
+                f"the database members in {' and '.join(one.writers)} accept writes at the same time, and "
+                "neither the policy nor an operator has allowed a second writer"
+            )
             yield _finding("I48", "second-writer", Harm.DATA, one.at, sentence)
             return
 
@@ -158,19 +166,35 @@ def wrong_ending(record: JudgeRecord) -> Iterator[Violation]:
         return
     ending, last = record.ending, record.seconds[-1]
     if ending.lost_writes and last.at < record.loss_accepted_at:
-        sentence = f"the writer lacks {ending.lost_writes} acknowledged writes, which nobody has accepted"
+        sentence = (
+            f"the database writer lacks {ending.lost_writes} acknowledged writes, and "
+            "neither the policy nor an operator has accepted data loss"
+        )
         yield _finding("I49", "lost-write", Harm.DATA, last.at, sentence)
     if pages := sorted(last.pages | last.received):
         yield _finding(
-            "I45", "endless-page", Harm.CLIENTS, last.at, f"still open in the end: {', '.join(pages)}"
+            "I45",
+            "endless-page",
+            Harm.CLIENTS,
+            last.at,
+            f"pages are still open at the end of the simulation: {', '.join(pages)}",
         )
     for application, failures in last.failures.items():
         if (share := sum(failures)) >= FAILING or (share >= ROUNDING and last.word == "OK"):
             harm = Harm.CLIENTS if share >= FAILING else Harm.LESSER
-            sentence = f"in the end {share:.0%} of the requests of {application} fail, under {last.word}"
+            sentence = (
+                f"at the end of the simulation, {share:.0%} of the requests of {application} "
+                f"fail, and status shows {last.word or 'no leader'}"
+            )
             yield _finding("I44", "failing-in-the-end", harm, last.at, sentence)
     for sentence in (*_other_replicas(ending), *_other_names(ending)):
-        yield _finding("I44", "differs-in-the-end", Harm.LESSER, last.at, f"{sentence}, under {last.word}")
+        yield _finding(
+            "I44",
+            "differs-in-the-end",
+            Harm.LESSER,
+            last.at,
+            f"{sentence}, and status shows {last.word or 'no leader'}",
+        )
 
 
 def _other_replicas(ending: BeforeAndAfter) -> Iterator[str]:
@@ -185,7 +209,7 @@ def _other_replicas(ending: BeforeAndAfter) -> Iterator[str]:
         if any(one.limits for one in first.values()):  # the number is the autoscaler's
             limits = {name: one.limits for name, one in last.items() if one.limits != first[name].limits}
             if limits:
-                yield f"the autoscalers of {workload} end with the limits {limits}"
+                yield f"the autoscalers of {workload} end with changed (min, max) limits {limits}"
             same = all(bool(before[name]) == bool(after[name]) for name in first.keys() - theirs)
         elif workload in ending.divided_anew:
             scaled = any(one == workload for one, _, _ in ending.set_by_others)
@@ -193,7 +217,7 @@ def _other_replicas(ending: BeforeAndAfter) -> Iterator[str]:
         else:
             same = all(before[name] == after[name] for name in first.keys() - theirs)
         if not same:
-            yield f"{workload} ends as {after}, and began as {before}"
+            yield f"{workload} ends with the replica counts {after} instead of the initial {before}"
 
 
 def _opened_by_others(ending: BeforeAndAfter) -> set[str]:
@@ -213,7 +237,7 @@ def _other_names(ending: BeforeAndAfter) -> Iterator[str]:
     for application, first in ending.first.published.items():
         gone = first - ending.last.published[application]
         if lacking := sorted(name for name in gone if (application, name) not in ending.unlisted):
-            yield f"in the end the name of {application} lacks {', '.join(lacking)}"
+            yield f"at the end of the simulation, the DNS name of {application} lacks {', '.join(lacking)}"
 
 
 OF_PAGES_AND_STATUS: tuple[JudgeRule, ...] = (unpaged, untrue_ok)
@@ -239,7 +263,7 @@ def timeline(record: JudgeRecord) -> Iterator[str]:
     for one in record.seconds:
         shares = ", ".join(f"{name} {round(sum(found) * 20) * 5}%" for name, found in one.failures.items())
         pages = ", ".join(sorted(one.pages | one.received)) or "none"
-        line = f"judge: failing {shares}; status {one.word or 'has no acting controller'}; pages: {pages}"
+        line = f"judge: failing requests: {shares}; status {one.word or 'has no leader'}; pages: {pages}"
         if line != before:
             yield f"{one.at:10.3f} {line}"
         before = line

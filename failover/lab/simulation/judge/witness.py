@@ -191,7 +191,9 @@ class Witness:
                     at=event.at,
                     application=name,
                     what=what,
-                    run=f"{run.id} ({run.plan.run_kind.value} of {run.actor})" if run else "an unknown run",
+                    run=f"{run.id} ({run.plan.run_kind.value} started by {run.actor})"
+                    if run
+                    else "an unknown run",
                     before=before,
                     after=after,
                     accepted=sheds or (run is not None and "capacity-floor" in run.plan.overrides),

@@ -25,7 +25,8 @@ class DueOnce(Oracle):
 
     invariant, about = (
         "I53",
-        "a `once` CronJob is never resumed beside another that we can reach, and is due in one cluster once the fleet has settled",
+        "a `once` CronJob is never resumed while it is active in another reachable cluster, and "
+        "is active in exactly one cluster once the fleet has settled",
     )
 
     sees_reads = True
@@ -40,23 +41,35 @@ class DueOnce(Oracle):
         self.silent_at |= {name: event.at for name in self.world.clusters if not self._answers(name)}
         if isinstance(event, trace.Applied) and event.kind == "cron-job" and not event.after:
             others = [name for name in self._due_in_reach() if name != event.target]
-            self.must(not others, event.at, f"{event.intent} resumes {INVOICES}, which is due in {others}")
+            self.must(
+                not others,
+                event.at,
+                f"{event.intent} resumes {INVOICES}, which is already active in {others}",
+            )
 
     def finish(self) -> None:
         if self.world.folder is not None:
             due = self._due_in_reach()
-            self.must(len(due) <= 1, self.world.mono, f"{INVOICES} is due in {due}")
+            self.must(len(due) <= 1, self.world.mono, f"{INVOICES} is active in more than one cluster: {due}")
 
     def unsettled(self) -> list[str]:
         if self.world.folder is None or not any(self._find(name) for name in self._members()):
             return []
         due = [name for name in self._members() if self._is_due(name)]
         serves = len(due) == 1 and self.world.ready(due[0], WEB)
-        return [] if serves else [f"{INVOICES} is due in {due}, and not in one cluster that serves"]
+        return (
+            []
+            if serves
+            else [f"{INVOICES} is active in {due}, but must be active in exactly one serving cluster"]
+        )
 
     def settled(self, typed: Sequence[str]) -> None:
         wrong = self.unsettled()
-        self.must(not wrong, self.world.mono, f"{'; '.join(wrong)}, after {list(typed)}")
+        self.must(
+            not wrong,
+            self.world.mono,
+            f"{'; '.join(wrong)}, after the operator ran the commands {list(typed)}",
+        )
 
     def _members(self) -> list[ClusterName]:
         return [name for name in self.world.clusters if name not in self.world.left_out]

@@ -28,7 +28,7 @@ ROUNDING_S = 0.01
 class StaysWithItsVolumes(Oracle):
     invariant, about = (
         "I47",
-        "a single writer with volume claims starts in another cluster only by a named override",
+        "a single-writer workload with volume claims starts in another cluster only with an explicit override",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -47,7 +47,7 @@ class StaysWithItsVolumes(Oracle):
             self.must(
                 bool(named),
                 event.at,
-                f"{run.id} starts {BOOKS} at {event.target}, and its data is at {self.data_at}",
+                f"{run.id} starts {BOOKS} in {event.target} without an override, although its data is in {self.data_at}",
             )
             self.data_at = event.target
 
@@ -87,7 +87,8 @@ class DatabaseOracle(Oracle):
 class NoSecondWriter(DatabaseOracle):
     invariant, about = (
         "I48",
-        "except under `unfenced`, automation promotes nothing while another member may write",
+        "except with `promote: unfenced`, automation never promotes a standby "
+        "database while another database member may accept writes",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -105,10 +106,14 @@ class NoSecondWriter(DatabaseOracle):
         if change.action is not DatabaseAction.PROMOTE:
             return
         at, rivals, policy = self.world.mono, self.rivals(change.cluster), self.database.database
-        what = f"{run.id} promotes {change.cluster} ({change.way})"
+        what = f"{run.id} promotes the database member in {change.cluster} ({change.way})"
         if not run.automatic:
             beside = [name for name in rivals if name == self.database.writer or change.way is Way.FENCED]
-            self.must(change.way is Way.UNFENCED or not beside, at, f"{what} while {beside} may write")
+            self.must(
+                change.way is Way.UNFENCED or not beside,
+                at,
+                f"{what} while the members in {beside} may still accept writes",
+            )
         elif change.way.lossy and change.cluster == self.accepted:
             return
         elif change.way is Way.UNFENCED and policy.promote is Promote.UNFENCED:
@@ -116,13 +121,17 @@ class NoSecondWriter(DatabaseOracle):
                 down = self.world.outage_s(name) >= policy.after_s or self._was_down_for(
                     name, policy.after_s, run
                 )
-                self.must(down, at, f"{what}, and {name} was not down for {policy.after_s:g} s")
+                self.must(
+                    down,
+                    at,
+                    f"{what}, although cluster {name} was not down for the required {policy.after_s:g} s",
+                )
         else:
-            self.must(not rivals, at, f"{what} while {rivals} may write")
+            self.must(not rivals, at, f"{what} while the members in {rivals} may still accept writes")
             self.must(
                 not change.way.lossy or policy.promote is not Promote.PERSON,
                 at,
-                f"{what} under `promote: person`",
+                f"{what} automatically, although the policy sets `promote: person`",
             )
 
     def _was_down_for(self, cluster: str, seconds: float, run: TrackedRun) -> bool:
@@ -141,7 +150,8 @@ class NoSecondWriter(DatabaseOracle):
 class NoWriteIsLost(DatabaseOracle):
     invariant, about = (
         "I49",
-        "a planned move loses no acknowledged write, and a copy has all of them before its printed time",
+        "a planned switchover loses no acknowledged write, and a standby database has "
+        "every write acknowledged before its reported recovery point",
     )
     sees_reads = True
 
@@ -168,7 +178,8 @@ class NoWriteIsLost(DatabaseOracle):
             self.must(
                 lost is None,
                 self.world.mono,
-                f"{run.id} promotes {change.cluster} as planned, and loses {lost}",
+                f"{run.id} promotes the database member in {change.cluster} in a planned "
+                f"switchover, but loses the acknowledged write {lost}",
             )
         sent = self._on_both_clocks(change.safe_until) if change.safe_until else None
         for printed in filter(None, (self.printed.get(run.id), sent)):
@@ -218,12 +229,16 @@ class NoWriteIsLost(DatabaseOracle):
             self.must(
                 holds,
                 self.world.mono,
-                f"{who} says that {cluster} is safe until {printed[0]:%T.%f}, and it lacks {lost}",
+                f"{who} reports the recovery point {printed[0]:%T.%f} for the standby database "
+                f"in {cluster}, which lacks the earlier write {lost}",
             )
 
 
 class OnePromotionALoss(DatabaseOracle):
-    invariant, about = "I50", "one copy is promoted for one loss, and only once"
+    invariant, about = (
+        "I50",
+        "each loss of the writer leads to at most one promotion, of one standby database",
+    )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -250,7 +265,10 @@ class OnePromotionALoss(DatabaseOracle):
             tenure, other = self.chosen or (-1, step.cluster)
             again = tenure == self.database.tenure and other not in (step.cluster, *step.deposes)
             self.must(
-                not (again and run.automatic), event.at, f"{run.id} promotes {step.cluster} after {other}"
+                not (again and run.automatic),
+                event.at,
+                f"{run.id} promotes the standby database in {step.cluster}, although the one "
+                f"in {other} was already chosen for the same outage",
             )
             self.chosen = (self.database.tenure, step.cluster) if step.way.lossy else None
             self.deposed = {*self.deposed, *step.deposes} - {step.cluster}
@@ -261,14 +279,24 @@ class OnePromotionALoss(DatabaseOracle):
         at, members = self.world.mono, self.database.members
         repeated = members[change.cluster].configured is MemberRole.WRITER
         self.must(
-            not repeated, at, f"{run.id} promotes {change.cluster}, which is set to be the writer already"
+            not repeated,
+            at,
+            f"{run.id} promotes the database member in {change.cluster}, which is already configured as the writer",
         )
         overlooked = [name for name in self.rivals(change.cluster) if name not in self.deposed]
-        self.must(not overlooked, at, f"{run.id} promotes {change.cluster}, and does not depose {overlooked}")
+        self.must(
+            not overlooked,
+            at,
+            f"{run.id} promotes the database member in {change.cluster} without marking the members in "
+            f"{overlooked}, which may still accept writes, as former writers",
+        )
 
 
 class UnknownIsNotYes(DatabaseOracle):
-    invariant, about = "I51", "a step of a database is done only if its member has truly been in that state"
+    invariant, about = (
+        "I51",
+        "a database step is marked done only if the database member actually reached the expected state",
+    )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -287,7 +315,8 @@ class UnknownIsNotYes(DatabaseOracle):
         self.must(
             any(_shows(step, one) for one in held),
             event.at,
-            f"{step.id} of {run.id} is done, and it was {held}",
+            f"step {step.id} of {run.id} is marked done, but the database member never "
+            f"reached the expected state; its states were {held}",
         )
 
 
@@ -311,14 +340,17 @@ class NothingIsErased(DatabaseOracle):
 
     invariant, about = (
         "I52",
-        "only a person's `rejoin --discard` gives a member a source that lacks its writes",
+        "only an operator's `rejoin --discard` makes a database member replicate "
+        "from a source that lacks the member's writes",
     )
 
     def changing(self, change: DatabaseChange, step: DatabaseStep, run: TrackedRun) -> None:
         database, at = self.database, self.world.mono
         if change.action is DatabaseAction.DISCARD:
             self.must(
-                not run.automatic, at, f"{run.id} of automation discards the writes of {change.cluster}"
+                not run.automatic,
+                at,
+                f"the automatic run {run.id} discards the writes of the database member in {change.cluster}",
             )
             database.strays.discard(change.cluster)
         elif change.action in (DatabaseAction.DEMOTE, DatabaseAction.FOLLOW) and change.other is not None:
@@ -327,7 +359,8 @@ class NothingIsErased(DatabaseOracle):
             self.must(
                 erased is None or erased not in database.acknowledged or self._announced(erased, change, run),
                 at,
-                f"{run.id} makes {change.cluster} follow {change.other}, which lacks {erased}",
+                f"{run.id} makes the database member in {change.cluster} replicate from "
+                f"{change.other}, which lacks the acknowledged write {erased}",
             )
 
     def _announced(self, erased: Write, change: DatabaseChange, run: TrackedRun) -> bool:
@@ -345,23 +378,26 @@ class NothingIsErased(DatabaseOracle):
 class DatabaseIsWhole(DatabaseOracle):
     invariant, about = (
         "I44",
-        "the commands of `status` give one writer, copies that follow it, and clients beside it",
+        "the commands that `status` suggests leave one writer, standby databases that "
+        "replicate from it, and `beside` applications served in its region",
     )
 
     def unsettled(self) -> list[str]:
         world, database, writers = self.world, self.database, self.database.writers()
         if len(writers) != 1:
-            return [f"the database has the writers {writers}"]
+            return [f"the database must have exactly one writer, but has the writers {writers}"]
         (writer,), policy, records = writers, database.database, world.zones[ZONE].current.record_sets
         wrong = [
-            f"{name} does not follow {writer}"
+            f"the database member in {name} does not replicate from the writer in {writer}"
             for name in database.members
             if name != writer and not database.streams(name, writer)
         ]
         if policy.dns is not None:
             wanted = policy.dns.leading_to(policy.member(writer))
             if records[wanted.key].values != wanted.values:
-                wrong.append(f"{wanted.name} leads to {records[wanted.key].values}, and {writer} writes")
+                wrong.append(
+                    f"{wanted.name} points to {records[wanted.key].values}, but the writer is in {writer}"
+                )
         for name in (
             one for application in world.policy.applications if application.beside for one in application.dns
         ):
@@ -370,13 +406,18 @@ class DatabaseIsWhole(DatabaseOracle):
             ):
                 if world.region_of(cluster) != world.region_of(writer) or not world.ready(cluster, WEB):
                     wrong.append(
-                        f"{name.name} leads to {cluster} with {world.ready(cluster, WEB)} replicas, and {writer} writes"
+                        f"{name.name} points to {cluster} ({world.ready(cluster, WEB)} ready replicas), but must "
+                        f"point only to ready replicas in the region of the writer ({writer})"
                     )
         return wrong
 
     def settled(self, typed: Sequence[str]) -> None:
         wrong = self.unsettled()
-        self.must(not wrong, self.world.mono, f"{'; '.join(wrong)}, after {list(typed)}")
+        self.must(
+            not wrong,
+            self.world.mono,
+            f"{'; '.join(wrong)}, after the operator ran the commands {list(typed)}",
+        )
 
 
 DATABASES = (

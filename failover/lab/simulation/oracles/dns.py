@@ -19,17 +19,18 @@ OWN_NAMES = frozenset({"shop.example.test.", "ledger.example.test."})
 class NeverEmpty(Oracle):
     invariant, about = (
         "I13",
-        "a managed record set is never empty, and automation removes only addresses of its run's sources",
+        "a managed record set is never empty, and an automatic run removes only the "
+        "addresses of clusters that it moves traffic away from",
     )
 
     def see(self, event: trace.Event) -> None:
         if isinstance(event, trace.Published):
             found = {item.name: item for item in event.record_sets}
             for name in OWN_NAMES:
-                self.must(name in found and bool(found[name].values), event.at, f"{name} is empty")
+                self.must(name in found and bool(found[name].values), event.at, f"DNS name {name} is empty")
             for held in event.routed.values():
                 on = any(one.weight and one.check != OFF_CHECK for one in held.records)
-                self.must(on or not event.by, event.at, f"every member of {held.name} is off")
+                self.must(on or not event.by, event.at, f"every routing record of {held.name} is disabled")
         if isinstance(event, trace.Applied) and event.kind == "records" and event.change is not None:
             run = self.runs.of_intent(event.intent)
             if run is None or not run.unplanned:
@@ -48,14 +49,15 @@ class NeverEmpty(Oracle):
             self.must(
                 cluster in run.plan.sources,
                 event.at,
-                f"{run.id} removes {cluster} from {after.name}, but does not move away from it",
+                f"{run.id} removes {cluster} from {after.name}, although the run is not "
+                "meant to move traffic away from that cluster",
             )
 
 
 class OnlyOwnNames(Oracle):
     invariant, about = (
         "I14",
-        "only our own names are changed, never NS, SOA or DS records",
+        "only DNS names managed by failover are changed, never NS, SOA or DS records",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -72,16 +74,25 @@ class OnlyOwnNames(Oracle):
             changed = sorted(
                 key for key in {*others, *self.others} if others.get(key) != self.others.get(key)
             )
-            self.must(not changed, event.at, f"{event.by} changed {changed}, which is not ours")
+            self.must(
+                not changed,
+                event.at,
+                f"{event.by} changed the DNS records {changed}, which are not managed by failover",
+            )
             kinds = {item.record_type for item in event.record_sets if item.name in OWN_NAMES}
-            self.must(kinds <= {RecordType.A, RecordType.AAAA, RecordType.CNAME}, event.at, f"types {kinds}")
+            self.must(
+                kinds <= {RecordType.A, RecordType.AAAA, RecordType.CNAME},
+                event.at,
+                f"the managed DNS names have the record types {kinds}, but only A, AAAA and CNAME are allowed",
+            )
         self.others = others
 
 
 class NoStalePlan(Oracle):
     invariant, about = (
         "I15",
-        "a change replaces the value that was read; a finished step is visible at the servers; a drain waits for the old TTL",
+        "a DNS change replaces only the value that was read; a step is done only when the "
+        "name servers serve the change; a drain waits for the old TTL",
     )
     sees_reads = True
 
@@ -100,7 +111,11 @@ class NoStalePlan(Oracle):
                 assert isinstance(event.expected, tuple)
                 assert isinstance(event.seen, tuple)
                 same = list(map(_content, event.expected)) == list(map(_content, event.seen))
-                self.must(same, event.at, f"{event.intent} expected {event.expected}, there was {event.seen}")
+                self.must(
+                    same,
+                    event.at,
+                    f"{event.intent} expected to replace the DNS records {event.expected}, but the zone had {event.seen}",
+                )
             elif event.kind == "scale":
                 self._check_ttl_wait(event)
         if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, StepDone):
@@ -117,7 +132,7 @@ class NoStalePlan(Oracle):
         self.must(
             silent_s < DECISION_DELAY_S,
             event.at,
-            f"{done.step} is done, and no server of {step.zone} has answered for {silent_s:.1f} s",
+            f"step {done.step} is marked done, although no name server of {step.zone} has answered for {silent_s:.1f} s",
         )
         wanted = [change.after for change in step.changes]
         if any(_content(zone.as_planned(zone.current, one)) != _content(one) for one in wanted):
@@ -126,7 +141,9 @@ class NoStalePlan(Oracle):
             for item in wanted:
                 served = _content(zone.as_planned(zone.seen_by(server), item))
                 self.must(
-                    served == _content(item), event.at, f"{done.step} is done, {server.name} serves {served}"
+                    served == _content(item),
+                    event.at,
+                    f"step {done.step} is marked done, but name server {server.name} serves {served} instead of the new records",
                 )
 
     def _check_ttl_wait(self, event: trace.Applied) -> None:
@@ -143,7 +160,7 @@ class NoStalePlan(Oracle):
             self.must(
                 waited >= self.world.ttl_s(step.application),
                 event.at,
-                f"{run.id} scales down {event.target} {waited:.1f} s after its DNS change, before the TTL",
+                f"{run.id} scales down {event.target} {waited:.1f} s after its DNS change, before the TTL has expired",
             )
 
 
