@@ -20,7 +20,7 @@ MEDDLING = ("edits", "manifests", "members", "people", "rebuilding", "workloads"
 class DrillsEndAtHome(Oracle):
     """Compares replicas, DNS records and the writer before and after a drill, unless something else may have changed them."""
 
-    invariant, about = "I54", "every drill ends with the fleet as it was before, or pages"
+    invariant, about = "I54", "every drill either restores the fleet to its previous state or triggers a page"
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -44,7 +44,11 @@ class DrillsEndAtHome(Oracle):
         if isinstance(entry, DrillBegan) and not self.meddling:
             self.before[entry.id] = self._fleet()
         elif isinstance(entry, RunOpened) and entry.actor.startswith(DRILL_PREFIX):
-            self.must(not entry.plan.overrides, event.at, f"{entry.actor} overrides {entry.plan.overrides}")
+            self.must(
+                not entry.plan.overrides,
+                event.at,
+                f"{entry.actor} overrides the guards {entry.plan.overrides}, which a drill must never do",
+            )
         elif isinstance(entry, RunOpened):
             self.before.clear()
         elif isinstance(entry, DrillEnded):
@@ -53,7 +57,9 @@ class DrillsEndAtHome(Oracle):
     def _check_end(self, ended: DrillEnded, at: float) -> None:
         before = self.before.pop(ended.id, None)
         self.must(
-            ended.home or ended.outcome is DrillOutcome.FAILED, at, f"{ended.id} is {ended.outcome}, and away"
+            ended.home or ended.outcome is DrillOutcome.FAILED,
+            at,
+            f"drill {ended.id} did not fail back, but its outcome is {ended.outcome} instead of failed",
         )
         found = self._fleet().items() if before is not None and ended.runs else ()
         changed = {key: (was, now) for key, now in found if now != (was := (before or {}).get(key))}
@@ -61,7 +67,9 @@ class DrillsEndAtHome(Oracle):
             self.stranded, self.left = ended, bool(changed)
         elif found:
             self.must(
-                not changed, at, f"{ended.id} ends {ended.outcome} without a page, and has changed {changed}"
+                not changed,
+                at,
+                f"drill {ended.id} ended as {ended.outcome} without a page, but left these changes (before, after): {changed}",
             )
 
     def _check_page(self, ended: DrillEnded, at: float) -> None:
@@ -75,7 +83,9 @@ class DrillsEndAtHome(Oracle):
         conditions = conditions_of(controller.status(), self.world.clock.now().wall.timestamp())
         pages = any(one.code == "drill-away" and one.severity is Severity.PAGE for one in conditions)
         away = any(one.run in ended.runs for one in controller.context.history.displacements)
-        self.must(pages or not (away or self.left), at, f"{ended.id} cannot get home, and pages nobody")
+        self.must(
+            pages or not (away or self.left), at, f"drill {ended.id} could not fail back, and no page fired"
+        )
 
     def _fleet(self) -> dict[str, object]:
         world = self.world
@@ -95,4 +105,8 @@ class DrillsEndAtHome(Oracle):
 
     def settled(self, typed: Sequence[str]) -> None:
         if self.world.policy.drills:
-            self.must(not self.unsettled(), self.world.mono, f"a drill never ends, after {list(typed)}")
+            self.must(
+                not self.unsettled(),
+                self.world.mono,
+                f"a drill is still running at the end of the simulation, after the operator ran the commands {list(typed)}",
+            )

@@ -97,7 +97,8 @@ class NoDataIsNotDown(EvidenceOracle):
             self.must(
                 len(seen) >= quorum,
                 event.at,
-                f"{run.id} declares {cluster} {application} down: only {seen} saw it fail recently, {quorum} are needed",
+                f"{run.id} declares {cluster} {application} down: only the vantages {seen} saw "
+                f"it fail recently, but a quorum of {quorum} is required",
             )
 
     def _saw_failure(self, found: trace.ObservationReceived | None, at: float) -> bool:
@@ -113,7 +114,7 @@ class EvidenceIsFresh(EvidenceOracle):
     INTERMITTENT_S = 150.0
     invariant, about = (
         "I2",
-        "every automatic intent cites existing observations that are younger than the limit",
+        "every automatic change cites probe results that exist and have not expired",
     )
     WRITE_DELAY_S = 1.0
     """An intent may reach the disk this many seconds after its controller was thawed, though decided before."""
@@ -131,7 +132,7 @@ class EvidenceIsFresh(EvidenceOracle):
             self.must(
                 self._fresh_vantages(*self.late_intents[event.intent], event.at) >= self.quorum,
                 event.at,
-                f"{event.intent} was sent on evidence that grew old while its controller slept or crashed",
+                f"{event.intent} was sent based on probe results that expired while its controller was frozen or had crashed",
             )
         if not isinstance(event, trace.Journaled) or not isinstance(event.entry.entry, IntentRecorded):
             return
@@ -153,7 +154,8 @@ class EvidenceIsFresh(EvidenceOracle):
         self.must(
             fresh >= self.quorum,
             event.at,
-            f"{intent.id} cites fresh observations of {fresh} vantages, {self.quorum} are needed: {intent.evidence[:3]}",
+            f"{intent.id} cites fresh probe results from only {fresh} vantages, but a quorum "
+            f"of {self.quorum} is required: {intent.evidence[:3]}",
         )
 
     def _fresh_vantages(self, intent: Intent, run: TrackedRun, at: float) -> int:
@@ -173,7 +175,11 @@ class EvidenceIsFresh(EvidenceOracle):
 
 
 class QuorumWithoutDissent(EvidenceOracle):
-    invariant, about = "I3", "a quorum of configured vantages saw the failure, and no fresh vote says up"
+    invariant, about = (
+        "I3",
+        "a cluster is declared down only if a quorum of configured vantages saw "
+        "the failure and no vantage has a fresh vote for up",
+    )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -215,9 +221,13 @@ class QuorumWithoutDissent(EvidenceOracle):
             self.must(
                 len(down) >= quorum,
                 event.at,
-                f"{run.id} declares {cluster} {application} down on the votes of {down} alone",
+                f"{run.id} declares {cluster} {application} down without a quorum: only the vantages {down} vote down",
             )
-            self.must(not up, event.at, f"{run.id} declares {cluster} {application} down, which {up} see up")
+            self.must(
+                not up,
+                event.at,
+                f"{run.id} declares {cluster} {application} down, although the vantages {up} vote up",
+            )
 
 
 class MayLookDead(EvidenceOracle):
@@ -277,7 +287,7 @@ class NeverEvacuateWhatServes(MayLookDead):
             self.must(
                 failed or self.looked_dead_within(cluster, event.at, timing.interval_s + timing.timeout_s),
                 event.at,
-                f"{run.id} ({run.plan.run_kind}) moves away from {cluster} {application}, which serves",
+                f"{run.id} ({run.plan.run_kind}) moves traffic away from {cluster} {application}, which is still serving",
             )
             verdict = dict(run.plan.verdicts).get(ClusterName(cluster))
             if run.plan.run_kind is RunKind.EVACUATION and verdict is not None:
@@ -293,7 +303,10 @@ class NeverRemoveWhatIsBack(MayLookDead):
     so `intermittent.py` checks its removal instead.
     """
 
-    invariant, about = "I13", "the first record change of automation removes no address that serves again"
+    invariant, about = (
+        "I13",
+        "the first DNS change of an automatic run never removes the address of a cluster that has recovered",
+    )
 
     def see(self, event: trace.Event) -> None:
         super().see(event)
@@ -311,7 +324,7 @@ class NeverRemoveWhatIsBack(MayLookDead):
                 cluster = self.world.cluster_at(value)
                 if cluster is not None:
                     self._check_removal(
-                        event, f"{run.id} takes {cluster} out of {item.after.name}", cluster, change
+                        event, f"{run.id} changes {item.after.name} to remove {cluster}", cluster, change
                     )
 
     def _check_removal(self, event: trace.Event, what: str, cluster: str, change: ZoneChange) -> None:
@@ -327,7 +340,7 @@ class NeverRemoveWhatIsBack(MayLookDead):
         self.must(
             gone or self.looked_dead_within(cluster, event.at, window),
             event.at,
-            f"{what}, which has served for at least {window:.1f} s; the latest probes of {names} failed",
+            f"{what}, which has been serving for at least {window:.1f} s; vantages whose latest probe failed: {names}",
         )
 
     def _saw_failure(self, event: trace.Event, vantage: str, cluster: str, change: ZoneChange) -> bool:
@@ -364,7 +377,10 @@ class AHeartThatBeatsIsNotDown(EvidenceOracle):
 
 
 class LocalFaultsAreNotRegionFaults(EvidenceOracle):
-    invariant, about = "I5", "a vantage's own fault is never evidence"
+    invariant, about = (
+        "I5",
+        "a probe that fails because of the vantage itself never counts as evidence of an outage",
+    )
 
     def see(self, event: trace.Event) -> None:
         if not isinstance(event, trace.Journaled) or not isinstance(event.entry.entry, IntentRecorded):
@@ -379,7 +395,7 @@ class LocalFaultsAreNotRegionFaults(EvidenceOracle):
                 self.must(
                     found.observation.outcome in FAILURES and found.actual is not Outcome.LOCAL,
                     event.at,
-                    f"{intent.id} cites {text}, which is the vantage's own fault",
+                    f"{intent.id} cites the probe result {text} as evidence of an outage, but that result is the vantage's own fault",
                 )
 
 

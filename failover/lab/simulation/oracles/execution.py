@@ -30,7 +30,7 @@ from .unfinished_runs import may_stay_open
 class IntentBeforeEffect(Oracle):
     invariant, about = (
         "I16",
-        "every applied change has an intent in the journal, safe on disk",
+        "every change is durably recorded in the journal before it is applied",
     )
 
     def see(self, event: trace.Event) -> None:
@@ -39,7 +39,7 @@ class IntentBeforeEffect(Oracle):
             self.must(
                 known and event.durable,
                 event.at,
-                f"{event.target} took {event.intent or '?'} without an intent on disk",
+                f"{event.target} accepted the change {event.intent or '?'}, which was not durably recorded in the journal first",
             )
 
 
@@ -57,7 +57,7 @@ def _last_scales(steps: Iterable[Step]) -> Iterable[ScaleStep]:
 class CrashAnywhere(Oracle):
     invariant, about = (
         "I17",
-        "a finished run leaves what its plan says, and did each step once, also after a crash",
+        "a finished run has reached its planned state and executed each step once, even after a crash",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -80,7 +80,11 @@ class CrashAnywhere(Oracle):
             if isinstance(event.entry.entry, IntentRecorded):
                 begun = event.entry.entry.intent.step
                 again = (event.entry.run, begun) in self.done
-                self.must(not again, event.at, f"{event.entry.run} starts {begun} again, which is done")
+                self.must(
+                    not again,
+                    event.at,
+                    f"{event.entry.run} starts step {begun} again, although the step is already done",
+                )
             self._apply_entry(event.entry)
         if isinstance(event, trace.Applied) and event.kind == "scale" and isinstance(event.after, int):
             self._note_scale(event, event.after)
@@ -98,7 +102,8 @@ class CrashAnywhere(Oracle):
             self.must(
                 written == step.after or at < run.at or stands,
                 event.at,
-                f"{event.entry.run} is done: {step.workload} at {step.cluster} was set to {written}, not {step.after}",
+                f"{event.entry.run} is marked done, but {step.workload} in {step.cluster} was "
+                f"set to {written} replicas, not the planned {step.after}",
             )
 
     def _note_scale(self, event: trace.Applied, after: int) -> None:
@@ -121,14 +126,18 @@ class CrashAnywhere(Oracle):
 
 
 class Preconditioned(Oracle):
-    invariant, about = "I18", "changes are absolute, and replace the value that was read"
+    invariant, about = (
+        "I18",
+        "a scale change sets an absolute replica count, and applies only if the count has not changed since it was read",
+    )
 
     def see(self, event: trace.Event) -> None:
         if isinstance(event, trace.Applied) and event.kind == "scale":
             self.must(
                 event.expected == event.seen,
                 event.at,
-                f"{event.intent} replaced {event.seen} of {event.workload} at {event.target}, but had read {event.expected}",
+                f"{event.intent} overwrote the replica count {event.seen} of {event.workload} "
+                f"in {event.target}, but had read {event.expected}",
             )
 
 
@@ -167,14 +176,16 @@ class UnknownIsNotFailed(Oracle):
     def _check_read_back(self, at: float, run: str, step: str, what: str) -> None:
         found = self.unknown.get((run, step))
         if found is not None:
-            self.must(found[1], at, f"{what} without a new reading of {found[0]}")
+            self.must(
+                found[1], at, f"{what} after an unknown outcome, without reading {found[0]} again first"
+            )
             self.unknown.pop((run, step), None)
 
 
 class NoJournalNoAction(Oracle):
     invariant, about = (
         "I20",
-        "while the store takes no writes, only changes that are already journaled are sent",
+        "while the store cannot be written, only changes that are already journaled are sent",
     )
     sees_reads = True
 
@@ -214,7 +225,11 @@ class UnfinishedIsNotFinished(Oracle):
             return
         wanted = {step.id for step in run.plan.steps if step.kind in ("scale", "change-records")}
         missing = sorted(wanted - self.done.get(run.id, set()))
-        self.must(not missing, event.at, f"{run.id} is done without {missing[:3]}")
+        self.must(
+            not missing,
+            event.at,
+            f"{run.id} is marked done, but has unfinished steps, including {missing[:3]}",
+        )
 
     def _check_scale(self, event: trace.Journaled, step: ScaleStep) -> None:
         """Check that a finished scale step's replica count was reached in the cluster, or that someone scaled further.
@@ -241,7 +256,8 @@ class UnfinishedIsNotFinished(Oracle):
         self.must(
             step.after in history or beyond,
             event.at,
-            f"{step.id} is done: {step.after} of {step.workload} at {step.cluster}, where {sorted(history)} stood",
+            f"step {step.id} is marked done, but {step.workload} in {step.cluster} was not scaled to "
+            f"{step.after}; its recent replica counts were {sorted(history)}",
         )
 
     def _check_records(self, event: trace.Journaled, step: ChangeRecordsStep) -> None:
@@ -250,20 +266,22 @@ class UnfinishedIsNotFinished(Oracle):
         for change in step.changes:
             history = any(_is_made(change, zone.as_planned(item, change.after)) for item in lately)
             self.must(
-                history, event.at, f"{step.id} is done, and {change.after.name} was not {change.after.values}"
+                history,
+                event.at,
+                f"step {step.id} is marked done, but {change.after.name} did not have the planned values {change.after.values}",
             )
 
     def finish(self) -> None:
         for run in self.runs.by_id.values():
             self.checked += 1
             if not run.closed and not may_stay_open(self.world, run.id):
-                self.violated(self.world.mono, f"{run.id} neither ended nor gives a reason for waiting")
+                self.violated(self.world.mono, f"{run.id} has not ended, and reports no reason for waiting")
 
 
 class OneActingEpoch(Oracle):
     invariant, about = (
         "I22",
-        "no target accepts a change from an older epoch, or from after the lease",
+        "no target accepts a change from an older leader epoch, or a change sent after the leader's lease expired",
     )
 
     DELIVERY_MAX_S = 3.0
@@ -283,7 +301,8 @@ class OneActingEpoch(Oracle):
         self.must(
             event.epoch >= self.highest.get(key, 0),
             event.at,
-            f"{event.target} took epoch {event.epoch} after {self.highest.get(key, 0)}",
+            f"{event.target} accepted a change from leader epoch {event.epoch} after a "
+            f"change from the newer epoch {self.highest.get(key, 0)}",
         )
         late = event.at - event.leased_until
         self.must(
@@ -308,14 +327,15 @@ class ReturnDeletesNothing(Oracle):
             self.must(
                 event.target not in run.plan.sources,
                 event.at,
-                f"{run.id} changes {event.workload} in {event.target}, which it moves away from",
+                f"{run.id} scales {event.workload} in {event.target}, but must not change "
+                "workloads in a cluster that it moves traffic away from",
             )
 
 
 class DoubtWaits(Oracle):
     invariant, about = (
         "I28",
-        "when a restored database is older than what vantages or fences show, automation waits for a person",
+        "when vantages or fences show that a restored store is out of date, automation waits for an operator",
     )
     sees_reads = True
 
@@ -343,7 +363,8 @@ class DoubtWaits(Oracle):
             self.must(
                 not automatic,
                 event.at,
-                f"{event.intent} of automation was applied after the journal was restored",
+                f"the automatic change {event.intent} was applied after the journal was "
+                "restored, before an operator resumed automation",
             )
 
     def _highest_fence(self) -> int:
@@ -373,15 +394,21 @@ class OneRecordAChange(Oracle):
             intent = event.entry.entry.intent
             self.must(self.told[name] == 1, event.at, f"{name} was journaled {self.told[name]} times")
             self.must(
-                bool(intent.actor and intent.evidence and intent.rules), event.at, f"{name} gives no reason"
+                bool(intent.actor and intent.evidence and intent.rules),
+                event.at,
+                f"the journaled change {name} is missing its actor, evidence or checked rules",
             )
             if isinstance(intent.change, ScaleChange):
-                self.must(bool(intent.change.resource_version), event.at, f"{name} carries no precondition")
+                self.must(
+                    bool(intent.change.resource_version),
+                    event.at,
+                    f"the scale change {name} has no resourceVersion precondition",
+                )
 
     def finish(self) -> None:
         lines = tuple(line_of(entry) for entry in self.world.disk.journal)
         fault = verify(lines, first_previous=genesis(self.world.disk.install_id))
-        self.must(fault is None, self.world.mono, f"the chain breaks: {fault}")
+        self.must(fault is None, self.world.mono, f"the journal's hash chain is broken: {fault}")
 
 
 def _is_made(change: RecordChange, found: RecordSet | None) -> bool:

@@ -50,7 +50,7 @@ class NoClientsToFailingClusters(Oracle):
             self.must(
                 sum(harmed.values()) <= spared,
                 event.at,
-                f"{run.id} sends more clients of {item.after.name} to {', '.join(harmed)}, where they fail",
+                f"{run.id} sends more clients of {item.after.name} to {', '.join(harmed)}, where their requests fail",
             )
 
     def _is_bound(self, run: TrackedRun, application: str) -> bool:

@@ -60,11 +60,12 @@ class CorrelatedFreezes(EvidenceOracle):
         known = self._moved_away()
         at_once = self._failed_at_once({region: at for region, at in gone.items() if region not in known})
         limit = correlated_limit(self.world)
-        what = "begins" if isinstance(entry, RunOpened) else "goes on"
+        what = "begins" if isinstance(entry, RunOpened) else "continues"
         self.must(
             len(at_once) <= limit,
             event.at,
-            f"{run.id} {what} while {sorted(at_once)} are dead, limit {limit}",
+            f"{run.id} {what} although automation should be frozen: the regions "
+            f"{sorted(at_once)} failed at the same time, and the limit is {limit}",
         )
 
     def _failed_at_once(self, begun: Mapping[str, float]) -> set[str]:
@@ -158,7 +159,8 @@ class CorrelatedFreezes(EvidenceOracle):
 class WarmUpFirst(EvidenceOracle):
     invariant, about = (
         "I7",
-        "after a start, a change of leader, a clock jump or the end of a freeze, the detectors warm up first",
+        "after a controller start, a change of leader, a clock jump or the end of "
+        "a freeze, automation waits for new probe results",
     )
     sees_reads = True
 
@@ -228,7 +230,8 @@ class WarmUpFirst(EvidenceOracle):
         self.must(
             ready >= self.quorum,
             event.at,
-            f"{run.id} begins or goes on {event.at - since:.1f} s after a restart of the warm-up, which only {ready} vantages have finished",
+            f"{run.id} starts or continues {event.at - since:.1f} s into the warm-up, when only "
+            f"{ready} vantages have reported enough new probe results",
         )
 
 

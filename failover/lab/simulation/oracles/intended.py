@@ -28,7 +28,8 @@ def published(world: SimulatedWorld, application: Application) -> set[ClusterNam
 class Settling(Oracle):
     invariant, about = (
         "I44",
-        "once all faults have ended, ten commands that `status` offers give the names and versions of a fresh installation",
+        "once all faults have ended, at most ten commands that `status` suggests restore the "
+        "DNS records and deployed versions of a fresh installation",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -56,7 +57,7 @@ class Settling(Oracle):
 
 
 def after_commands(typed: Sequence[str]) -> str:
-    return f"after {', '.join(f'`{one}`' for one in typed) or 'no command'}"
+    return f"after the operator ran {', '.join((f'`{one}`' for one in typed)) or 'no command'}"
 
 
 def _unsettled(world: SimulatedWorld, left_out: Collection[ObjectRef]) -> Iterator[str]:
@@ -76,7 +77,7 @@ def _unsettled(world: SimulatedWorld, left_out: Collection[ObjectRef]) -> Iterat
         if outgrown := _outgrown(world):
             whole, found = whole - (outgrown - found), found & listed
         if whole and found != whole:
-            yield f"the name of {application.name} holds {sorted(found)}, not {sorted(whole)}"
+            yield f"the DNS name of {application.name} points to {sorted(found)}, not {sorted(whole)}"
     for one in (SETTINGS, TOKEN, SERVER) if world.folder is not None else ():
         versions = {_version(world, name, one) for name in world.clusters} - {""}
         if len(versions) > 1 and one not in left_out:

@@ -28,7 +28,7 @@ class OnlyAfterTenBadMinutes(Oracle):
 
     invariant, about = (
         "I4",
-        "clients leave a cluster that serves now and then only if a quorum saw it fail for a third of ten minutes",
+        "traffic is moved away from a flapping cluster only if a quorum saw it fail for a third of the last ten minutes",
     )
     FAILED_S, NEIGHBOUR_S = 200.0, 100.0
     """Minimum seconds of failure for the worst cluster, and for any other cluster of its region that also loses its traffic."""
@@ -55,13 +55,21 @@ class OnlyAfterTenBadMinutes(Oracle):
             self.must(
                 level >= self.NEIGHBOUR_S,
                 at,
-                f"{run.id} takes clients from {cluster}, which a quorum saw fail for {level:.0f} s",
+                f"{run.id} moves traffic away from {cluster}, which a quorum saw fail for only {level:.0f} s in ten minutes",
             )
             well = [
                 item.vantage for item in seen if item.share < self.WELL and self._may_acquit(item.vantage)
             ]
-            self.must(not well, at, f"{run.id} takes clients from {cluster}, which {well} see serve well")
-        self.must(worst >= self.FAILED_S, at, f"{run.id} rests on {worst:.0f} s of failure in ten minutes")
+            self.must(
+                not well,
+                at,
+                f"{run.id} moves traffic away from {cluster}, although the vantages {well} see it serving well",
+            )
+        self.must(
+            worst >= self.FAILED_S,
+            at,
+            f"{run.id} was triggered by only {worst:.0f} s of failure in ten minutes",
+        )
         homes = {self.world.region_of(name) for name in run.plan.sources}
         for other in self.world.clusters:
             if self.world.region_of(other) not in homes:
@@ -70,7 +78,8 @@ class OnlyAfterTenBadMinutes(Oracle):
                 self.must(
                     usual <= worst * self.ELSEWHERE,
                     at,
-                    f"{run.id} is opened while {other} fails for {usual:.0f} s",
+                    f"{run.id} moves traffic away from a flapping region, although {other} in "
+                    f"another region also failed for {usual:.0f} s",
                 )
 
     def _seen(self, holder: str, cluster: str) -> Iterator[_Seen]:

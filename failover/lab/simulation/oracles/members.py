@@ -23,7 +23,8 @@ from .base import Oracle, Runs, TrackedRun
 class OnlyTheSteeredField(Oracle):
     invariant, about = (
         "I46",
-        "of a steered name, only the weights or health checks of the clusters' members change",
+        "in a DNS name with `steer: true`, failover changes only the weights or "
+        "health checks of the clusters' routing records",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -43,7 +44,7 @@ class OnlyTheSteeredField(Oracle):
                 self.must(
                     new in _allowed(steered, old, new, own),
                     event.at,
-                    f"{event.by} wrote that {_difference(new, old)}",
+                    f"{event.by} made a forbidden change: {_difference(new, old)}",
                 )
 
 
@@ -61,7 +62,10 @@ def _allowed(
 class OwnersRecordsReturn(Oracle):
     """After a failback, checks the returning clusters' routing records. At the end, checks all records and the TXT record."""
 
-    invariant, about = "I46", "after all failbacks, the records of a steered name are its owner's"
+    invariant, about = (
+        "I46",
+        "after all failbacks, the routing records of a DNS name with `steer: true` have the values that their owner set",
+    )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -98,13 +102,13 @@ class OwnersRecordsReturn(Oracle):
         edited = {cluster for name, cluster in self.world.ever_edited if name == steered.application}
         home = set(run.plan.sources) - edited - (steered.standbys if steered.is_weighted else set())
         wrong = list(_differing(self.world, steered, home))
-        self.must(not wrong, at, f"{run.id} is done, and {'; '.join(wrong)}")
+        self.must(not wrong, at, f"the failback {run.id} is marked done, but {'; '.join(wrong)}")
 
     def settled(self, typed: Sequence[str]) -> None:
         if self.world.steered is not None:
             after = ", ".join(f"`{one}`" for one in typed) or "no command"
             wrong = list(not_the_owners(self.world))
-            self.must(not wrong, self.world.mono, f"{'; '.join(wrong)}, after {after}")
+            self.must(not wrong, self.world.mono, f"{'; '.join(wrong)}, after the operator ran {after}")
 
 
 def not_the_owners(world: SimulatedWorld) -> Iterator[str]:
@@ -122,7 +126,10 @@ def not_the_owners(world: SimulatedWorld) -> Iterator[str]:
         steered.members - (steered.standbys if _empty(world, steered) - steered.standbys else set()),
     )
     if held.remembered and held.records == steered.records:
-        yield f"the zone still remembers {', '.join(held.remembered)}"
+        yield (
+            "the routing records are restored, but the zone still has their saved "
+            f"baseline values: {', '.join(held.remembered)}"
+        )
 
 
 def _differing(
@@ -141,14 +148,14 @@ def _differing(
             and cluster in clusters
             and not (cluster in empty and not weights[cluster])
         ):
-            yield f"{_difference(one, own)} as its owner wrote"
+            yield f"{_difference(one, own)} as set by the record's owner"
 
 
 def _difference(record: RoutingRecord, other: RoutingRecord) -> str:
-    """`to-north-a1 A has weight 100, not 30`."""
+    """Describe how two records differ. For example: `routing record to-north-a1 A has weight 100, not 30`."""
     pairs = ((one.name, getattr(record, one.name), getattr(other, one.name)) for one in fields(record))
     told = "; ".join(f"{name} {new!r}, not {old!r}" for name, new, old in pairs if new != old)
-    return f"{other.identifier} {other.record_type} has {told}"
+    return f"routing record {other.identifier} {other.record_type} has {told}"
 
 
 def _empty(world: SimulatedWorld, steered: SteeredName) -> set[ClusterName]:

@@ -37,7 +37,7 @@ class OnlyOurs(Oracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.ours: set[tuple[str, str]] = set()
-        """Cluster and UID."""
+        """The (cluster, UID) of each object managed by failover."""
 
     def see(self, event: trace.Event) -> None:
         if isinstance(event, trace.Applied) and event.kind == "object" and event.after is None:
@@ -45,7 +45,7 @@ class OnlyOurs(Oracle):
             self.must(
                 not gone or (event.target, gone) in self.ours,
                 event.at,
-                f"{event.intent} deletes {event.workload} in {event.target}, which somebody else made",
+                f"{event.intent} deletes {event.workload} in {event.target}, which is not managed by failover",
             )
         found = changed_object(event)
         if found is None or not isinstance(event, trace.Applied):
@@ -57,7 +57,7 @@ class OnlyOurs(Oracle):
             self.must(
                 (event.target, uid) in self.ours or "not-ours" in said,
                 event.at,
-                f"{event.intent} changes {event.workload} in {event.target}, which somebody else made",
+                f"{event.intent} changes {event.workload} in {event.target}, which is not managed by failover",
             )
         adopts = "not-ours" in said and (event.target, uid) not in self.ours
         self.ours.add((event.target, uid))
@@ -71,7 +71,8 @@ class OnlyOurs(Oracle):
         self.must(
             after["data"].get(field) == value,
             event.at,
-            f"{event.intent} changes {field} of {event.workload} in {event.target}, which belongs to another manager",
+            f"{event.intent} changes the field {field} of {event.workload} in "
+            f"{event.target}, although another field manager owns that field",
         )
 
 
@@ -81,7 +82,10 @@ class NeedsComeFirst(Oracle):
     An object that people deleted under an existing workload is exempt, because nobody misses it before the next deploy.
     """
 
-    invariant, about = "I32", "no cluster gets replicas before the objects that they need"
+    invariant, about = (
+        "I32",
+        "a workload is scaled up in a cluster only after the objects that it requires exist there",
+    )
 
     def see(self, event: trace.Event) -> None:
         folder = self.world.folder
@@ -96,14 +100,14 @@ class NeedsComeFirst(Oracle):
             self.must(
                 cluster.objects.find(key_of(ref)) is not None,
                 event.at,
-                f"{event.intent} gives {event.target} {event.after} replicas without {ref}",
+                f"{event.intent} scales up to {event.after} replicas in {event.target}, where the required {ref} is missing",
             )
 
 
 class IncidentsOnlyCreate(Oracle):
     invariant, about = (
         "I33",
-        "only deploys, removals, failbacks and syncs change objects that exist; all other runs create what is missing",
+        "only deploys, removals, failbacks and syncs change existing objects; all other runs only create missing objects",
     )
 
     def see(self, event: trace.Event) -> None:
@@ -111,7 +115,12 @@ class IncidentsOnlyCreate(Oracle):
         if opened is not None and not _may_change(opened.plan.run_kind):
             for step in opened.plan.steps:
                 if isinstance(step, ObjectStep):
-                    self.must(not step.uid and not step.force, event.at, f"{opened.id} plans {step.id}")
+                    self.must(
+                        not step.uid and not step.force,
+                        event.at,
+                        f"{opened.id} may only create missing objects, but its step {step.id} "
+                        "would change an existing object or force an apply",
+                    )
         found = changed_object(event)
         if found is None or not isinstance(event, trace.Applied):
             return
@@ -120,7 +129,8 @@ class IncidentsOnlyCreate(Oracle):
             self.must(
                 found[0] is None,
                 event.at,
-                f"{run.id} ({run.plan.run_kind}) changes {event.workload} in {event.target}",
+                f"{run.id} ({run.plan.run_kind}) changes {event.workload} in {event.target}, "
+                "but this kind of run may only create missing objects",
             )
 
 
@@ -129,7 +139,10 @@ def _may_change(kind: RunKind) -> bool:
 
 
 class SecretsStaySecret(Oracle):
-    invariant, about = "I34", "no value of a Secret stands in the store, the journal, a log or an answer"
+    invariant, about = (
+        "I34",
+        "the value of a Secret never appears in the store, the journal, a log or a command's response",
+    )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -156,7 +169,7 @@ class SecretsStaySecret(Oracle):
 
 
 class NothingTwice(Oracle):
-    invariant, about = "I35", "no apply is sent that would leave the object as it is, also under a new epoch"
+    invariant, about = "I35", "an unchanged object is never applied again, even by a new leader"
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -176,12 +189,12 @@ class NothingTwice(Oracle):
         self.must(
             _substance(before) != _substance(after),
             event.at,
-            f"{after['kind']} {after['metadata']['name']} was applied again, and nothing of it has changed",
+            f"{after['kind']} {after['metadata']['name']} was applied again, although it has not changed",
         )
 
 
 def _substance(item: Mapping[str, Any]) -> dict[str, Any]:
-    """The object without what each apply or the server writes."""
+    """The object without its status, and without the metadata that changes on every apply."""
     metadata = item["metadata"]
     notes = {key: value for key, value in (metadata.get("annotations") or {}).items() if key != EPOCH}
     parts = {key: value for key, value in item.items() if key not in ("metadata", "status")}
@@ -191,7 +204,7 @@ def _substance(item: Mapping[str, Any]) -> dict[str, Any]:
 class AbsenceIsNoOrder(Oracle):
     invariant, about = (
         "I36",
-        "nothing is stopped or deleted because its manifest is gone: a person has to say so",
+        "removing a manifest never stops or deletes an object: that requires an operator's command",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -226,7 +239,8 @@ class AbsenceIsNoOrder(Oracle):
             self.must(
                 event.after >= event.seen or event.workload != str(WEB) or run.id not in self.without_file,
                 event.at,
-                f"{run.id} stops replicas of {event.workload} in {event.target}, which no manifest names",
+                f"{run.id} stops replicas of {event.workload} in {event.target}, although the "
+                "workload is not in the manifests and must be left running",
             )
 
     def _deleted(self, event: trace.Applied) -> None:
@@ -263,7 +277,10 @@ class DebtsWhileWanted(Oracle):
     them.
     """
 
-    invariant, about = "I37", "a cluster that was away loses nothing that is wanted again"
+    invariant, about = (
+        "I37",
+        "a deletion that is pending for an unreachable cluster is cancelled if the object is deployed again",
+    )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -293,12 +310,13 @@ class DebtsWhileWanted(Oracle):
             self.must(
                 not is_path_of(ref, event.workload),
                 event.at,
-                f"{event.intent} deletes {event.workload} in {event.target}, which was deployed again since",
+                f"{event.intent} deletes {event.workload} in {event.target}, although the object "
+                "was deployed again after the deletion was requested",
             )
 
 
 class NoClusterWaitsForAnother(Oracle):
-    invariant, about = "I37", "what goes in one cluster waits for no other cluster"
+    invariant, about = "I37", "deletions in one cluster never wait for another cluster"
 
     def see(self, event: trace.Event) -> None:
         opened = self.runs.decision(event)
@@ -307,7 +325,11 @@ class NoClusterWaitsForAnother(Oracle):
         places = {step.id: step.cluster for step in opened.plan.steps if isinstance(step, ObjectStep)}
         for step in opened.plan.steps:
             others = {places[need] for need in step.needs if need in places} - {places.get(step.id)}
-            self.must(not others, event.at, f"{step.id} waits for {', '.join(sorted(others))}")
+            self.must(
+                not others,
+                event.at,
+                f"the deletion step {step.id} waits for steps in other clusters: {', '.join(sorted(others))}",
+            )
 
 
 class LeavingStopsNothing(Oracle):
@@ -340,7 +362,10 @@ class LeavingStopsNothing(Oracle):
 
 
 class OneClusterFirst(Oracle):
-    invariant, about = "I38", "a changed version serves in one cluster for `soak` before a second one gets it"
+    invariant, about = (
+        "I38",
+        "a new version serves in one cluster for the `soak` period before it is deployed to a second cluster",
+    )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -361,7 +386,8 @@ class OneClusterFirst(Oracle):
             self.must(
                 event.at - min(began.values()) >= soak_s,
                 event.at,
-                f"{run.id} changes {event.workload} in {event.target} less than {soak_s:g} s after {', '.join(began)}",
+                f"{run.id} changes {event.workload} in {event.target} before the soak period has "
+                f"ended: less than {soak_s:g} s after changing {', '.join(began)}",
             )
         began.setdefault(event.target, event.at)
 
