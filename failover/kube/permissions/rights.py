@@ -60,7 +60,7 @@ async def check_rights(
         if not problems:
             for right, loss in helpful_rights(workloads).items():
                 if not await access.allows(right):
-                    sentence = f"may not {words_of(right)}, so {loss}: {remedy}"
+                    sentence = f"does not allow failover to {words_of(right)}, so {loss}: {remedy}"
                     problems.append(RightProblem(target=name, sentence=sentence, warning=True))
             states = await reader.workloads(workloads)
             problems += await _dry_runs(transport, reader, name, states)
@@ -74,7 +74,7 @@ async def check_rights(
 def missing_rights(name: ClusterName, rights: Iterable[Right], remedy: str) -> list[RightProblem]:
     """One problem for each namespace in which permissions are missing."""
     return [
-        MissingRights(target=name, sentence=f"may not {what}: {remedy}", rights=what)
+        MissingRights(target=name, sentence=f"does not allow failover to {what}: {remedy}", rights=what)
         for what in in_words(rights)
     ]
 

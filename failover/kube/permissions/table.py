@@ -28,7 +28,7 @@ class PermissionRow:
     names: tuple[str, ...] = ()
 
     def rule(self, verbs: str | None = None) -> RbacRule:
-        """By default with all verbs."""
+        """This row as an RBAC rule with the given verbs, or with all its verbs by default."""
         chosen = f"{self.required} {self.optional}" if verbs is None else verbs
         return RbacRule(
             groups=(self.group,),
@@ -50,7 +50,7 @@ CLUSTER_WIDE = (
         "",
         "resourcequotas limitranges",
         optional="list",
-        otherwise="a plan may give it replicas that a quota refuses",
+        otherwise="a plan may give this cluster replicas that a quota refuses",
     ),
     PermissionRow("metrics.k8s.io", "nodes", optional="list"),
     PermissionRow("", "namespaces", required="get", names=("kube-system",)),  # its UID identifies the cluster
@@ -66,7 +66,7 @@ def of_workloads(refs: Sequence[WorkloadRef]) -> Iterator[PermissionRow]:
         return
     for group in sorted({ref.api.group for ref in refs}):
         plurals = sorted({ref.api.plural for ref in refs if ref.api.group == group})
-        polls = "a run that waits for replicas there asks every second"
+        polls = "a run that waits for replicas there has to poll every second"
         yield PermissionRow(group, " ".join(plurals), required="get list", optional="watch", otherwise=polls)
         for plural in plurals:
             names = sorted(ref.name for ref in refs if (ref.api.group, ref.api.plural) == (group, plural))

@@ -142,7 +142,10 @@ class Follower:
 
     async def close(self) -> None:
         await cancel_and_wait(self._task)
-        self._fail(Unavailable(f"{self._target} was closed", target=self._target), float("inf"))
+        self._fail(
+            Unavailable(f"the connection to {self._target} was closed by failover", target=self._target),
+            float("inf"),
+        )
 
     def _begin_anew(self) -> None:
         """Discards all data and running reads, because the address now leads to another cluster."""
@@ -171,7 +174,8 @@ class Follower:
                     stream.forget()
                 self._fail(
                     Unavailable(
-                        f"{self._target}: reading its pods has met a defect; see the log", target=self._target
+                        f"{self._target}: internal error while reading the cluster's pods; see the log",
+                        target=self._target,
                     ),
                     0.0,
                 )
@@ -247,7 +251,8 @@ class Follower:
         for stream, table, version in before:
             if compare and version and (lost := await stream.lost_changes(table, version)):
                 self._tell(
-                    f"{self._target}: a full list differs from what the watch had told in {lost} {table.kind}; it is corrected"
+                    f"{self._target}: the watch missed changes to {lost} {table.kind}; a "
+                    "full list has corrected the controller's cache"
                 )
 
     async def _watch(self, length_s: int) -> None:

@@ -121,6 +121,9 @@ def _why(error: TargetError) -> str:
     if isinstance(error, Forbidden):
         return missing_right(error.right)
     if isinstance(error, NoAnswer):
-        return "the API server does not answer in time for its namespace or kind; look at its load, and at any proxy before it"
+        return (
+            "API server requests for the workload's namespace or kind time out; check "
+            "the API server's load, and any proxy in front of it"
+        )
     cause = str(error).removeprefix(f"{error.target}: ")
-    return f"{cause}; see what `kubectl get` says of it with the controller's kubeconfig"
+    return f"{cause}; check the workload with `kubectl get`, using the controller's kubeconfig"

@@ -1,6 +1,6 @@
-"""Decodes pages of lists, one in each turn of the event loop.
+"""Decodes pages of API lists, one page per event loop iteration.
 
-An object that does not have the expected shape is decoded by itself and reported. It never spoils its page.
+A malformed object is reported separately, and the rest of its page is still used.
 """
 
 import asyncio
@@ -29,7 +29,7 @@ class _ListOf(ApiShape, Generic[T]):
     metadata: _ListMetadata | None = None
 
     def found(self) -> list[T]:
-        """Only an empty list of metadata has `null`. Raises ValueError for any other."""
+        """The list's items. Raises ValueError if they are `null`, which is valid only for an empty metadata list."""
         if self.items is None and self.kind != "PartialObjectMetadataList":
             raise ValueError("its items are null")
         return self.items or []
@@ -37,7 +37,7 @@ class _ListOf(ApiShape, Generic[T]):
 
 @dataclass(frozen=True, slots=True)
 class Odd:
-    """An object of another shape: its JSON, and what is wrong."""
+    """An object that cannot be decoded: its JSON, and the error."""
 
     text: bytes
     problem: str
@@ -45,7 +45,7 @@ class Odd:
 
 @dataclass(frozen=True, slots=True)
 class ListPage(Generic[T]):
-    """`more`: the token of the next page; "" after the last one. `version`: of the list; 0 if it is no number."""
+    """One page of a list. `more`: the next page's token, "" on the last page. `version`: its resourceVersion, 0 if not numeric."""
 
     items: list[T]
     odd: tuple[Odd, ...]
@@ -61,7 +61,7 @@ class PageDecoder(Generic[T]):
         self._one = json.Decoder(kind)
 
     def decode(self, text: bytes) -> ListPage[T]:
-        """Raises ValueError for text that is no list of objects."""
+        """Decodes one page. Raises ValueError if the text is not a list of objects."""
         try:
             found = self._page.decode(text)
         except (ValueError, RecursionError):
@@ -75,7 +75,7 @@ class PageDecoder(Generic[T]):
             return Odd(bytes(text), str(error))
 
     def _each(self, text: bytes) -> ListPage[T]:
-        """Object by object, because at least one has another shape."""
+        """Decodes a page object by object, because at least one object is malformed."""
         try:
             page = _RAW.decode(text)
         except RecursionError:
@@ -103,7 +103,7 @@ def _version(page: _ListOf[T]) -> int:
 
 
 def version_in(text: str | None) -> int:
-    """Versions of one kind of object in one cluster can be compared as numbers. 0 for any other text."""
+    """Parses a resourceVersion; 0 if it is not numeric. Versions are comparable within one kind and cluster."""
     return int(text) if text and text.isascii() and text.isdecimal() and len(text) < 40 else 0
 
 
@@ -119,7 +119,7 @@ class _Turns:
             asyncio.get_running_loop().call_soon(self._next)
 
     def _next(self) -> None:
-        """Give the first one its turn. The next one gets the turn after it."""
+        """Wakes the first waiting task, and schedules the next for the following event loop iteration."""
         turn = self._waiting.popleft()
         if not turn.done():  # else who waited was cancelled
             turn.set_result(None)
@@ -131,9 +131,9 @@ _TURNS: WeakKeyDictionary[asyncio.AbstractEventLoop, _Turns] = WeakKeyDictionary
 
 
 async def in_turn(work: Callable[[], R]) -> R:
-    """Do work that takes some milliseconds, one piece in each turn of the event loop.
+    """Runs `work` in an event loop iteration of its own.
 
-    Pages of many clusters can arrive in the same turn. Together they would hold up the probes.
+    Pages of many clusters can arrive at once. Decoding them all in one iteration would delay the probes.
     """
     loop = asyncio.get_running_loop()
     turn: asyncio.Future[None] = loop.create_future()

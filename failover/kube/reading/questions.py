@@ -17,7 +17,7 @@ WORKERS_MAX = 6
 STALLED_S, SLOW_S = 0.25, 1.0
 """Another worker starts when no answer came for `STALLED_S`, and every `SLOW_S`: each costs a TLS handshake."""
 SILENCES_MAX = 2
-"""A worker stops after this many questions without an answer, which limits the time that all of them take."""
+"""A worker stops after this many requests have timed out, which limits the total time."""
 
 
 def concerns_all(error: TargetError) -> bool:
@@ -32,10 +32,10 @@ class Questions:
         self._target = target
         self._rounds = 0
         self._silent: dict[str, int] = {}
-        """By question: the last round in which it got no answer."""
+        """The last round in which each request timed out."""
 
     async def ask(self, questions: Mapping[str, ClusterQuery]) -> dict[str, TargetError]:
-        """Ask all of them, and return the errors by question."""
+        """Runs all requests, and returns the errors by request key."""
         self._rounds += 1
         waiting = deque(sorted(questions, key=lambda key: self._silent.get(key, 0)))
         errors: dict[str, TargetError] = {}
@@ -57,12 +57,14 @@ class Questions:
                     waiting.clear()
 
         await _with_workers(work, waiting)
-        sentence = f"{self._target}: not asked, because other requests got no answer in time"
+        sentence = (
+            f"{self._target}: the request was skipped, because other requests to this cluster timed out"
+        )
         return errors | dict.fromkeys(waiting, NoAnswer(sentence, target=self._target))
 
 
 async def _with_workers(work: ClusterQuery, waiting: deque[str]) -> None:
-    """Run `work` once, and more often beside it while the queue moves slowly."""
+    """Starts one worker that runs `work`, and adds more while the queue moves slowly."""
     loop = asyncio.get_running_loop()
     workers, began = [asyncio.ensure_future(work())], loop.time()
     try:
@@ -79,7 +81,7 @@ async def _with_workers(work: ClusterQuery, waiting: deque[str]) -> None:
 
 
 async def _error_of(ask: ClusterQuery) -> TargetError | None:
-    """Ask once more after a quick failure: one API server of several may be restarting."""
+    """Runs a request and returns its error, if any. Retries a quick failure once: one API server of several may be restarting."""
     try:
         try:
             await ask()

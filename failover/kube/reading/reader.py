@@ -71,7 +71,7 @@ class ListProgress:
 
 
 class Reader:
-    """Reads through one transport."""
+    """Reads lists, workloads and the other parts of an inventory from one cluster."""
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
@@ -199,7 +199,7 @@ class Reader:
         return Tables(nodes, pods, now.mono)
 
     async def read_rest(self, workloads: Sequence[WorkloadRef]) -> Fetched:
-        """All that an inventory needs beside nodes and pods."""
+        """Fetches all parts of an inventory other than nodes and pods."""
         groups, extras = _groups(workloads), Extras()
         errors = await self._questions.ask(self._questions_about(groups, extras))
         for key in groups.keys() & errors.keys():
@@ -277,7 +277,7 @@ class Reader:
     async def _read_group(
         self, path: str, group: WorkloadGroup, timeout_s: float, *, always: bool = False
     ) -> None:
-        """Few workloads are read one by one, many by list."""
+        """Reads the workloads of one kind and namespace, and their autoscalers. Uses single GETs for a few, and a list for many."""
         first = group.refs[0]
         try:
             if len(group.refs) <= SINGLE_GETS_MAX:
@@ -299,7 +299,7 @@ class Reader:
             group.autoscalers += await self._scaled_objects(first.namespace, timeout_s, always=always)
 
     async def _scaled_objects(self, namespace: str, timeout_s: float, *, always: bool) -> list[RawObject]:
-        """Most clusters have no KEDA. Unless `always`, a namespace that showed none is asked only now and then."""
+        """Lists a namespace's ScaledObjects. Unless `always`, a namespace that had none is checked only occasionally."""
         left = self._without_keda.get(namespace, 0)
         if left and not always:
             self._without_keda[namespace] = left - 1

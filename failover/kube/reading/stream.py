@@ -58,7 +58,7 @@ async def events(
                     target=transport.target,
                 ) from None
             if event.type == "ERROR":
-                sentence = f"{transport.target}: a watch has ended with {about.code}"
+                sentence = f"{transport.target}: a watch ended with error code {about.code}"
                 if about.code == 429:
                     raise Throttled(sentence, target=transport.target, retry_after_s=None)
                 raise (ListExpired if about.code == 410 else Unavailable)(sentence, target=transport.target)

@@ -46,7 +46,7 @@ class ObjectTable(Protocol[T]):
 
 
 def differences(one: ObjectTable[T], other: ObjectTable[T]) -> int:
-    """The number of objects that two tables do not have alike."""
+    """Counts the objects that differ between two tables."""
     ours, theirs = one.contents(), other.contents()
     return sum(ours.get(key, one) != theirs.get(key, other) for key in ours.keys() | theirs.keys())
 
@@ -116,7 +116,7 @@ class PodTable:
             return
         if len(self._pods) >= PODS_MAX:
             raise TooManyPods(
-                f"{self._cluster} has more than {PODS_MAX:,} pods, which failover does not read",
+                f"{self._cluster} has more than {PODS_MAX:,} pods, which is more than failover can read",
                 target=self._cluster,
             )
         self._pods[key] = row = self._odd_row(key, item) if isinstance(item, Odd) else self._row(key, item)
@@ -138,7 +138,7 @@ class PodTable:
             spec = _PLACED.decode(odd.text).spec
         except (ValueError, RecursionError):
             self._odd[key] = (
-                f"a pod cannot be read ({odd.problem}), so its node may have less room than it seems"
+                f"a pod cannot be read ({odd.problem}), so its node may have less free capacity than reported"
             )
             return "", ()
         return (

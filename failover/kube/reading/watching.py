@@ -61,7 +61,9 @@ class WorkloadWatches:
         return self._watches[path]
 
     async def _follow(self, path: str, watch: Watch) -> None:
-        """Without a resourceVersion, a watch begins with every object as it is now, so nothing is missed since the last reading."""
+        """Runs one watch. Without a resourceVersion it starts with every current object, so no change since the last read is
+        missed.
+        """
         began = self._clock.now().mono
         try:
             with suppress(TargetError):

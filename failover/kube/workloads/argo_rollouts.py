@@ -69,7 +69,7 @@ def as_controller_reads(rollout: Item) -> dict[str, Any]:
 
 
 def _respelled(node: Any, *, quantities: bool) -> Any:
-    """Go leaves out zero values, and writes `0.1` as `100m`."""
+    """Normalizes values as Go serializes them: drops zero values, and makes quantities such as `0.1` and `100m` equal."""
     if isinstance(node, list):
         return [_respelled(one, quantities=quantities) for one in node]
     if isinstance(node, dict):

@@ -91,7 +91,10 @@ class CronJobs:
                 version = noted["metadata"]["resourceVersion"]
             return _state(change.object, await patch(path, spec={"suspend": change.suspend}))
         except _UNREADABLE:
-            sentence = f"{change.cluster}: the answer to the change of {change.object} is not that object"
+            sentence = (
+                f"{change.cluster}: a change to {change.object} was sent, but the API "
+                "server's response does not contain that object"
+            )
             raise OutcomeUnknown(sentence, target=change.cluster) from None
 
 

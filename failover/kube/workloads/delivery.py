@@ -36,7 +36,7 @@ FLUX_LEAVES = {
 
 
 def tool_of(item: Mapping[str, Any]) -> tuple[Tool, str] | None:
-    """The tool that applies this object again and again, and its source; None if there is none."""
+    """The delivery tool that manages this object, and its source; None if there is none."""
     found = _latest_tool(item["metadata"])
     return None if found is None else (found[1], _source(found[1], _marks(item["metadata"])))
 
