@@ -68,7 +68,7 @@ class SimClusterPort(TwinCluster):
         seen = await super().inventory(workloads)
         await self._process.wait_while_frozen()
         if self._target.api.has("breaks-off"):
-            raise Unavailable("the list broke off after its first page", target=self.name)
+            raise Unavailable("the list request was interrupted after its first page", target=self.name)
         return seen
 
     async def read_workloads(self, workloads: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:

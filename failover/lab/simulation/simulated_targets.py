@@ -27,7 +27,7 @@ from .manifest_folder import NAMESPACE, PLURALS, SERVER
 from .steered_name import SteeredName
 
 RESTORED = "restored"
-"""In place of a field manager: a deleted workload came back as it was."""
+"""Recorded in place of a field manager when a deleted workload is restored unchanged."""
 
 
 class Recorder(Protocol):
@@ -69,7 +69,7 @@ class SimCluster(ClusterWorld):
         self.scaled_by: list[tuple[float, WorkloadRef, int, str]] = []
         """Every change of replicas: its time, the workload, the new number, and the field manager."""
         self.scaled_without_owner: set[tuple[float, WorkloadRef]] = set()
-        """The time and workload of those changes after which `managedFields` named no owner of the number."""
+        """The time and workload of each change that left the replica count without an owner in `managedFields`."""
         self.stale_read_at = float("-inf")
         """When its API server last answered a read from a stale cache. Its reader cannot know the current state."""
         self.removed: set[ObjectRef] = set()
@@ -111,7 +111,7 @@ class SimCluster(ClusterWorld):
         super().set_nodes(nodes, noticed_s=noticed_s)
 
     def remove_object(self, ref: ObjectRef) -> None:
-        """Somebody deletes an object, and with the namespace everything in it."""
+        """Delete an object as another client would. Deleting a namespace also deletes its contents."""
         self.disturb()
         gone = {ref, *(one for one in PLURALS if ref == NAMESPACE and one.namespace == ref.name)}
         if SERVER in gone and WEB in self.workloads:
@@ -127,7 +127,7 @@ class SimCluster(ClusterWorld):
         self.disturb()
 
     def wanted_since(self, ref: WorkloadRef, since: float) -> set[int]:
-        """Every number of wanted replicas since then."""
+        """Return every desired replica count that the workload has had since the given time."""
         there = {self.workloads[ref].wanted} if ref in self.workloads else set()
         return there | {wanted for until, wanted, _ in self.history[ref] if until >= since}
 
@@ -142,8 +142,9 @@ class SimCluster(ClusterWorld):
 
 
 class SimZone(ZoneWorld):
-    """One zone's true state. `in_flight`: permit and sender of each change that is being applied, by the change's
-    `id()`. `failing_checks`: the set identifiers of members that the provider finds unhealthy although they may serve.
+    """One zone's true state. `in_flight`: permit and sender of each change that is being applied, by the change's `id()`.
+    `failing_checks`: the set identifiers of routing records that the provider finds unhealthy although their clusters may
+    serve.
     """
 
     def __init__(self, world: Recorder, zone: Zone) -> None:

@@ -64,7 +64,7 @@ class SteeredName:
 
     @property
     def standbys(self) -> set[ClusterName]:
-        """The clusters that the owner gives no clients: by weight 0, or as the secondary."""
+        """The clusters to which the owner sends no traffic, because their record has weight 0 or is the secondary."""
         idle = (one for one in self.records if one.secondary or not one.weight)
         return {cluster for one in idle if (cluster := self.cluster_of(one))}
 

@@ -119,8 +119,9 @@ def _one(task: tuple[int, tuple[str, ...], float]) -> Result:
 def shrink(
     seed: int, schedule: Sequence[ScheduledFault], finding: Violation, shape: Shape | None = None
 ) -> tuple[ScheduledFault, ...]:
-    """Find a smallest part of the schedule in which the same check finds something of the same class: drop halves first, then
-    smaller parts, then single faults.
+    """Reduce a schedule to the faults that are needed for the same check to report the same class of finding.
+
+    Tries to drop halves first, then smaller parts, then single faults.
     """
     kept = list(schedule)
     size = max(1, len(kept) // 2)

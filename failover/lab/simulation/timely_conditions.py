@@ -14,7 +14,7 @@ SECOND_LOOK_S = 10.0
 
 
 async def evaluate_in_time(world: SimulatedWorld) -> None:
-    """Evaluates ten seconds after a page has begun, and when a warning about failing clients is due to become one."""
+    """Evaluate the conditions ten seconds after a page begins, and when a warning about failing clients is due to become a page."""
     first_seen: dict[tuple[int, tuple[str, str], Severity], float] = {}
     while True:
         await world.clock.sleep(SHIPPED_S)

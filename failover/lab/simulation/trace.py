@@ -127,9 +127,9 @@ class FaultSwitched(Event):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Published(Event):
-    """A zone has new content. `by`: the controller that changed it, "" for anyone else.
+    """A zone has new content. `by`: the controller that changed the zone, "" for anyone else.
 
-    `record_sets` has a steered name as the addresses that clients get, and `routed` has its raw records.
+    For a steered DNS name, `record_sets` holds the addresses that clients get, and `routed` holds the raw routing records.
     """
 
     zone: str

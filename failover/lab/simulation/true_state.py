@@ -80,7 +80,7 @@ class TrueState:
         """Clusters that any policy in force has lacked. Runs do not account for their replicas while they are missing.
         """
         self.unnamed: list[tuple[ApplicationName, ClusterName]] = []
-        """Clusters that `policy` does not list for an application's name."""
+        """Clusters that `policy` does not list for an application's DNS name."""
         self.unplaced: list[tuple[ApplicationName, ClusterName]] = []
         """Clusters that `policy` lists in neither an application's DNS name nor its placement."""
         self.ever_edited: set[tuple[ApplicationName, ClusterName]] = set()
@@ -207,7 +207,7 @@ class TrueState:
         return steered.standbys if steered is not None and steered.application == application else set()
 
     def idle_standbys(self, application: str) -> set[ClusterName]:
-        """The standbys whose replicas count in `demand`."""
+        """The standby clusters whose replicas count in `demand`."""
         ref = MAIN_WORKLOADS[application]
         return {
             name
@@ -216,7 +216,7 @@ class TrueState:
         }
 
     def ttl_s(self, application: str) -> int:
-        """How long resolvers hold an answer for the application's name."""
+        """How long resolvers cache an answer for the application's DNS name."""
         steered = self.steered
         return steered.ttl_s if steered is not None and steered.application == application else TTL_S
 
@@ -262,7 +262,9 @@ class TrueState:
 
     @cached_property
     def homes(self) -> dict[str, ClusterName]:
-        """By vantage: the cluster in which its controller and a member of etcd run. Empty unless the fleet is installed."""
+        """By vantage: the cluster that runs its controller and etcd member. Empty unless the controllers are installed in the
+        clusters.
+        """
         placed = (one for one in self.policy.fleet.vantages if one.controller and one.region)
         return {one.name: self._clusters_of_region[one.region][0] for one in placed}
 

@@ -218,7 +218,7 @@ class Probing:
                 boot_id=self._boot_id,
                 sequence=state.reports,
                 generation=self._generation,
-                suspect="its references do not answer" if state.faults.has("suspect") else "",
+                suspect="its reference addresses do not answer" if state.faults.has("suspect") else "",
                 journal_head=head,
                 journal_mark=mark,
             ).carrying(observations)

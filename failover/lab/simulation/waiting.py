@@ -1,4 +1,4 @@
-"""Waits until a simulated fleet is healthy before its faults, and until it has come to rest after them."""
+"""Waits until a simulated fleet is healthy before faults are injected, and until the fleet has settled afterwards."""
 
 from failover.model.journal import RunState
 from failover.model.verdict import VerdictKind
@@ -16,7 +16,7 @@ REST_MAX_S = 700.0
 
 
 async def wait_until_healthy(world: SimulatedWorld) -> None:
-    """Wait until the first controller is active, sees every cluster healthy and has read every inventory."""
+    """Wait until the first controller is the leader, sees every cluster healthy and has read every inventory."""
     for _ in range(400):
         await world.clock.sleep(0.1)
         process = world.acting
