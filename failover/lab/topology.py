@@ -284,7 +284,7 @@ def credentials_path(folder: Path, provider: str) -> Path:
 
 
 def _zone(lab: Lab, number: int, folder: Path, tsig_key: Path) -> dict[str, Any]:
-    """A zone's policy entry. Its first name server plays the resolver, so that no name and no target of an alias is looked up outside."""
+    """A zone's policy entry. Its first name server is also the resolver, so that no DNS lookup leaves the lab."""
     provider = lab.dns[number]
     servers = [{"address": "127.0.0.1", "port": port} for port in lab.dns_ports[2 * number : 2 * number + 2]]
     common = {
@@ -326,7 +326,7 @@ def _zone(lab: Lab, number: int, folder: Path, tsig_key: Path) -> dict[str, Any]
 
 
 def ttl_s(lab: Lab, wanted_s: int = 5) -> int:
-    """The TTL of a name: short, as far as the lab's providers allow it."""
+    """Return the TTL for a DNS name: `wanted_s`, or the providers' minimum if that is higher."""
     return max(wanted_s, *(CAPABILITIES[one].minimum_ttl for one in lab.dns))
 
 

@@ -125,9 +125,12 @@ class AnswerWatch:
                     continue
                 self.queries += 1
                 if not found:
-                    self._add_violation(f"{app.name}.{ZONE} was empty")
+                    self._add_violation(f"a DNS answer for {app.name}.{ZONE} was empty")
                 elif set(found) - known:
-                    self._add_violation(f"{app.name}.{ZONE} named {', '.join(sorted(set(found) - known))}")
+                    self._add_violation(
+                        f"a DNS answer for {app.name}.{ZONE} contained addresses that belong to no "
+                        f"cluster: {', '.join(sorted(set(found) - known))}"
+                    )
             time.sleep(QUERY_EVERY_S)
 
     def _add_violation(self, sentence: str) -> None:
@@ -177,7 +180,7 @@ def check_moved(lab: LabProcesses, moved: list[str]) -> list[str]:
         wanted = fleet_wide - unreachable * (fleet_wide // len(lab.lab.clusters))
         if totals.get(name, 0) != wanted:
             wrong.append(
-                f"{name} has {totals.get(name, 0)} ready replicas outside {moved or 'nothing'}, expected {wanted}"
+                f"{name} has {totals.get(name, 0)} ready replicas, expected {wanted} (excluded clusters: {moved or 'none'})"
             )
     return wrong
 
@@ -214,7 +217,10 @@ def check_fenced_off(lab: LabProcesses) -> list[str]:
             wrong.append(f"{provider} never refused a change with an older epoch than its fence")
         outcome, sentence = outcomes.get(zone, ("never sent", ""))
         if outcome != "FencedOff":
-            wrong.append(f"the thawed controller's change of zone {zone} ended as: {outcome} {sentence}")
+            wrong.append(
+                f"the fence of zone {zone} should have rejected the change that the frozen controller sent "
+                f"after resuming, but the change ended as: {outcome} {sentence}"
+            )
     return wrong
 
 
@@ -232,9 +238,13 @@ def check_as_written(lab: LabProcesses) -> list[str]:
         written = [
             as_listed(row) if provider == "clouddns" else row for row in owner_records(lab.lab, provider)
         ]
-        wrong += [f"{provider} lacks the owner's {json.dumps(row)}" for row in written if row not in held]
         wrong += [
-            f"{provider} has {json.dumps(row)}, which the owner did not write"
+            f"{provider} is missing a DNS record that the records' owner wrote: {json.dumps(row)}"
+            for row in written
+            if row not in held
+        ]
+        wrong += [
+            f"{provider} has a DNS record that the records' owner did not write: {json.dumps(row)}"
             for row in held
             if row not in written
         ]
@@ -242,13 +252,13 @@ def check_as_written(lab: LabProcesses) -> list[str]:
 
 
 def check_home(lab: LabProcesses) -> list[str]:
-    """Problems if the fleet is not back in its first state."""
+    """Return the problems that show that the fleet is not back in its initial state."""
     wrong = check_moved(lab, []) + check_as_written(lab)
     share = {name: count // len(lab.lab.clusters) for name, count in expected_workloads(lab).items()}
     for one in lab.lab.clusters:
         states = workloads(lab, one.name) or {}
         wrong += [
-            f"{name} has {states.get(name, (0, 0))[0]} replicas in {one.name}, at first {count}"
+            f"{name} has {states.get(name, (0, 0))[0]} replicas in {one.name}, expected the original {count}"
             for name, count in share.items()
             if states.get(name, (0, 0))[0] != count
         ]

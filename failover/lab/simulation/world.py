@@ -108,7 +108,7 @@ class SimulatedWorld(TrueState):
 
     @property
     def probe_list_source(self) -> Controller | None:
-        """The controller from which vantages get their probe list: the active one, or else any that answers."""
+        """The controller from which vantages get their probe list: the leader, or else any controller that answers."""
         reached = [
             process.controller
             for process in self.processes
@@ -147,7 +147,8 @@ class SimulatedWorld(TrueState):
     # -- lives ---------------------------------------------------------------------------------------------------------
 
     def boot(self) -> SimProcess:
-        """Start a controller process on the shared store. In an installed fleet: all that are missing and can run.
+        """Start a controller process on the shared store. If controllers are installed in the clusters, start each missing one
+        that can run.
 
         Returns the process that started last.
         """
@@ -169,7 +170,7 @@ class SimulatedWorld(TrueState):
             self.boot()
 
     def follow_homes(self) -> None:
-        """The controllers of an installed fleet die with their clusters or vantages, and return with them."""
+        """Stop installed controllers whose cluster or vantage is down, and restart those that can run again."""
         if self.homes:
             self._end_controllers({name for name in self.homes if not self._can_run(name)})
 
@@ -309,7 +310,7 @@ class SimulatedWorld(TrueState):
         return self.vantage_of(self.acting or self.processes[-1])
 
     async def command(self, verb: str, **request: Any) -> dict[str, Any]:
-        """Send an operator's command to the active controller, and return its answer or `{"error": ...}`.
+        """Send an operator's command to the leader, and return its answer or `{"error": ...}`.
 
         After `ANSWER_S` the operator stops waiting. A controller that was frozen may still execute the command when it
         continues.

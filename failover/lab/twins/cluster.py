@@ -442,7 +442,10 @@ class TwinCluster:
         await self.read_copy(key)
         self._about_to_send(permit, uid)
         if key.fenced and (self._world.fence or 0) > permit.epoch:
-            raise FencedOff(f"the fence carries epoch {self._world.fence}", target=self.name)
+            raise FencedOff(
+                f"the write was rejected: the cluster's fence has the newer epoch {self._world.fence}",
+                target=self.name,
+            )
         if self._world.copies[key] != before:
             raise Conflict("the ConfigMap has been modified", target=self.name)
         self._world.copies[key] = after
@@ -459,7 +462,9 @@ class TwinCluster:
         missing = [ref for ref in workloads if ref not in self._world.workloads]
         problems = [
             RightProblem(
-                target=self.name, sentence=f"{ref} does not exist (0 replicas will do)", warning=True
+                target=self.name,
+                sentence=f"{ref} does not exist (creating it with 0 replicas is enough)",
+                warning=True,
             )
             for ref in missing
         ]
@@ -489,11 +494,14 @@ class TwinCluster:
     def _check_identity(self, expected: str) -> None:
         if expected and expected != self._world.uid:
             raise Rejected(
-                f"{self.name}: the kubeconfig reaches another cluster ({self._world.uid}, before it was {expected})",
+                f"{self.name}: the kubeconfig reaches another cluster (UID {self._world.uid} instead of {expected})",
                 target=self.name,
             )
 
     def _check_fence(self, epoch: int) -> None:
         fence = self._world.fence
         if self._world.fence_installed and fence is not None and epoch < fence:
-            raise FencedOff(f"the fence carries epoch {fence}, this write {epoch}", target=self.name)
+            raise FencedOff(
+                f"the write was rejected: its epoch {epoch} is older than epoch {fence} in the cluster's fence",
+                target=self.name,
+            )

@@ -115,7 +115,7 @@ class DatabaseWorld:
         }
         self.acknowledged: list[Write] = []
         self.idle = False
-        """No client writes."""
+        """If True, clients send no writes."""
         self.archive_timeout_s: float | None = None
         """If set, standby databases do not stream: they receive the log at this interval, and when the writer is demoted."""
         self.changes: list[DatabaseChange] = []
@@ -124,7 +124,7 @@ class DatabaseWorld:
         self._at, self._records = clock.now().mono, 0
 
     def writers(self) -> list[ClusterName]:
-        """The members that take writes now."""
+        """The database members that accept writes now."""
         self.advance()
         return [name for name, one in self.members.items() if one.runs and one.role is MemberRole.WRITER]
 
@@ -211,7 +211,7 @@ class DatabaseWorld:
         self.advance()
         member = self.members[cluster]
         if member.faults.starting and not member.fenced:
-            return Look(detail="its instance does not answer", version=str(member.version))
+            return Look(detail="the database instance does not answer", version=str(member.version))
         role = MemberRole.UNKNOWN if member.faults.crashed and not member.fenced else member.role
         handover = member.handover if role is MemberRole.COPY else None
         member.handover = None if member.faults.forgets_handover and handover else member.handover
@@ -229,26 +229,31 @@ class DatabaseWorld:
             source=member.source,
             handover=handover,
             instances=member.instances,
-            unsteady="it is changing its role" if member.due is not None else "",
-            obstacle="it is paused: resume it" if member.faults.paused else "",
-            detail="its instance does not answer" if role is MemberRole.UNKNOWN else "",
+            unsteady="the database member is changing its role" if member.due is not None else "",
+            obstacle="the database member is paused: resume it" if member.faults.paused else "",
+            detail="the database instance does not answer" if role is MemberRole.UNKNOWN else "",
             version=str(member.version),
             from_archive=bool(self.archive_timeout_s),
             archive_timeout_s=self.archive_timeout_s,
             without_primary=role is MemberRole.UNKNOWN,
             synchronous=member.strict,
-            commit_obstacle="strict mode needs a second instance: start one" if member.is_blocked else "",
+            commit_obstacle="strict synchronous mode needs a second instance: start one"
+            if member.is_blocked
+            else "",
         )
 
     def change(self, change: DatabaseChange, epoch: int) -> None:
         self.advance()
         member = self.members[change.cluster]
         if self.database.driver is Driver.CLOUDNATIVE_PG and epoch < member.epoch:
-            raise FencedOff(f"epoch {epoch} is older than {member.epoch}", target=change.cluster)
+            raise FencedOff(
+                f"the change was rejected: its epoch {epoch} is older than the database member's epoch {member.epoch}",
+                target=change.cluster,
+            )
         if change.version != str(member.version):
-            raise Conflict("the member has changed since it was read", target=change.cluster)
+            raise Conflict("the database member has changed since it was read", target=change.cluster)
         if change.action is DatabaseAction.FENCE and not self.database.can_fence(change.cluster):
-            raise Rejected("it has no fence", target=change.cluster)
+            raise Rejected("this database member cannot be fenced", target=change.cluster)
         if self._switches_over(change) and self.members[member.source or member.cluster].faults.dead:
             raise Unavailable("the writer's region does not answer", target=change.cluster)
         member.epoch = epoch
@@ -312,7 +317,7 @@ class TwinDriver:
     async def check(self) -> tuple[RightProblem, ...]:
         forbidden = (name for name, one in self._world.members.items() if one.faults.forbidden)
         return tuple(
-            RightProblem(target=name, sentence="failover lacks the right to read its member")
+            RightProblem(target=name, sentence="failover lacks the permission to read the database member")
             for name in forbidden
         )
 
@@ -331,4 +336,6 @@ class TwinDriver:
         if faults.dead or faults.unreachable or not self._reaches(cluster):
             raise Unavailable(f"{cluster}: the connection was refused", target=cluster)
         if faults.forbidden:
-            raise LocalFault(f"{cluster}: failover lacks the right to read its member", target=cluster)
+            raise LocalFault(
+                f"{cluster}: failover lacks the permission to read the database member", target=cluster
+            )
