@@ -63,14 +63,14 @@ class Nothing(Request):
 
 
 class Said(Request):
-    """`reason`: the journal keeps it; at most 1,000 characters."""
+    """A request with a `reason` of at most 1,000 characters, which is recorded in the journal."""
 
     reason: str = ""
 
 
 def reason_problem(reason: str) -> str:
     """Return why the reason is refused, or "" if it is accepted."""
-    too_long = f"the reason has {len(reason):,} characters, and may have {REASON_MAX:,}: link to the rest"
+    too_long = f"the reason has {len(reason):,} characters, but the limit is {REASON_MAX:,}: shorten it and link to the rest"
     return too_long if len(reason) > REASON_MAX else ""
 
 
@@ -81,11 +81,12 @@ class WithSecrets(Said):
 
 
 class Planning(WithSecrets):
-    """`kind`: of the run. `looks`: runs under way do not refuse the plan. `cluster`: the one that a prune empties.
+    """A request for a plan. `kind`: the kind of run. `looks`: runs in progress do not cause a refusal. `cluster`: the cluster that
+    a prune empties. `strict`: the command fails if a cluster does not answer.
 
-    `strict`: a cluster that does not answer fails the command. A `switch` or a `rejoin` has a database as its `domain`, and a member
-    as its `cluster`; `accept_loss` lets it lose writes. `connection_drain_s` replaces the applications' `connectionDrain` in a
-    `drain`, `failback`, `rebalance` or `sync`. `keep_running`: a `drain` that stops nothing.
+    For a `switch` or a `rejoin`, `domain` is a database, `cluster` is a database member, and `accept_loss` allows writes to be
+    lost. `connection_drain_s` replaces the applications' `connectionDrain` in a `drain`, `failback`, `rebalance` or `sync`.
+    `keep_running`: a `drain` leaves the original replicas running.
     """
 
     kind: str = "evacuation"
@@ -170,13 +171,15 @@ class OfName(Said):
 
 
 class Preparing(OfZone):
-    """`create`: the missing checks that were shown, each by its `for`. If another is missing, none is created."""
+    """`create`: the missing health checks that were shown, each identified by its `for`. If any other check is missing, none is
+    created.
+    """
 
     create: Sequence[str]
 
 
 class Revision(Request):
-    """0 for the policy in force."""
+    """`revision`: the number of a policy revision, or 0 for the active policy."""
 
     revision: int = 0
 
@@ -216,7 +219,9 @@ class Attaching(Said):
 
 
 class Drilling(Said):
-    """`name`: of a `Drill` of the policy; "" if there is only one. `domain`: one of its domains; "" for the next in turn."""
+    """`name`: the name of a `Drill` in the policy; may be "" if there is only one. `domain`: one of the drill's domains; "" for
+    the next in turn.
+    """
 
     name: str = ""
     domain: str = ""
@@ -258,51 +263,51 @@ class Route(Generic[Q]):
 
 RESPONDER, ADMIN = Role.RESPONDER, Role.ADMIN
 # fmt: off
-HELLO = Route("hello", "Who answers, and who asks.", Nothing, Hello, method="GET", leader=False)
-STATUS = Route("status", "The stored status; null before the first.", Nothing, Data | None, method="GET", leader=False)
-STANDING = Route("standing", "The lease, and the end of the journal.", Nothing, Standing, method="GET", leader=False)
+HELLO = Route("hello", "Identify the controller that answers and the user who sent the request.", Nothing, Hello, method="GET", leader=False)
+STATUS = Route("status", "The stored status; null if none has been stored yet.", Nothing, Data | None, method="GET", leader=False)
+STANDING = Route("standing", "The leader's lease, and the sequence number and hash of the last journal entry.", Nothing, Standing, method="GET", leader=False)
 JOURNAL = Route("journal", f"At most {ENTRIES_MAX} journal entries, in order.", Page, Entries, method="GET", leader=False)
-DEPLOYED = Route("deployed", "The last deploy of an application; without one, the deletions.", OfApplication, Data | list[Data] | None, ADMIN, method="GET", leader=False, fleet=True)
-CHECKPOINT = Route("checkpoint", "What follows from the journal up to a recent entry; null before the first checkpoint.", Nothing, Checkpoint, ADMIN, method="GET", leader=False, fleet=True)
-BACKUP = Route("backup", "Begins a backup: all documents of the store, and the end of the journal at that moment.", Nothing, Data, ADMIN, method="GET", leader=False, fleet=True)
-SEGMENT = Route("segment", "For a backup: the compressed journal entries after one; null at the end.", After, Segment, ADMIN, method="GET", leader=False, fleet=True)
+DEPLOYED = Route("deployed", "The last deploy of an application. If no application is given, the stored deletion orders.", OfApplication, Data | list[Data] | None, ADMIN, method="GET", leader=False, fleet=True)
+CHECKPOINT = Route("checkpoint", "The state computed from the journal up to a recent entry; null before the first checkpoint.", Nothing, Checkpoint, ADMIN, method="GET", leader=False, fleet=True)
+BACKUP = Route("backup", "Begin a backup: return all documents in the store, and the journal's last position at that moment.", Nothing, Data, ADMIN, method="GET", leader=False, fleet=True)
+SEGMENT = Route("segment", "For a backup: the compressed journal entries that follow entry `after`; null if there are no more.", After, Segment, ADMIN, method="GET", leader=False, fleet=True)
 PLAN = Route("plan", "Make a plan, and change nothing.", Planning, Planned, bytes_max=LARGE_BYTES)
-SURVIVABILITY = Route("survivability", "What the loss of each domain would mean.", Surviving, Data)
+SURVIVABILITY = Route("survivability", "Predict the effect of losing each failure domain.", Surviving, Data)
 LEAVE = Route("leave", "Whether a cluster may leave the fleet.", Leaving, Data)
 PROBE = Route("probe", "Run every probe once from the controller.", Nothing, Results, leader=False)
-CHECK_LIVE = Route("check-live", "Check the rights in every cluster and zone, and the notifiers' files.", Nothing, Results, leader=False)
+CHECK_LIVE = Route("check-live", "Check failover's permissions in every cluster and DNS zone, and the notifiers' files.", Nothing, Results, leader=False)
 ZONE_STATUS = Route("zone-status", "Read DNS zones.", Zones, Results)
-ZONE_VERIFY = Route("zone-verify", "Ask the name servers of zones.", Zones, Results)
-ZONE_DISCOVER = Route("zone-discover", "Find the names of a zone that lead to the fleet.", OfZone, Discovery, leader=False)
+ZONE_VERIFY = Route("zone-verify", "Verify DNS zones by querying their name servers.", Zones, Results)
+ZONE_DISCOVER = Route("zone-discover", "Find the DNS names in a zone that point to the fleet's clusters.", OfZone, Discovery, leader=False)
 POLICY_GET = Route("policy-get", "The policy in force, or an earlier revision.", Revision, PolicyInForce, leader=False)
 POLICY_SUGGEST = Route("policy-suggest", "The workloads that the policy should add, rename or remove.", OfApplication, Suggestions)
 POLICY_HISTORY = Route("policy-history", "The revisions of the policy.", Nothing, Results, leader=False)
-POLICY_STAKES = Route("policy-stakes", "What a change of the policy may concern: open moves, and names of ours.", Nothing, PolicyStakes, leader=False)
-START = Route("start", "Start the plan that was shown. Runs about objects, and adoptions, need an admin.", Starting, Started, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
-APPLY = Route("apply", "Start a saved plan. Roles as for `start`.", Applying, Started, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
-APPROVE = Route("approve", "Approve a run that waits.", Approving, RunMoved, RESPONDER, changes=True)
-ABORT = Route("abort", "Stop a run for good.", OnRun, RunMoved, RESPONDER, changes=True)
-RESUME_RUN = Route("resume-run", "Continue a halted run. Roles as for `start`.", OnRun, RunMoved, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
+POLICY_STAKES = Route("policy-stakes", "List what a policy change may affect: moves awaiting failback, " "unfinished runs, and DNS names managed by failover.", Nothing, PolicyStakes, leader=False)
+START = Route("start", "Start the plan that was shown. Runs that manage Kubernetes objects or adopt DNS records require the admin role.", Starting, Started, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
+APPLY = Route("apply", "Start a saved plan. Requires the same roles as `start`.", Applying, Started, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
+APPROVE = Route("approve", "Approve a run that is awaiting approval.", Approving, RunMoved, RESPONDER, changes=True)
+ABORT = Route("abort", "Abort a run. An aborted run cannot be resumed.", OnRun, RunMoved, RESPONDER, changes=True)
+RESUME_RUN = Route("resume-run", "Continue a halted run. Requires the same roles as `start`.", OnRun, RunMoved, RESPONDER, changes=True, bytes_max=LARGE_BYTES)
 DRILL_PLAN = Route("drill-plan", "What a drill would do, and why it would be refused.", Drilling, DrillPlanned, fleet=True)
-DRILL_RUN = Route("drill-run", "Start a drill. One that is refused is journaled, and answered with its outcome.", Drilling, DrillMoved, RESPONDER, changes=True, fleet=True)
-DRILL_STOP = Route("drill-stop", "Turn the drill under way home.", Said, DrillMoved, RESPONDER, changes=True, fleet=True)
+DRILL_RUN = Route("drill-run", "Start a drill. If the drill is refused, the refusal is recorded in the journal and returned as the outcome.", Drilling, DrillMoved, RESPONDER, changes=True, fleet=True)
+DRILL_STOP = Route("drill-stop", "Stop the running drill and fail back.", Said, DrillMoved, RESPONDER, changes=True, fleet=True)
 PAUSE = Route("pause", "Stop automation.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
-RESUME = Route("resume", "End a pause, a freeze or a doubt.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
+RESUME = Route("resume", "Resume automation after a pause or a freeze, or accept an unverified journal.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
 ACK = Route("ack", "End hold-downs, or accept a rebuilt cluster.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
 CORDON = Route("cordon", "Cordon a domain or a vantage.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
 UNCORDON = Route("uncordon", "End a cordon.", OnTarget, Held, RESPONDER, changes=True, fleet=True)
-NOTIFY_TEST = Route("notify-test", "Send a test to notifiers.", Trial, Results, RESPONDER, changes=True, fleet=True)
-NOTIFY_TEST_HERE = Route("notify-test-here", "Send a test to notifiers from this controller, also if it stands by.", Trial, Results, RESPONDER, leader=False, fleet=True)
+NOTIFY_TEST = Route("notify-test", "Send a test alert to notifiers.", Trial, Results, RESPONDER, changes=True, fleet=True)
+NOTIFY_TEST_HERE = Route("notify-test-here", "Send a test alert to notifiers from this controller, even if it is a standby controller.", Trial, Results, RESPONDER, leader=False, fleet=True)
 ZONE_CHECKS = Route("zone-checks", "The health checks that a zone needs.", OfZone, ZoneChecks, ADMIN, fleet=True)
 ZONE_PREPARE = Route("zone-prepare", "Create the missing health checks of a zone.", Preparing, ZoneChecks, ADMIN, changes=True, fleet=True)
-ZONE_SELFTEST = Route("zone-selftest", "Try a zone's provider on scratch names. The answer may take minutes.", OfZone, Selftest, ADMIN, changes=True, fleet=True)
-NAME_RELEASE = Route("name-release", "Stop watching a name that has left the policy. DNS stays as it is.", OfName, Released, ADMIN, changes=True, fleet=True)
+ZONE_SELFTEST = Route("zone-selftest", "Test a zone's DNS provider with temporary DNS names. The response may take minutes.", OfZone, Selftest, ADMIN, changes=True, fleet=True)
+NAME_RELEASE = Route("name-release", "Stop watching a DNS name that was removed from the policy. Its DNS records are not changed.", OfName, Released, ADMIN, changes=True, fleet=True)
 POLICY_CHECK = Route("policy-check", "Validate a policy as a push would.", Pushing, Pushed, ADMIN, fleet=True, bytes_max=LARGE_BYTES)
-POLICY_PUSH = Route("policy-push", "Store a policy, and put it in force.", Pushing, Pushed, ADMIN, changes=True, fleet=True, bytes_max=LARGE_BYTES)
-APP_HISTORY = Route("app-history", "The revisions that a team has pushed of one application.", OfApplication, Results, leader=False)
+POLICY_PUSH = Route("policy-push", "Store a policy and activate it.", Pushing, Pushed, ADMIN, changes=True, fleet=True, bytes_max=LARGE_BYTES)
+APP_HISTORY = Route("app-history", "The revisions of one application that its team has pushed.", OfApplication, Results, leader=False)
 APP_CHECK = Route("app-check", "Validate a team's push of one application.", PushingApplication, ApplicationChecked, ADMIN, bytes_max=LARGE_BYTES)
-APP_PUSH = Route("app-push", "Store a team's push, and put it in force.", PushingApplication, ApplicationPushed, ADMIN, changes=True, bytes_max=LARGE_BYTES)
-STORE_DETACH = Route("store-detach", "Make this controller's copy a store of its own.", Detaching, Detached, ADMIN, leader=False, fleet=True)
+APP_PUSH = Route("app-push", "Store a team's push of one application and activate it.", PushingApplication, ApplicationPushed, ADMIN, changes=True, bytes_max=LARGE_BYTES)
+STORE_DETACH = Route("store-detach", "Turn this controller's local copy of the store into a standalone store, detached from etcd.", Detaching, Detached, ADMIN, leader=False, fleet=True)
 STORE_ATTACH = Route("store-attach", "Bring a detached store back to etcd.", Attaching, Attached, ADMIN, fleet=True)
 # fmt: on
 ROUTES: dict[str, Route[Any]] = {one.name: one for one in list(globals().values()) if isinstance(one, Route)}

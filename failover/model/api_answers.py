@@ -78,7 +78,9 @@ class RunMoved(TypedDict):
 
 
 class DrillPlanned(TypedDict):
-    """`drain`: the answer of `plan` for its drain, or for the loss if `how` is `plan`. `stays`: sentences about what takes no part."""
+    """`drain`: the `plan` response for the drill's drain, or for the simulated loss if `how` is `plan`. `stays`: sentences about
+    the applications and databases that do not move.
+    """
 
     name: str
     domain: str
@@ -90,7 +92,7 @@ class DrillPlanned(TypedDict):
 
 
 class DrillMoved(TypedDict):
-    """`drill`: its id. `outcome`: null while it is under way."""
+    """`drill`: the drill's id. `outcome`: null while the drill is running."""
 
     drill: str
     outcome: str | None
@@ -129,7 +131,9 @@ class Discovery(TypedDict):
 
 
 class ZoneChecks(TypedDict):
-    """`applications`: their weighted records get the checks by an adoption. `nothing`: why the zone needs no check."""
+    """`applications`: those whose weighted records get the health checks through an adoption. `nothing`: why the zone needs no
+    health check.
+    """
 
     zone: str
     checks: list[Data]
@@ -138,7 +142,9 @@ class ZoneChecks(TypedDict):
 
 
 class Selftest(TypedDict):
-    """`scratch`: the name below which it worked. `left_over`: record sets of an earlier selftest that it removed."""
+    """`scratch`: the DNS name under which the test created its records. `left_over`: how many record sets of an earlier selftest
+    were removed.
+    """
 
     zone: str
     scratch: str
@@ -155,7 +161,9 @@ class Released(TypedDict):
 
 
 class PolicyInForce(TypedDict):
-    """`revision`: 0 while the controller follows a folder. `key`: makes the digests of Secrets; only for those who may push."""
+    """`revision`: 0 while the controller reads its policy from a folder. `key`: the key for the digests of Secrets, sent only to
+    users who may push.
+    """
 
     revision: int
     takes_pushes: bool
@@ -205,7 +213,7 @@ class Pushed(TypedDict):
 
 
 class Detached(TypedDict):
-    """`head`: the last entry of the copy. `lacks`: later entries that vantages know of."""
+    """`head`: the last journal entry in the controller's local copy. `lacks`: later entries that vantages know of."""
 
     controller: str
     head: int

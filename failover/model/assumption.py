@@ -5,7 +5,7 @@ from enum import StrEnum
 
 
 class AssumptionKind(StrEnum):
-    """Kinds of facts that a plan rests on. `apply` checks each again, and names the first that no longer holds."""
+    """Kinds of facts that a plan assumes. `apply` checks each again, and names the first that no longer holds."""
 
     GENERATION = "generation"
     VERDICT = "verdict"
@@ -15,7 +15,7 @@ class AssumptionKind(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Assumption:
-    """One fact that the plan rests on: `what` (a cluster, `cluster workload`, `zone name type`) is `value`."""
+    """One fact that the plan assumes: `what` (a cluster, `cluster workload`, `zone name type`) is `value`."""
 
     about: AssumptionKind
     what: str

@@ -71,7 +71,7 @@ class TwinObjects:
         self.deleted: list[str] = []
         """Every object that failover's requests deleted, in order."""
         self.refused: dict[ObjectKey, str] = {}
-        """Objects that an admission webhook refuses, and its sentence."""
+        """Objects that an admission webhook rejects, each with the webhook's message."""
 
     def kind(self, group: str, plural: str) -> Kind | None:
         """A kind that the cluster serves."""
@@ -134,7 +134,7 @@ class TwinObjects:
         return {**item, "metadata": {**item["metadata"], "resourceVersion": str(workload.version)}}
 
     def write(self, address: ApiPath, method: str, content: str, body: Object) -> Object:
-        """The object after a request. Raises ApiError as an API server answers."""
+        """Apply a write request and return the resulting object. Raises ApiError where a real API server would return an error."""
         kind = self.kind(address.group, address.plural)
         if kind is None:
             raise ApiError(404, "NotFound", "the server could not find the requested resource")
@@ -183,7 +183,7 @@ class TwinObjects:
         )
 
     def _keep(self, kind: Kind, key: ObjectKey, before: Object | None, after: Object, manager: str) -> Object:
-        """Store the object under its next version, and let the cluster follow it."""
+        """Store the object under its next version, and update the workload, autoscaler or custom kind that it defines."""
         self._made += 1
         uid = before["metadata"]["uid"] if before else f"uid-{self._world.name}-{self._made}"
         version = str(self._made)
@@ -253,7 +253,7 @@ class TwinObjects:
         return {"kind": "Status", "status": "Success", "metadata": {}}
 
     def remove(self, key: ObjectKey) -> None:
-        """Somebody deletes an object: with a namespace everything in it, and the objects that have no other owner."""
+        """Delete an object as another client would, along with a namespace's contents and any dependents that have no other owner."""
         gone = [key, *(one for one in self._items if key[:2] == ("", "namespaces") and one[2] == key[3])]
         for one in gone:
             self._items.pop(one, None)
@@ -293,12 +293,12 @@ class TwinRequests:
         return found
 
     async def send(self, method: str, path: str, body: Object, *, content_type: str) -> Object:
-        """A dry run."""
+        """Answer a dry-run request."""
         await self._reach()
         return self.execute(method, path, body, content_type)
 
     def execute(self, method: str, path: str, body: Object, content_type: str) -> Object:
-        """Answer a write. Raises the errors that the product makes of a real server's answers."""
+        """Answer a write. Raises the same errors as the client does for a real API server's responses."""
         try:
             if method == "DELETE":
                 return self._objects.delete(address_of(path), body)
@@ -324,7 +324,7 @@ class TwinRequests:
 
 
 def _workload(key: ObjectKey) -> WorkloadRef | None:
-    """The workload that an object is."""
+    """Return the workload for an object's key, or None if the object is not a workload."""
     kind = KINDS.get(key[:2])
     if kind is None or kind.group != "apps" or kind.kind not in WORKLOAD_KINDS:
         return None

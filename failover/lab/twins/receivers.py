@@ -32,7 +32,7 @@ class Receivers:
     faults: dict[str, Callable[[], TargetError | None]] = field(default_factory=dict)
     latency_s: float = 0.05
     cut_off: bool = False
-    """The network has no way to any receiver."""
+    """If True, every receiver is unreachable."""
 
     async def send(self, notifier: Notifier, message: Message) -> None:
         await self.clock.sleep(self.latency_s)
@@ -62,6 +62,6 @@ class Receivers:
         return ""
 
     def pages(self, notifier: str) -> list[str]:
-        """The keys by which this notifier's receiver has woken somebody, without the fleet's name."""
+        """Return the alert keys for which this notifier paged somebody, without the fleet's name."""
         woken = (one for one in self.received if one.notified and one.notifier == notifier)
         return [one.message.key.split("/", 2)[2] for one in woken]

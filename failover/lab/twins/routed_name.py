@@ -28,7 +28,7 @@ def all_healthy(record: RoutingRecord) -> bool:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RoutedName:
-    """`remembered`: the values of the TXT record; none if the zone has no such record."""
+    """A DNS name with routing records. `remembered`: the values of failover's TXT record; empty if the zone has no such record."""
 
     name: str
     records: tuple[RoutingRecord, ...]

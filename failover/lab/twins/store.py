@@ -1,4 +1,4 @@
-"""A fake state store in memory, with the checks and errors of the real store ("twin" means fake).
+"""A fake state store in memory, with the checks and errors of the real store.
 
 Simulations can fill its disk, restore it from a backup, or make it lose unsynced writes.
 """
@@ -128,7 +128,10 @@ class TwinStore:
     def disk_warning(self) -> str:
         if not self._disk.full:
             return ""
-        return f"the disk is full and the journal uses its reserve ({self._disk.reserve >> 20} MiB left): make room there"
+        return (
+            "the disk is full and the journal uses its reserved space "
+            f"({self._disk.reserve >> 20} MiB left): free up disk space"
+        )
 
     async def get(self, key: str) -> tuple[int, str] | None:
         self._check_open()
@@ -204,7 +207,7 @@ class TwinStore:
         ):
             left = held.expires_mono - now
             raise NotLeader(
-                f"{held.holder} (epoch {held.epoch}) acts; its lease has {left:.0f} s left",
+                f"{held.holder} (epoch {held.epoch}) is the leader; its lease has {left:.0f} s left",
                 holder=held.holder,
             )
         self._disk.about_to_write()
@@ -220,7 +223,10 @@ class TwinStore:
         held = self._disk.lease
         if held is None or held.epoch != lease.epoch:
             holder = held.holder if held else "nobody"
-            raise NotLeader(f"epoch {lease.epoch} was succeeded: {holder} acts", holder=holder)
+            raise NotLeader(
+                f"this controller's leadership (epoch {lease.epoch}) has ended: {holder} took over",
+                holder=holder,
+            )
         if not self._disk.full:
             self._disk.reserve = RESERVE_BYTES
         held.expires_mono = self._clock.now().mono + seconds
@@ -251,4 +257,6 @@ class TwinStore:
         held = self._disk.lease
         if held is None or held.epoch != epoch:
             acting = f"{held.holder} with epoch {held.epoch}" if held else "nobody"
-            raise StaleEpoch(f"epoch {epoch} does not act any more; {acting} does")
+            raise StaleEpoch(
+                f"the controller with epoch {epoch} is no longer the leader (current leader: {acting})"
+            )

@@ -62,12 +62,12 @@ class ClusterFaults:
     """Faults of the cluster.
 
     * `down`: the API server refuses connections.
-    * `revoked`: it refuses our credentials.
-    * `throttle`: so many requests get a 429.
-    * `lose_answers`: so many writes are applied but not answered.
-    * `conflicts`: so many writes find a newer version.
+    * `revoked`: the API server rejects failover's credentials.
+    * `throttle`: this many requests get a 429.
+    * `lose_answers`: this many writes are applied but not answered.
+    * `conflicts`: this many writes find a newer version.
     * `never_ready`: new pods do not become ready.
-    * `no_node`: the selector of new pods matches no node, however much room there is.
+    * `no_node`: the selector of new pods matches no node, regardless of free capacity.
     """
 
     down: bool = False

@@ -112,7 +112,7 @@ class ZoneWorld:
         self._publish(record_sets={**kept, **{item.key: item for item in wanted}})
 
     def set_routing(self, name: str, records: Sequence[RoutingRecord]) -> None:
-        """Write the routing records of a name, as their owner does. The TXT record stays."""
+        """Write the routing records of a DNS name, as their owner does. The TXT record stays."""
         held = self.current.routed.get(name) or RoutedName(name=name, records=())
         self._publish(routed={**self.current.routed, name: replace(held, records=tuple(records))})
 
@@ -159,9 +159,9 @@ class ZoneWorld:
             if values_of(here) != values_of(item.before):
                 return f"{item.after.name} {item.after.record_type}"
             if item.before is None and (other := self._conflicting_record(item.after)):
-                return f"{other} in its place"
+                return f"the conflicting record {other}"
         if fence_text(current.fences.get(change.application)) != fence_text(change.fence_before):
-            return "the fence"
+            return "the fence record"
         if not self.primary.faults.ignore_updates:
             self._undelivered = self.current if self.strand > 0 else None
             self.strand -= self._undelivered is not None
@@ -231,7 +231,7 @@ class TwinZone:
         )
 
     def follow(self, policy: Policy) -> None:
-        """Follow the steered names of a policy."""
+        """Take the steered DNS names from this policy."""
         self._listing = ListedNames.of(policy, self.name)
 
     @property
@@ -272,7 +272,8 @@ class TwinZone:
         where = f"zone {self.name}, application {change.application}"
         if len(change.changes) > ATOMIC_NAMES:
             raise Rejected(
-                f"{where}: {len(change.changes)} names do not fit one atomic update", target=self.name
+                f"{where}: {len(change.changes)} DNS names are too many for one atomic update",
+                target=self.name,
             )
         async with self._applications[change.application]:
             if not permit.still_good(self._clock.now().mono):
@@ -298,10 +299,14 @@ class TwinZone:
                 if fence is not None and (foreign := foreign_fence(fence, change.fence_after)):
                     raise FencedOff(f"{where}: {foreign}", target=self.name)
                 raise Conflict(
-                    f"{where}: not as it was read: {different}; nothing was changed", target=self.name
+                    f"{where}: the zone differs from the last read in {different}; nothing was changed",
+                    target=self.name,
                 )
             if fence_text(fence) != change.fence_after.text:
-                raise OutcomeUnknown(f"{where}: accepted, and the fence is another", target=self.name)
+                raise OutcomeUnknown(
+                    f"{where}: the update was accepted, but the zone's fence record is not the one that was sent",
+                    target=self.name,
+                )
             self._serial = self._world.current.serial
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
@@ -362,7 +367,7 @@ class TwinZone:
         asked = {(self._absolute_name(name), kind) for name, kind in names}
         for item in state.record_sets:
             if item.key not in asked:
-                problems.append(f"{item.name}: a CNAME stands where other records shall be")
+                problems.append(f"{item.name}: a CNAME exists where another record type is expected")
         found = [RightProblem(target=self.name, sentence=sentence) for sentence in problems]
         for server in self._world.servers:
             if not server.answers:
@@ -414,9 +419,9 @@ class TwinZone:
         if primary.faults.delay_s:
             await self._clock.sleep(primary.faults.delay_s)
         if abs(primary.faults.clock_offset_s) > TSIG_FUDGE_S:
-            raise LocalFault(f"{target} finds this machine's clock off (BADTIME)", target=self.name)
+            raise LocalFault(f"{target} says that this machine's clock is wrong (BADTIME)", target=self.name)
         if primary.faults.rejects_key:
-            raise LocalFault(f"{target} has another secret for the TSIG key (BADSIG)", target=self.name)
+            raise LocalFault(f"{target} has a different secret for the TSIG key (BADSIG)", target=self.name)
         if primary.faults.servfail:
             kind = OutcomeUnknown if sent_changes else Unavailable
             raise kind(f"{target} answers SERVFAIL", target=self.name)
@@ -424,7 +429,7 @@ class TwinZone:
     async def _lose_answer(self, where: str) -> None:
         await self._clock.sleep(self._zone.timeout_s)
         raise OutcomeUnknown(
-            f"{where}: an update was sent and no trustworthy answer came: no answer in time", target=self.name
+            f"{where}: an update was sent, but its outcome is unknown: no answer in time", target=self.name
         )
 
     def _answer_of(self, server: TwinNameServer, wanted: Sequence[RecordSet], serial: int) -> ServerAnswer:
@@ -432,7 +437,7 @@ class TwinZone:
             return ServerAnswer(server=server.name, answered=False, matches=False, detail="no answer")
         version = self._world.seen_by(server)
         if version.serial < serial:
-            lags = f"it lags: serial {version.serial}, the primary had {serial}"
+            lags = f"the server lags: it has serial {version.serial}, and the primary had {serial}"
             return ServerAnswer(
                 server=server.name, answered=True, matches=False, serial=version.serial, detail=lags
             )
