@@ -90,10 +90,11 @@ class RaiseFence:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectChange:
-    """Create or change one object, or what `action` says. `digest` names the body, which no journal holds: it may be a Secret's.
+    """Create or update one object, unless `action` says otherwise. `digest` identifies the body, which is never journaled because
+    it may be a Secret's.
 
-    `uid`, `resource_version`: of the object as read just before; both "" to create it, which fails where it exists.
-    `replicas`: the number that the apply must name, so that the server keeps it; None: it names none. `force`: take fields
+    `uid`, `resource_version`: the object's values as read just before. Both are "" for a creation, which fails if the object
+    exists. `replicas`: the count that the apply must include so that the server keeps it; None to omit it. `force`: take fields
     over from other managers.
     """
 

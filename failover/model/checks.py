@@ -36,7 +36,7 @@ class Certificate(StrEnum):
     authority.
     """
     WRONG = "wrong"
-    """It is for another name, has expired, or is self-signed."""
+    """The certificate is for another DNS name, has expired, or is self-signed."""
     UNREACHED = "unreached"
     """The TLS port did not answer."""
     NOT_ASKED = "not-asked"

@@ -55,7 +55,7 @@ def to_plain(value: Any) -> Any:
         }
     if isinstance(value, frozenset | set):
         return [to_plain(item) for item in sorted(value)]
-    raise TypeError(f"the codec does not know {type(value).__name__}")
+    raise TypeError(f"cannot encode a value of type {type(value).__name__} as JSON")
 
 
 def canonical_json(value: Any, level: Callable[[Any], Any] | None = None) -> str:
@@ -269,7 +269,7 @@ def _decode_union(options: tuple[Any, ...], data: Any, path: str) -> Any:
     for option in rest:
         if isinstance(option, type) and not is_dataclass(option) and isinstance(data, option):
             return data
-    raise DecodeError(f"{path}: fits none of the kinds")
+    raise DecodeError(f"{path}: the value matches none of the allowed types")
 
 
 def _decode_plain_type(target: type, data: Any, path: str) -> Any:
@@ -286,7 +286,7 @@ def _decode_plain_type(target: type, data: Any, path: str) -> Any:
         except ValueError as error:
             raise DecodeError(f"{path}: {error}") from None
         if moment.tzinfo is None:
-            raise DecodeError(f"{path}: {data} names no time zone")
+            raise DecodeError(f"{path}: the timestamp {data} has no time zone")
         return moment
     if target is timedelta and isinstance(data, int | float) and not isinstance(data, bool):
         return timedelta(seconds=data)

@@ -81,5 +81,7 @@ class WaitCronJobStep:
 
 
 def suspension_part_name(application: ApplicationName) -> ApplicationName:
-    """The part of a plan that suspends a CronJob in a returning cluster. It waits for no run of the application."""
+    """Return the name of the plan part that suspends a CronJob in a returning cluster. That part does not wait for the
+    application's runs.
+    """
     return ApplicationName(f"cron-jobs/{application}")

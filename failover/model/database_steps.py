@@ -25,7 +25,7 @@ class DatabaseAction(StrEnum):
 
 
 class Way(StrEnum):
-    """How a member becomes the writer."""
+    """How a database member becomes the writer."""
 
     PLANNED = "planned"
     """The former writer hands over, and nothing is lost."""
@@ -42,7 +42,7 @@ class Way(StrEnum):
 
 
 class Until(StrEnum):
-    """The state of a member that a step waits for."""
+    """The state of a database member that a step waits for."""
 
     CAUGHT_UP = "caught-up"
     """The member has replicated up to a position that was sampled during the wait."""

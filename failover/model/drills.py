@@ -189,7 +189,7 @@ class DrillEnded:
     spans: tuple[Span, ...] = ()
     requests: Requests = Requests()
     kept: KeptRequests | None = later(None)
-    """None if no vantage reported a kept connection."""
+    """None if no vantage reported a keep-alive connection."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -22,7 +22,7 @@ RELEASE_COMMAND = "failover dns release"
 
 
 def listed_names(policy: "Policy") -> dict[NameKey, ApplicationName]:
-    """The application of each name of the policy."""
+    """Map each DNS name in the policy to its application."""
     return {
         (name.zone, absolute_name(name.name), name.record_type.value): application.name
         for application in policy.applications

@@ -16,4 +16,7 @@ def has_endpoint(fleet: Fleet, cluster: ClusterName) -> bool:
 
 def no_endpoint(cluster: ClusterName) -> str:
     """The warning for a cluster without an endpoint."""
-    return f"{cluster} has no endpoint, so no probe can tell whether it serves: automation gives it nothing"
+    return (
+        f"{cluster} has no endpoint, so no probe can tell whether it serves "
+        "clients: automation moves no replicas or traffic there"
+    )

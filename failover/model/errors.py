@@ -96,7 +96,7 @@ class StandsBy(NotLeader):
 
 
 class TargetError(FailoverError):
-    """Root of what a cluster or a DNS provider can answer. `target` is its name. The sentence often quotes the answer."""
+    """Base class for errors from a cluster or DNS provider, which `target` names. The message often quotes the response."""
 
     def __init__(self, sentence: str, *, target: str = "") -> None:
         self.target = target
@@ -104,7 +104,9 @@ class TargetError(FailoverError):
 
 
 class LocalFault(TargetError):
-    """We are at fault (credentials, certificate, name, plugin): never evidence that the target is down (I5)."""
+    """The fault is on failover's side (credentials, certificate, host name, plugin), so it is never evidence that the target is
+    down (I5).
+    """
 
 
 class Throttled(TargetError):
@@ -126,7 +128,7 @@ class Conflict(TargetError):
 
 
 class FencedOff(TargetError):
-    """The resource's fence refuses our epoch: a newer leader acts. Stop at once."""
+    """The resource's fence rejects this controller's epoch, because there is a newer leader. The caller must stop at once."""
 
 
 class NotFound(TargetError):

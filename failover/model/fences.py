@@ -16,14 +16,20 @@ def fence_text(fence: FenceRecord | None) -> str:
 
 
 def foreign_fence(found: FenceRecord, ours: FenceRecord) -> str:
-    """The reason why a fence forbids us to change anything, as a sentence; "" if it does not."""
+    """Return why the fence forbids changes by this controller, or "" if changes are allowed."""
     if found.owner == UNREADABLE_OWNER:
         return f"the fence record cannot be read: {found.plan}"
     mine = FenceRecord.parse(ours.text)  # as the zone would give it back
     if found.owner != mine.owner:
-        return f"the fence belongs to {found.owner}, not to {mine.owner}"
+        return f"the fence record belongs to {found.owner}, not to {mine.owner}"
     if found.epoch > mine.epoch:
-        return f"the fence is of epoch {found.epoch} by {found.holder}, newer than our {mine.epoch}"
+        return (
+            f"controller {found.holder} wrote epoch {found.epoch} to the fence record, "
+            f"which is newer than this controller's epoch {mine.epoch}"
+        )
     if found.epoch == mine.epoch and found.holder != mine.holder:
-        return f"{found.holder} holds our epoch {mine.epoch} as well"
+        return (
+            f"the fence record shows that another controller, {found.holder}, has "
+            f"the same epoch {mine.epoch} as this controller"
+        )
     return ""

@@ -49,7 +49,7 @@ class LivingController:
     lacks: tuple[Lack, ...] = ()
     barred: str = ""
     reads_kept: bool = True
-    """Its release can read a drill's journal entries that count kept connections."""
+    """Whether the controller's release can read a drill's journal entries about keep-alive connections."""
 
 
 def zone_gaps(lacks: Iterable[Lack]) -> frozenset[tuple[str, str]]:

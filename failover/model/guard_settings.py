@@ -7,7 +7,7 @@ from failover.model.codec import later
 
 
 class AddReplicas(StrEnum):
-    """When replacements start for a cluster that fails: while its loss is still being confirmed, or after that."""
+    """When replacement replicas start for a failing cluster: while its loss is still being confirmed, or afterwards."""
 
     ON_SUSPICION = "on-suspicion"
     ON_VERDICT = "on-verdict"

@@ -1,4 +1,4 @@
-"""A cluster's inventory as last read: nodes with their free resources, workloads, and the time of reading."""
+"""A cluster's inventory: nodes with their free resources, workloads, and the time at which they were read."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -145,11 +145,11 @@ class WorkloadState:
 
     @property
     def rollout(self) -> Readiness:
-        """How far its rollout is."""
+        """The progress of the workload's rollout."""
         if self.readiness is not None:
             return self.readiness
         if not self.exists:
-            return Readiness(progress=Progress.UNKNOWN, detail="it does not exist")
+            return Readiness(progress=Progress.UNKNOWN, detail="the workload does not exist")
         if self.settled and self.ready >= self.wanted:
             return Readiness(progress=Progress.READY, runs_template=self.wanted > 0)
         return Readiness(progress=Progress.PENDING, detail=f"{self.ready} of {self.wanted} replicas ready")
@@ -178,7 +178,7 @@ class WorkloadState:
 
     @property
     def may_run(self) -> bool:
-        """It has replicas, or pods that are not gone yet."""
+        """Whether the workload has replicas, or pods that have not terminated yet."""
         return bool(self.wanted or self.ready or self.pods or self.stopping)
 
     def with_pods_of(self, before: "WorkloadState") -> "WorkloadState":
@@ -293,7 +293,9 @@ class ClusterInventory:
 
     @property
     def capacity_unknown(self) -> bool:
-        """It has no nodes at all, as when they are created on demand: its capacity is unknown, neither 0 nor infinite."""
+        """True if the cluster has no nodes, as when they are created on demand. Its capacity is then unknown, neither 0 nor
+        infinite.
+        """
         return not self.nodes and not self.nodes_total
 
     def with_newer(self, states: Sequence[WorkloadState]) -> "ClusterInventory":
