@@ -1,4 +1,4 @@
-"""Groups the runs that respond to the same outage. Such a group is called an "answer".
+"""Groups the runs that respond to the same outage.
 
 Changes that the first run cannot make follow in another, for example DNS names in a zone whose provider is down. The number of
 runs depends on timing, but each workload and record set changes only once.
@@ -13,7 +13,7 @@ from failover.model.plan import RunKind
 from failover.model.steps import ChangeRecordsStep, ScaleStep
 
 AnswerRuns = tuple[Run, ...]
-"""Runs that follow each other, away from the same clusters. None of them changes what another has changed."""
+"""Consecutive runs that move away from the same clusters, without repeating each other's changes."""
 
 
 def moving(runs: Iterable[Run]) -> list[Run]:

@@ -14,7 +14,7 @@ POLL_S = 0.1
 
 
 class LabCommand:
-    """One command. It starts at once."""
+    """A `failover` subprocess, started when this object is created."""
 
     def __init__(self, lab: LabProcesses, arguments: Sequence[str]) -> None:
         self._arguments = arguments
@@ -38,7 +38,7 @@ class LabCommand:
                 output, errors = self._process.communicate(timeout=POLL_S)
         if (code := self._process.returncode) != exit_code:
             raise LabError(
-                f"failover {' '.join(self._arguments)} ended with {code}:\n{(output + errors)[-2000:]}"
+                f"failover {' '.join(self._arguments)} exited with code {code}:\n{(output + errors)[-2000:]}"
             )
         return output
 

@@ -123,7 +123,7 @@ class Director:
         elif kind == "drill-began":
             self.say(f"drill {event['id']} of {event['domain']} begins")
         elif kind == "drill-turned":
-            self.say(f"the drill turns home: {event['reason']}")
+            self.say(f"the drill starts to fail back: {event['reason']}")
         elif kind == "drill-ended":
             self.say(f"drill {event['id']} {event['outcome']}: {event['sentence']}")
         elif kind == "leader-changed":
@@ -160,9 +160,11 @@ class Director:
                 return status
             controller = self.lab.running.get("controller")
             if controller is not None and controller.poll() is not None:
-                raise LabError(f"the controller ended by itself:\n{self.lab.log_tail('controller')}")
+                raise LabError(f"the controller exited unexpectedly:\n{self.lab.log_tail('controller')}")
             time.sleep(POLL_S)
-        raise LabError(f"not within {within:g} s: {sentence}\n{self.lab.log_tail('controller')[-1500:]}")
+        raise LabError(
+            f"timed out after {within:g} s waiting for: {sentence}\n{self.lab.log_tail('controller')[-1500:]}"
+        )
 
     def _wait_healthy(self, _: Any) -> None:
         count = len(self.lab.lab.clusters)
@@ -225,7 +227,9 @@ class Director:
         deadline = time.monotonic() + float(argument["within"])
         while wrong := check_placed(self.lab, wanted):
             if time.monotonic() > deadline:
-                raise LabError(f"not within {argument['within']:g} s: {'; '.join(wrong)}")
+                raise LabError(
+                    f"timed out after {argument['within']:g} s waiting for the expected replicas: {'; '.join(wrong)}"
+                )
             self._sleep(ASK_CLUSTERS_EVERY_S)
         for name, rows in wanted.items():
             placed = ", ".join(f"{count} in {where}" for where, count in rows.items())
@@ -235,7 +239,9 @@ class Director:
         deadline = time.monotonic() + float(argument["within"])
         while wrong := check_unnamed(self.lab, str(argument["domain"])):
             if time.monotonic() > deadline:
-                raise LabError(f"not within {argument['within']:g} s: {'; '.join(wrong)}")
+                raise LabError(
+                    f"timed out after {argument['within']:g} s waiting for the addresses to be removed from DNS: {'; '.join(wrong)}"
+                )
             self._read_status()
             time.sleep(POLL_S)
         self.say(f"no name server returns addresses of {argument['domain']} any more")
@@ -246,8 +252,10 @@ class Director:
                 one["safe_until"] and one["follows"] for row in status["databases"] for one in row["members"]
             )
 
-        self._until(follows, float(argument["within"]), "a copy of the database that follows its writer")
-        self.say(f"a copy of the database follows; in truth {who_writes(truth_of(self.lab))}")
+        self._until(follows, float(argument["within"]), "a standby database that replicates from the writer")
+        self.say(
+            f"a standby database is replicating; actual database state: {who_writes(truth_of(self.lab))}"
+        )
 
     def _wait_finding(self, argument: dict[str, Any]) -> None:
         def sentences(status: dict[str, Any]) -> list[str]:
@@ -265,7 +273,7 @@ class Director:
             f"the writers {wanted}",
         )
         truth = truth_of(self.lab)
-        self.say(f"in truth {who_writes(truth)}; {true_loss(truth)}")
+        self.say(f"actual database state: {who_writes(truth)}; {true_loss(truth)}")
 
     def _sleep(self, argument: float) -> None:
         deadline = time.monotonic() + float(argument)
@@ -289,7 +297,9 @@ class Director:
         deadline = time.monotonic() + float(argument["within"])
         while not self.lab.asleep.exists():
             if time.monotonic() > deadline:
-                raise LabError(f"not within {argument['within']:g} s: the controller is about to change DNS")
+                raise LabError(
+                    f"timed out after {argument['within']:g} s waiting for the controller to pause just before its DNS change"
+                )
             self._read_status()
             time.sleep(POLL_S)
         self.say("the controller is frozen (SIGSTOP) between its last permit check and its DNS changes")
@@ -395,7 +405,9 @@ class Director:
         epochs = _epochs(self._entries())
         wrong = []
         if epochs != sorted(epochs):
-            wrong.append(f"an older epoch wrote after a newer one: {epochs}")
+            wrong.append(
+                f"a former leader wrote to the journal after a newer leader; epochs of the entries: {epochs}"
+            )
         if len(set(epochs)) < 2:
             wrong.append("no second controller ever became active")
         for application in self.lab.lab.applications:
@@ -403,7 +415,8 @@ class Director:
                 found = fence_epoch(self.lab, application.name, server)
                 if found is not None and found < max(epochs):
                     wrong.append(
-                        f"name server {server} has {application.name}'s fence of epoch {found}, the last was {max(epochs)}"
+                        f"name server {server} has {application.name}'s fence at epoch {found}, "
+                        f"but the latest leader's epoch is {max(epochs)}"
                     )
         if self.scenario.sleeps:
             wrong += check_fenced_off(self.lab)
@@ -439,7 +452,7 @@ class Director:
         if "shares" in expect:
             wrong += _wrong_traffic_shares(runs[-1], list(expect["shares"]))
         if expect.get("resumed") and len({int(entry.epoch) for entry in self._entries() if entry.run}) < 2:
-            wrong.append("the run was not finished by another epoch than the one that opened it")
+            wrong.append("a new leader was expected to resume the run, but no second leader worked on it")
         if "drill" in expect:
             outcomes = [
                 one.entry.outcome.value for one in self._entries() if isinstance(one.entry, DrillEnded)
@@ -461,8 +474,14 @@ def _wrong_traffic_shares(run: Run, wanted: list[int]) -> list[str]:
     for step in run.plan.steps:
         if isinstance(step, ChangeRecordsStep) and run.steps[step.id].verification is not None:
             shares.setdefault(f"{step.application} at {step.zone}", []).append(step.traffic_percent)
-    wrong = [f"{name} went home by {found} %" for name, found in shares.items() if found != wanted]
-    return wrong or ([] if shares else ["no share was read back"])
+    wrong = [
+        f"{name} failed back in stages of {found} %, expected {wanted} %"
+        for name, found in shares.items()
+        if found != wanted
+    ]
+    return wrong or (
+        [] if shares else ["the run verified no DNS change, so its traffic shares cannot be checked"]
+    )
 
 
 def _epochs(entries: list[JournalEntry]) -> list[int]:

@@ -45,4 +45,4 @@ def switch_fault(
                 return
         time.sleep(0.05)
     request.unlink(missing_ok=True)  # the lab must not execute this request later
-    raise ScenarioError("the lab does not answer; does `failover lab up` still run?")
+    raise ScenarioError("the lab does not answer; is `failover lab up` still running?")

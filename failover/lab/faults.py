@@ -61,7 +61,11 @@ def clone(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) -> 
     member = _member_in(lab, target)
     writers = [name for name in truth_of(lab)["writers"] if name != member]
     if not on or not writers:
-        raise LabError("no other member takes writes" if on else "a clone cannot be undone")
+        raise LabError(
+            "no other database member takes writes, so there is no writer to clone from"
+            if on
+            else "a clone cannot be undone"
+        )
     _send_to_clusters(lab, member, {"clone_from": writers[0]})
 
 
@@ -73,7 +77,7 @@ def _member_in(lab: LabProcesses, domain: str) -> str:
             if lab.lab.members
             else "start the lab with --database"
         )
-        raise LabError(f"{domain!r} is not one member of a database: {there}")
+        raise LabError(f"{domain!r} does not contain exactly one database member: {there}")
     return found[0]
 
 
@@ -120,7 +124,7 @@ def flapping(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) 
         dark, light = ({part: {"down": down} for part in ("endpoint", "api")} for down in (True, False))
     pace = {name: float(options.get(name, value)) for name, value in FLAPPING.items()}
     if min(pace.values()) <= 0:
-        raise LabError("down_s and up_s are more than 0")
+        raise LabError("down_s and up_s must be more than 0")
     _send_to_clusters(lab, domain, {"flapping": target, "on": on, "dark": dark, "light": light, **pace})
 
 
@@ -163,7 +167,9 @@ def _parse_path(lab: LabProcesses, target: str) -> tuple[str, str]:
     source = next((one.source for one in lab.lab.vantages if one.name == name), None)
     if source is None or not domain:
         known = ", ".join(one.name for one in lab.lab.vantages)
-        raise LabError(f"{target!r} is not VANTAGE:DOMAIN of this lab; its vantages are {known}")
+        raise LabError(
+            f"{target!r} must be VANTAGE:DOMAIN, with a vantage of this lab; its vantages are {known}"
+        )
     return source, domain
 
 

@@ -44,7 +44,7 @@ CLUSTER_WIDE = (
         "nodes pods",
         required="list",
         optional="watch",
-        otherwise="the controller lists all of them again and again",
+        otherwise="the controller has to list all of them again and again instead of watching for changes",
     ),
     PermissionRow(
         "",

@@ -126,7 +126,9 @@ class Follower:
             await self._news.wait()
         self._was_read = True
         notes = (
-            (f"nodes and pods are listed again and again: {missing_right(self._unwatched)}",)
+            (
+                f"nodes and pods are listed again and again instead of being watched: {missing_right(self._unwatched)}",
+            )
             if self._unwatched
             else ()
         )

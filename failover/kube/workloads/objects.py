@@ -66,7 +66,10 @@ def workload_state(
     scalers = [one for one in autoscalers if keda.target_of(one) == (ref.object_kind, ref.name)]
     scaler = max(scalers, key=_is_of_keda, default=None)
     if ref.custom is not None and field not in spec:
-        raise ValueError(f"it has no spec.{field}: set that, or name its `replicasField` in the policy")
+        raise ValueError(
+            f"the object has no spec.{field}: set that field, or set `replicasField` in "
+            "the policy to the field that holds the replica count"
+        )
     state = WorkloadState(
         ref=ref,
         exists=True,
@@ -120,8 +123,12 @@ def _generation(observed: object) -> int:
 def _as_rollout(state: WorkloadState, item: dict[str, Any]) -> WorkloadState:
     """Adjusts the state for a Rollout. Canary pods beyond the replica count add no capacity."""
     unseen = bool((item.get("status") or {}).get(argo.HOLDER_UNSEEN))
-    pending = Readiness(progress=Progress.PENDING, detail="its controller has not seen its new template")
-    paused = "it has `spec.paused`, and Argo does not scale it then" if item["spec"].get("paused") else ""
+    pending = Readiness(
+        progress=Progress.PENDING, detail="the Argo Rollouts controller has not seen its new template yet"
+    )
+    paused = (
+        "it has `spec.paused`, and Argo does not scale a paused Rollout" if item["spec"].get("paused") else ""
+    )
     return replace(
         state,
         ready=min(state.ready, state.wanted) if state.wanted else state.ready,
@@ -170,7 +177,7 @@ def _autoscaler(item: dict[str, Any]) -> Autoscaler:
 
 
 def path_of_autoscaler(namespace: str, name: str) -> str:
-    """`name`: as `Autoscaler.name`."""
+    """The API path of a HorizontalPodAutoscaler or ScaledObject. `name` has the form of `Autoscaler.name`."""
     of_keda = name.startswith(SCALED_OBJECT)
     return keda.scaled_object_path(namespace, name) if of_keda else f"{autoscaler_path(namespace)}/{name}"
 

@@ -27,7 +27,7 @@ from failover.model.time import Now
 from failover.model.workload_kinds import ROLLOUT
 
 STARTS_NORMALLY = frozenset({None, "", "ContainerCreating", "PodInitializing"})
-"""Reasons of a waiting container with which nothing is wrong."""
+"""The waiting reasons of a container that is starting normally."""
 
 QUOTA = "exceeded quota"
 """In the message of the API server's quota check."""
@@ -70,14 +70,14 @@ class ReplicaReader:
         self._refs = {ref: ref for ref in refs}
         self._namespaces = {ref.namespace for ref in self._refs}
         self._by_owner: dict[tuple[str, str, str, str], WorkloadRef | None] = {}
-        """By namespace, owner and template, as thousands of pods have the same few owners."""
+        """Cache of workloads by namespace, owner and template hash. Thousands of pods share a few owners."""
         self._templates: dict[bytes, Template] = {}
 
     def cover(self, refs: Iterable[WorkloadRef]) -> bool:
         return all(ref in self._refs for ref in refs)
 
     def of(self, pod: Pod) -> Replica | None:
-        """None for a pod of none of the workloads."""
+        """The Replica for a pod; None if the pod belongs to none of the workloads."""
         metadata, spec, status = pod.metadata, pod.spec, pod.status
         if metadata is None or spec is None or status is None or not metadata.owner_references:
             return None
@@ -242,7 +242,7 @@ def _changed(condition: StatusCondition | None) -> float | None:
 
 
 def _moment(text: str | None) -> float | None:
-    """Raises ValueError."""
+    """Parses a timestamp to Unix time; None if there is none. Raises ValueError."""
     return datetime.fromisoformat(text).timestamp() if text else None
 
 
@@ -288,5 +288,5 @@ def _troubles(status: PodStatus) -> Iterator[tuple[str, str]]:
 
 
 def plain(text: object) -> str:
-    """One short line without control characters: others wrote it, and it ends up on terminals."""
+    """Reduces untrusted text to one short line without control characters, so that it is safe to print."""
     return one_line(" ".join(str(text or "").split()), WORDS_MAX)

@@ -45,7 +45,7 @@ def after_scale(
         ) from None
     if wanted != change.after:
         raise OutcomeUnknown(
-            f"{change.cluster}: {change.after} replicas were asked for, and the answer says {wanted}",
+            f"{change.cluster}: failover requested {change.after} replicas, but the API server's response says {wanted}",
             target=change.cluster,
         )
     before = before or WorkloadState(ref=change.workload, exists=True)

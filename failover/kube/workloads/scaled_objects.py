@@ -29,7 +29,7 @@ def scaled_objects_path(namespace: str) -> str:
 
 
 def scaled_object_path(namespace: str, autoscaler: str) -> str:
-    """`autoscaler`: as `Autoscaler.name`."""
+    """The API path of a ScaledObject. `autoscaler` has the form of `Autoscaler.name`."""
     return f"{scaled_objects_path(namespace)}/{autoscaler.removeprefix(SCALED_OBJECT)}"
 
 

@@ -24,11 +24,11 @@ class LabDatabase:
         self._objects: dict[str, str] = {}
 
     async def handle_request(self, request: dict[str, Any]) -> object:
-        """One of:
+        """Handles a control request, which is one of:
 
-        * `{"member": CLUSTER, "uid": …, "fenced": …, "source": …}`: its settings. The answer is a look at it.
-        * `{"member": CLUSTER, "faults": {…}}`, with fields of `MemberFaults`.
-        * `{}`, which asks for the truth.
+        * `{"member": CLUSTER, "uid": …, "fenced": …, "source": …}`: configures a database member and returns its state.
+        * `{"member": CLUSTER, "faults": {…}}`: sets fields of `MemberFaults`.
+        * `{}`: returns the actual writers and lost writes.
         """
         world = self._world
         world.advance()
@@ -46,7 +46,7 @@ class LabDatabase:
         return to_plain(world.look(name))
 
     def _truth(self) -> dict[str, Any]:
-        """`lost`: the acknowledged writes that the latest writer lacks."""
+        """The database's actual state. `lost`: the number of acknowledged writes that the latest writer lacks."""
         latest = max(self._world.members.values(), key=lambda one: one.promoted_at).cluster
         lost = self._world.lost(latest)
         return {

@@ -1,5 +1,5 @@
 """Asks the lab's fake database which member is the writer and which writes were really lost (the "truth"). Compares that with the
-recovery point that the controller reported (the "printed time").
+recovery point that the controller reported.
 """
 
 from collections.abc import Iterable
@@ -32,19 +32,23 @@ def check_printed_time(report: dict[str, Any]) -> list[str]:
     if first is None or (safe is not None and datetime.fromisoformat(safe) <= datetime.fromisoformat(first)):
         return []
     return [
-        f"the write of {clock(first)} is lost, and the plan said {f'safe until {clock(safe)}' if safe else 'that none is'}"
+        f"the write made at {clock(first)} is lost, but the plan said "
+        f"{f'that writes were safe until {clock(safe)}' if safe else 'that no write would be lost'}"
     ]
 
 
 def who_writes(truth: dict[str, Any]) -> str:
     writers = truth["writers"]
-    return f"{' and '.join(writers) or 'no member'} take{'s' * (len(writers) < 2)} writes"
+    return f"{' and '.join(writers) or 'no database member'} take{'s' * (len(writers) < 2)} writes"
 
 
 def true_loss(truth: dict[str, Any]) -> str:
     if not truth["lost"]:
         return f"{truth['latest_writer']} has every acknowledged write"
-    return f"{truth['latest_writer']} lacks {truth['lost']} acknowledged writes, the first of {clock(truth['first_lost'])}"
+    return (
+        f"{truth['latest_writer']} lacks {truth['lost']} acknowledged writes, "
+        f"the first made at {clock(truth['first_lost'])}"
+    )
 
 
 def clock(time: str) -> str:
