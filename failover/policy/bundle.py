@@ -71,11 +71,14 @@ def secrets_in(policy: Policy, manifests: Iterable[Manifests]) -> Iterator[str]:
     """Yields a message for each secret found in the policy files. Every viewer can read a bundle, so the files must hold none."""
     for notifier in policy.notifiers:
         if notifier.url and (notifier.type in ("slack", "apprise") or "@" in notifier.url.split("/")[2]):
-            yield f"the `url` of notifier {notifier.name} is a secret, and every viewer could read it: use `urlFile`"
+            yield f"the `url` of notifier {notifier.name} is a secret, and every viewer could read it in the policy: use `urlFile`"
     for one in manifests:
         for item in one.objects:
             if item.secret and item.varied:
-                yield f"{one.application} has an override for {item.ref}, and every viewer could read it: keep the Secret's values in its manifest"
+                yield (
+                    f"{one.application} has an override for {item.ref}, and every viewer could read it "
+                    "in the policy: keep the Secret's values in its manifest"
+                )
 
 
 def without_secret_marks(bundle: Bundle) -> Bundle:
@@ -171,7 +174,7 @@ def rolled_back(earlier: Bundle, current: Bundle) -> Bundle:
 
 
 def _token_holders(documents: Iterable[Any]) -> Iterator[tuple[tuple[str, str], dict[str, Any]]]:
-    """((field of the digest, name), data) of each vantage and each cluster."""
+    """Yields ((name of the token digest field, name), document data) for each vantage and each cluster."""
     for document in documents:
         spec = document["spec"]
         if document["kind"] == "Cluster":

@@ -42,4 +42,4 @@ def _read(path: str) -> bytes:
     except OSError as error:
         raise LocalFault(f"{path} cannot be read: {error.strerror or error}") from None
     except ValueError as error:
-        raise LocalFault(f"{path!r} cannot be a file: {error}") from None
+        raise LocalFault(f"{path!r} is not a valid file path: {error}") from None

@@ -58,7 +58,7 @@ def load_bundle(bundle: Bundle, confinement: Confinement | None = None) -> LoadR
     _refuse(secrets_in(result.policy, result.manifests.values()))
     clusters = {entry.name for entry in result.policy.fleet.clusters}
     _refuse(
-        f"the manifests of {one.application} name a cluster that the fleet lacks"
+        f"the manifests of {one.application} name a cluster that is not in the fleet"
         for one in result.manifests.values()
         if not clusters.issuperset(one.clusters)
     )
@@ -82,16 +82,16 @@ def _refuse(sentences: Iterator[str]) -> None:
 
 def _malformed(bundle: Bundle) -> Iterator[str]:
     if len(bundle.files) > FILES_MAX:
-        yield f"it has more than {FILES_MAX} files"
+        yield f"the pushed bundle has more than {FILES_MAX} files"
         return
     for name, text in bundle.files.items():
         if not stays_inside(name):
-            yield f"{name!r} is no relative path of a policy file inside the folder"
+            yield f"{name!r} is not a relative path of a policy file inside the policy folder"
         if len(text) > BYTES_MAX:
             yield f"{name} is larger than {BYTES_MAX >> 20} MiB"
     for one in bundle.manifests:
         yield from (
-            f"{item.ref} of {one.application} is not as `failover policy push` makes it"
+            f"the manifest of {item.ref} of {one.application} is not in the format that `failover policy push` produces"
             for item in one.objects
             if not _is_sound(item)
         )
@@ -154,9 +154,9 @@ def _outside(policy: Policy, confinement: Confinement) -> Iterator[str]:
     inside = Path(os.path.realpath(confinement.secrets))
     for file in dict.fromkeys(filter(None, named_files(policy))):
         if not confinement.secrets:
-            yield f"it names the file {file.removeprefix(f'{NOWHERE}/')}, and the controller runs without --secrets"
+            yield f"cannot use the file {file.removeprefix(f'{NOWHERE}/')}: the controller runs without --secrets"
         elif not Path(file).is_absolute() or not Path(os.path.realpath(file)).is_relative_to(inside):
-            yield f"it names {file}, which is outside the controller's --secrets {confinement.secrets}"
+            yield f"cannot use the file {file}, which is outside the controller's --secrets {confinement.secrets}"
     for entry in policy.fleet.clusters:
         for program in set(entry.access.exec_allowed) - set(confinement.programs):
-            yield f"it names the program {program}, and the controller runs without --allow-exec for it"
+            yield f"cannot use the program {program}: the controller runs without --allow-exec for it"

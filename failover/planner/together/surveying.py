@@ -102,7 +102,7 @@ def _may_open(
 def _as_planned(
     fleet: FleetView, sites: frozenset[ClusterName], answer: joint.Survival, free: FreeCapacity
 ) -> Surveyed:
-    """The engine's answer with the figures of a person's evacuation, which may move single writers."""
+    """Replaces the engine's figures with those of a manual evacuation of these clusters, which may move single writers."""
     sources = tuple(sorted(sites))
     request = replace(fleet.request, sources=sources, assume_down=sources, overrides=("single-writer",))
     lost = replace(fleet, request=request, sources=sites, overrides_used=set())

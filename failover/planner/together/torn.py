@@ -1,4 +1,4 @@
-"""Finds `torn` clusters, which run only some of an application's workloads, for `status` and for deploy plans."""
+"""Finds clusters that run only some of an application's workloads, for `status` and for deploy plans."""
 
 from collections.abc import Callable, Mapping
 
@@ -16,7 +16,10 @@ Torn = Mapping[ClusterName, tuple[WorkloadRef, ...]]
 def torn_clusters(
     application: Application, state_of: Callable[[ClusterName, WorkloadRef], WorkloadState | None]
 ) -> Torn:
-    """Clusters that run some workloads of the application and lack others. `state_of`: None for unknown, or left out."""
+    """Returns the clusters that run some workloads of the application and lack others.
+
+    `state_of` returns None for a workload that is unknown or should be ignored.
+    """
     found: dict[ClusterName, tuple[WorkloadRef, ...]] = {}
     if not application.together and not application.predates_together:
         return found
@@ -51,11 +54,13 @@ def torn_sentence(application: Application, torn: Torn) -> str:
     """Says which clusters cannot serve, and how to mend that."""
     lacks = "; ".join(f"{name} lacks {some(map(str, refs), 2)}" for name, refs in sorted(torn.items())[:3])
     if application.predates_together:
-        remedy = f"add `together: true` to its policy and run `failover deploy {application.name}`"
+        remedy = (
+            f"add `together: true` to the application's policy and run `failover deploy {application.name}`"
+        )
     else:
-        remedy = f"`failover sync {application.name}` starts them where they exist and have room"
+        remedy = f"run `failover sync {application.name}` to start the missing workloads where they exist and have free capacity"
     more = f"; and {len(torn) - 3} more clusters" if len(torn) > 3 else ""
     return (
-        f"{application.name} is torn: {lacks}{more}. A Service reaches only pods of its own cluster: {remedy}, or say "
-        "`together: false` if a service mesh connects the clusters"
+        f"{application.name} is partially running: {lacks}{more}. A Service reaches only pods of its own "
+        f"cluster: {remedy}, or set `together: false` if a service mesh connects the clusters"
     )

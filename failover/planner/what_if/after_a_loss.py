@@ -85,7 +85,7 @@ def _of_workload(
 ) -> Iterator[str]:
     state, seen = states[cluster], fleet.inventories.get(cluster)
     if state.uncounted:
-        yield f"{workload.ref} has a required {state.uncounted}, which is not counted"
+        yield f"{workload.ref} has a required {state.uncounted}, which the capacity estimate does not take into account"
     if (
         state.single_writer
         and (state.claims or state.claim_templates)
@@ -96,7 +96,10 @@ def _of_workload(
     if not state.pods and (
         others := sorted(name for name, one in states.items() if one.admission_adds_rules)
     ):
-        yield f"admission adds scheduling rules to the pods of {workload.ref} in {others[0]}, and {cluster} has no pod that shows its own"
+        yield (
+            f"admission control adds scheduling rules to the pods of {workload.ref} in {others[0]}; the "
+            f"rules in {cluster} are unknown, because the workload has no pod there"
+        )
 
 
 def doubts_for(doubts: Doubts, lost: frozenset[ClusterName]) -> tuple[str, ...]:
@@ -115,7 +118,8 @@ def provider_notes(fleet: FleetView) -> Iterator[str]:
         one for one in fleet.policy.zones if one.provider == "global-accelerator" and one.name in used
     ):
         yield (
-            f"zone {zone.name}: Global Accelerator's API is in us-west-2 alone. If that region is lost, failover still replaces "
-            "replicas, but can change no dial. The accelerator's own health checks then move new connections, also to "
-            "a region whose dial is 0; clients of a cluster that passes those checks stay there"
+            f"zone {zone.name}: Global Accelerator's API runs only in us-west-2. If that region is lost, "
+            "failover still replaces replicas, but cannot change traffic dials. The accelerator's own "
+            "health checks then move new connections, even to a region whose dial is 0; clients of a "
+            "cluster that passes those checks stay there"
         )

@@ -32,7 +32,8 @@ def left_undone(
         if found or not heirs:
             yield UnmovedName(
                 application=application.name,
-                sentence=begins + ("; ".join(why for why, _ in found) or "no other controller could lead"),
+                sentence=begins
+                + ("; ".join(why for why, _ in found) or "no other controller could become the leader"),
                 certain=len(found) == len(heirs) and all(certain for _, certain in found),
             )
 
@@ -66,4 +67,11 @@ def _hindrance(
     targets = [name for name in application.clusters if name not in lost]
     if unusable := [name for name in targets if (CLUSTER, name) in own]:
         return f"controller {heir.name} cannot use cluster {some(unusable)}", unusable == targets
-    return None if heir.checked else (f"controller {heir.name} has not shown yet that it could act", False)
+    return (
+        None
+        if heir.checked
+        else (
+            f"standby controller {heir.name} has not yet confirmed its access to the clusters and DNS zones",
+            False,
+        )
+    )

@@ -134,7 +134,7 @@ class Survivability:
 
     @property
     def broken_by_checks(self) -> frozenset[tuple[ApplicationName, Domain]]:
-        """Those of `broken` that would hold if every check passed."""
+        """The entries of `broken` whose objective would be met if every check passed."""
         return frozenset((name, item.domains[0]) for item in self.outcomes for name in item.broken_by_checks)
 
     @property
@@ -263,9 +263,9 @@ def _with_names(
 
 
 def _sent_to_unable(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[UnmovedName]:
-    """DNS names whose clients would go from the lost clusters to one that cannot serve the application.
+    """Yields the DNS names whose clients would go from the lost clusters to a cluster that cannot serve the application.
 
-    That happens if such a cluster is in the name already, or if the name has no other cluster left.
+    That happens if the DNS name already points to such a cluster, or has no other cluster left.
     """
     concerned = {name for name, _ in fleet.unable}
     for application in (one for one in fleet.policy.applications if one.name in concerned):
@@ -293,7 +293,9 @@ def _unsized(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[Unmove
             if any(states[name].wanted for name in states.keys() & lost) and not all(
                 state.sized for state in others
             ):
-                sentence = f"it is unknown how much room {one.ref} needs: give it `requests` in the policy"
+                sentence = (
+                    f"it is unknown how much capacity {one.ref} needs: give it `requests` in the policy"
+                )
                 yield UnmovedName(application=application.name, sentence=sentence, certain=False)
 
 

@@ -82,11 +82,13 @@ def _without_api(
             member and all(one.watched for one in member.records)
         ):
             remedy = (
-                "`failover validate --live` prints one" if member else "see `prepare` in docs/guides/dns.md"
+                "`failover validate --live` prints a health check to add"
+                if member
+                else "see `prepare` in docs/guides/dns.md"
             )
             return (
-                f"the loss of {region} can take Route 53's API along, and no health check of Route 53 would then take "
-                f"{cluster} out of {name.label} of {application.name}: {remedy}"
+                f"the loss of {region} can also take down Route 53's API, and no Route 53 health check would "
+                f"then remove {cluster} from {name.label} of {application.name}: {remedy}"
             )
     return ""
 

@@ -45,7 +45,9 @@ def blind_vantages(
     """Returns the vantages that cannot see each region, by the latest votes. Without evidence, a vantage is assumed to see a
     region.
     """
-    away = dict.fromkeys(judgement.suspect_vantages, "distrusts itself") | dict.fromkeys(cordoned, CORDONED)
+    away = dict.fromkeys(judgement.suspect_vantages, "suspects a fault in its own network") | dict.fromkeys(
+        cordoned, CORDONED
+    )
     found: dict[RegionName, dict[VantageName, str]] = {region: {} for region in fleet.regions()}
     if judgement.warm_up is None:
         _by_votes(fleet, judgement, now, found)
@@ -82,7 +84,9 @@ def _sees(view: VoteView, oldest_mono: float) -> bool:
 def witnesses_of(
     fleet: Fleet, region: RegionName, blind: BlindVantages, lost: Collection[RegionName] = ()
 ) -> Witnesses:
-    """Who would see the loss of `region`. `lost`: regions that are lost with it, and their vantages too."""
+    """Returns the vantages that would detect the loss of `region`. `lost`: regions that fail at the same time, with their
+    vantages.
+    """
     here = blind.get(region, {})
     outside = [item.name for item in fleet.outside_vantages(region) if item.region not in lost]
     return Witnesses(
@@ -120,7 +124,7 @@ def loss_is_seen(fleet: Fleet, regions: Collection[RegionName], blind: BlindVant
 
 
 def unseen_losses(found: Iterable[Witnesses]) -> tuple[str, ...]:
-    """Returns messages such as `the loss of north could not be seen: ...`, one for all regions with the same reason."""
+    """Returns messages such as `the loss of north could not be detected: ...`, one for all regions with the same reason."""
     groups: dict[tuple[object, ...], list[Witnesses]] = {}
     for item in found:
         if not item.enough:
@@ -133,23 +137,28 @@ def _unseen(items: Sequence[Witnesses]) -> str:
     why = f" ({'; '.join(f'{name}: {reason}' for name, reason in first.blind)})" if first.blind else ""
     seeing = len(first.seeing)
     count = f"only {seeing} vantage{'s' if seeing > 1 else ''}" if seeing else "no vantage"
-    return f"the loss of {_listed(items)} could not be seen: {count} outside would vote, and {first.quorum} must{why}"
+    return (
+        f"the loss of {_listed(items)} could not be detected: {count} outside the "
+        f"region would vote, and the quorum is {first.quorum}{why}"
+    )
 
 
 def needed_vantages(found: Iterable[Witnesses]) -> tuple[str, ...]:
-    """`with vantage far away, the loss of north could not be seen`, where there is none to spare."""
+    """Returns warnings for the regions whose loss would become undetectable if one more vantage failed."""
     groups: dict[tuple[VantageName, ...], list[Witnesses]] = {}
     for item in found:
         if item.none_to_spare:
             groups.setdefault(item.seeing, []).append(item)
     return tuple(
-        f"with vantage {_any_of(seeing)} away, the loss of {_listed(items)} could not be seen"
+        f"if vantage {_any_of(seeing)} were unavailable, the loss of {_listed(items)} could not be detected"
         for seeing, items in groups.items()
     )
 
 
 def lost_by_cordon(fleet: Fleet, blind: BlindVantages, vantage: VantageName) -> tuple[str, ...]:
-    """What a fleet can no longer see once this vantage is cordoned."""
+    """Returns warnings for the regions whose loss becomes undetectable, or needs every other vantage, once this vantage is
+    cordoned.
+    """
     after = {region: {**here, vantage: CORDONED} for region, here in blind.items()}
     found = [
         item
@@ -159,7 +168,7 @@ def lost_by_cordon(fleet: Fleet, blind: BlindVantages, vantage: VantageName) -> 
     tight = [item for item in found if item.none_to_spare]
     told = list(unseen_losses(found))
     if tight:
-        told.append(f"the loss of {_listed(tight)} would need all remaining vantages to be seen")
+        told.append(f"detecting the loss of {_listed(tight)} would need all remaining vantages")
     return tuple(told)
 
 
