@@ -82,7 +82,7 @@ def _refuse_unknown(kind: Kind, sent: Object, unknown: list[str], path: str) -> 
 
 
 def _untyped(kind: Kind, sent: Object, why: str) -> ApiError:
-    """A real server answers with a 500 without a reason."""
+    """The error for an apply that violates the schema. A real server answers with a 500 without a reason."""
     metadata = sent["metadata"]
     place = f"{metadata.get('namespace', '')}/{metadata['name']}; {kind.api_version}, Kind={kind.kind}"
     return ApiError(500, "", f"failed to create typed patch object ({place}): {why}")

@@ -41,7 +41,7 @@ class DiscoveryRoutes:
         self._access, self._version_text, self._store = access, version, store
 
     def routes(self, app: web.Application) -> None:
-        """Add them."""
+        """Adds the discovery routes to the application."""
         for path in ("/readyz", "/livez", "/healthz"):
             app.router.add_get(path, self._ok)
         app.router.add_get("/version", self._version)
@@ -136,5 +136,7 @@ async def _review(request: web.Request, kind: str) -> dict[str, Any]:
     except ValueError as error:
         raise ApiError(400, "BadRequest", f"the object provided is unrecognized: {error}") from None
     if not isinstance(found, dict):
-        raise ApiError(400, "BadRequest", "the object provided is unrecognized: it is no object")
+        raise ApiError(
+            400, "BadRequest", "the object provided is unrecognized: the body is not a JSON object"
+        )
     return {**found, "kind": kind, "apiVersion": f"{AUTHORIZATION}/v1"}

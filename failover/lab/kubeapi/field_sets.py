@@ -50,7 +50,7 @@ def fields_of(value: Any, field: str = "", *, keyed: bool = True) -> Fields:
 
 
 def element_name(item: dict[str, Any], keys: tuple[str, ...]) -> str:
-    """`k:{"name":"c"}`."""
+    """The name of a list element in `managedFields`, such as `k:{"name":"c"}`."""
     return node_of(dict(element_id(item, keys)))
 
 
@@ -80,7 +80,7 @@ def written(before: Any, after: Any, field: str = "", *, keyed: bool = True) -> 
 
 
 def common(one: Fields, other: Fields) -> Fields:
-    """Fields of both."""
+    """The intersection of two field sets."""
     return without(one, without(one, other))
 
 

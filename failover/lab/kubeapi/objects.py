@@ -99,7 +99,7 @@ class ObjectStore:
         return self.items.setdefault((kind.group, kind.plural), {})
 
     def get(self, kind: Kind, namespace: str, name: str) -> Object:
-        """A copy. Raises ApiError 404."""
+        """Returns a copy of the object. Raises ApiError 404."""
         found = self._of(kind).get((namespace, name))
         if found is None:
             raise ApiError(404, "NotFound", f'{qualified(kind)} "{name}" not found')
@@ -149,7 +149,7 @@ class ObjectStore:
         return self._put(kind, "MODIFIED", value)
 
     def delete(self, kind: Kind, namespace: str, name: str) -> Object:
-        """Remove. Raises ApiError 404."""
+        """Removes an object and returns it. Raises ApiError 404."""
         value = self.get(kind, namespace, name)
         del self._of(kind)[namespace, name]
         self.version += 1

@@ -15,7 +15,7 @@ NON_RESOURCE_ATTRIBUTES = ("", "path", "verb")
 def review_of(body: bytes, kind: str) -> dict[str, Any]:
     """The spec of a SelfSubjectAccessReview or SelfSubjectRulesReview. Raises ValueError if the body is malformed."""
     if not body.startswith(MAGIC):
-        raise ValueError("it is not protobuf of Kubernetes")
+        raise ValueError("the body is not in the Kubernetes protobuf format")
     spec = _fields(_fields(_fields(body.removeprefix(MAGIC)).get(RAW, b"")).get(SPEC, b""))
     if kind == "SelfSubjectRulesReview":
         return {"spec": {"namespace": spec.get(1, b"").decode()}}
@@ -47,10 +47,10 @@ def _fields(message: bytes) -> dict[int, bytes]:
         elif wire == 2:
             size, at = _varint(message, at)
             if at + size > len(message):
-                raise ValueError("it ends in the middle of a field")
+                raise ValueError("the protobuf message ends in the middle of a field")
             found[number], at = message[at : at + size], at + size
         else:
-            raise ValueError(f"wire type {wire} is not one of protobuf 3")
+            raise ValueError(f"wire type {wire} is not valid in protobuf 3")
     return found
 
 
@@ -58,7 +58,7 @@ def _varint(message: bytes, at: int) -> tuple[int, int]:
     value = shift = 0
     while True:
         if at >= len(message) or shift > 63:
-            raise ValueError("it ends in the middle of a number")
+            raise ValueError("the protobuf message ends in the middle of a number")
         value |= (message[at] & 0x7F) << shift
         at, shift = at + 1, shift + 7
         if message[at - 1] < 0x80:

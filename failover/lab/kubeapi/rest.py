@@ -258,14 +258,14 @@ def _number(request: web.Request, name: str) -> int:
     """The parameter of the query, 0 if it is absent."""
     text = request.query.get(name) or "0"
     if not re.fullmatch(r"[0-9]{1,18}", text):
-        raise ApiError(400, "BadRequest", f"{name} is no whole number: {text!r}")
+        raise ApiError(400, "BadRequest", f"{name} must be a non-negative integer: {text!r}")
     return int(text)
 
 
 async def _json(request: web.Request) -> Any:
     """Parse the body, JSON or YAML. An apply patch is YAML."""
     if "protobuf" in request.content_type:
-        why = "the lab reads no protobuf, which `kubectl create` sends: use `kubectl apply -f` with a file"
+        why = "the lab's API server does not support protobuf, which `kubectl create` sends: use `kubectl apply -f` with a file"
         raise ApiError(415, "UnsupportedMediaType", why)
     text = await request.text()
     try:

@@ -23,7 +23,7 @@ class RolloutStep:
 
 
 def template_hash(item: Object) -> str:
-    """Names the pod template of a workload."""
+    """A short hash of the workload's pod template."""
     text = json.dumps(item["spec"].get("template", {}), sort_keys=True)
     return f"{zlib.crc32(text.encode()):08x}"
 

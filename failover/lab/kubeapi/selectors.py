@@ -12,7 +12,7 @@ UNSET_FIELDS = {"spec.unschedulable": False, "spec.hostNetwork": False, "status.
 
 
 def matches_labels(selector: str, labels: dict[str, str]) -> bool:
-    """`a=b,c!=d,e,!f,g in (h,i)`. Raises ApiError 400 for what cannot be read."""
+    """Whether the labels match a selector such as `a=b,c!=d,e,!f,g in (h,i)`. Raises ApiError 400 for an invalid selector."""
     for part in _split(selector):
         if " in " in part or " notin " in part:
             key, operator, rest = part.split(" ", 2)

@@ -74,7 +74,7 @@ class ApiServer:
         self.store, self.kubelets = store, kubelets
         self.faults = ApiFaults()
         self.pod_pages: dict[str, Callable[[web.Request], Awaitable[web.Response]]] = {}
-        """By path in a pod: what answers a GET through the pods' proxy. Set it before the start."""
+        """Handlers for GET requests through `pods/proxy`, keyed by the path in the pod. Set them before `start`."""
         self._host, self._port, self._tls = host, port, tls
         self._rest = RestRoutes(store, access, self.admit)
         self._runner: web.AppRunner | None = None
@@ -169,7 +169,7 @@ class ApiServer:
             )
             return _answer(error)
         if faults.error:
-            return _answer(ApiError(faults.error, "InternalError", "a fault of the lab"))
+            return _answer(ApiError(faults.error, "InternalError", "a fault injected by the lab"))
         return await handler(request)
 
 
