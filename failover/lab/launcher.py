@@ -96,7 +96,7 @@ class Launcher:
             self._process.stdin.flush()
             line = self._process.stdout.readline()
         if not line:
-            raise OSError("the process that starts the lab's others has ended")
+            raise OSError("the lab's launcher process, which starts all other lab processes, has exited")
         return json.loads(line)
 
     def stop(self) -> None:

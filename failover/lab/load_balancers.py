@@ -16,9 +16,9 @@ LAST = 250
 
 
 class LabLoadBalancers:
-    """Follows the Services of one cluster. `main`: the cluster's own endpoint, whose faults hold for these as well.
+    """Runs load balancers for the Services of one cluster. `main`: the cluster's own endpoint, whose faults also apply to them.
 
-    `number`: unique among the clusters of this machine, such as a port. It gives the network of the addresses.
+    `number`: determines the network of their addresses. It must be unique among this machine's clusters, as a port is.
     """
 
     def __init__(self, store: ObjectStore, main: Endpoint, *, number: int) -> None:

@@ -40,10 +40,11 @@ async def serve(config: dict[str, Any], control: Path) -> None:
     """Serve until killed.
 
     Requests on the control socket are one of:
+
     * `{"server": 0, "faults": {…}}`, with the servers of all providers counted in order
     * `{"provider": 1, "faults": {…}}`
     * `{"provider": 1, "dead": true}`
-    * `{"provider": 1, "list_into": FILE}`, which writes the record sets of a stand-in as JSON
+    * `{"provider": 1, "list_into": FILE}`, which writes the record sets of a fake provider as JSON
     """
     providers = [await _start(config, one) for one in config["providers"]]
     for one, provider in zip(config["providers"], providers, strict=True):

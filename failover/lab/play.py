@@ -75,7 +75,7 @@ def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) ->
     line(f"  {scenario.story}")
     line(f"  verdict of {scenario.victim}: {found['verdict']}")
     words = {
-        "detect_s": "death to confirmed verdict",
+        "detect_s": "failure to confirmed verdict",
         "decide_s": "verdict to decision",
         "capacity_s": "decision to lost replicas ready elsewhere",
         "dns_change_s": "decision to DNS change acknowledged",
@@ -86,21 +86,21 @@ def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) ->
         line(f"  {key[:-2].replace('_', '-'):<14} {'-' if value is None else f'{value:7.2f} s'}   {text}")
     replicas, records = found["replicas"], found["records"]
     line(
-        f"  replicas: {replicas['lost']} lost, {replicas['replaced']} ordered elsewhere, {replicas['ready']} ready"
+        f"  replicas: {replicas['lost']} lost, {replicas['replaced']} requested elsewhere, {replicas['ready']} ready"
     )
     line(f"  record sets: {records['changed']} changed, {records['verified']} verified")
     if database := found.get("database"):
         line(f"  database: {who_writes(database)}")
         if database["safe_until"]:
-            line(f"  printed: writes after {clock(database['safe_until'])} may be lost")
-        line(f"  true loss: {true_loss(database)}")
+            line(f"  reported recovery point: writes after {clock(database['safe_until'])} may be lost")
+        line(f"  actual data loss: {true_loss(database)}")
     for run in found["runs"]:
         line(f"  run {run['id']}: {run['run_kind']} of {run['domain']}: {run['state']}")
     if page := found.get("drill_report"):
         line(f"  the drill's report: {page}")
     for sentence in found["violations"]:
         line(f"  ! {sentence}")
-    line(f"  answers checked: {found['answers_checked']}, none empty" if not found["violations"] else "")
+    line(f"  DNS answers checked: {found['answers_checked']}, none empty" if not found["violations"] else "")
 
 
 def up(
@@ -124,7 +124,9 @@ def up(
     feature that is asked for.
     """
     if database and (steer or weights):
-        raise ScenarioError("the names of a lab with a database are plain; leave out --steer and --weights")
+        raise ScenarioError(
+            "a lab with a database supports only plain DNS records; leave out --steer and --weights"
+        )
     lab = LabProcesses(
         make_lab(
             database=database,
@@ -164,7 +166,8 @@ def up(
             )
         if not etcd:
             talk(
-                f"to work as from a laptop instead, with its client file: export FAILOVER_CONFIG={lab.folder}/{LAB_ADMIN}.config"
+                "to connect as a remote user instead, as from a laptop, use the lab's client file: "
+                f"export FAILOVER_CONFIG={lab.folder}/{LAB_ADMIN}.config"
             )
         _until_stopped(lab, talk)
     finally:
@@ -180,18 +183,23 @@ def dns_of(dns: Sequence[str], *, weights: bool, steer: bool = False) -> dict[st
             raise ScenarioError(f"there is no DNS provider {name!r}; there are {', '.join(CAPABILITIES)}")
         if CAPABILITIES[name].switch:
             raise ScenarioError(
-                f"{name} is a switch, and has a scenario: `failover lab run region-loss-{name}`"
+                f"{name} is a global load balancer or routing control, which `lab up` does not support; "
+                f"run its scenario instead: `failover lab run region-loss-{name}`"
             )
         if weights and not CAPABILITIES[name].weights:
-            raise ScenarioError(f"{name} has no weighted records; leave out --weights, or take another")
+            raise ScenarioError(
+                f"{name} has no weighted records; leave out --weights, or choose another DNS provider"
+            )
         if steer and not CAPABILITIES[name].weights:
             raise ScenarioError(
-                f"{name} has no routing records to steer; take --dns route53 or --dns clouddns"
+                f"{name} has no routing records to steer; use --dns route53 or --dns clouddns"
             )
     if steer and weights:
-        raise ScenarioError("a steered name has its owner's weights; leave out --weights or --steer")
+        raise ScenarioError(
+            "with --steer, the tool that owns the routing records sets their weights; leave out --weights or --steer"
+        )
     if len(set(chosen)) != len(chosen):
-        raise ScenarioError("each DNS provider once: several serve the same zone side by side")
+        raise ScenarioError("list each DNS provider only once; all listed providers serve the same zone")
     return {"dns": chosen, "weights": weights, "prepare": weights and "route53" in chosen, "steer": steer}
 
 
@@ -221,7 +229,7 @@ def _tell_truth(lab: LabProcesses, told: str, talk: WriteLine) -> str:
     with suppress(LabError):  # Ctrl-C may have ended its process already
         truth = truth_of(lab)
         if who_writes(truth) != told:
-            talk(f"in truth {who_writes(truth)}; {true_loss(truth)}")
+            talk(f"actual database state: {who_writes(truth)}; {true_loss(truth)}")
         return who_writes(truth)
     return told
 
@@ -237,7 +245,7 @@ def _answer_request(lab: LabProcesses, text: str, talk: WriteLine) -> None:
     except LabError as error:
         answer["error"] = str(error)
     except (ValueError, TypeError, KeyError, OSError) as error:
-        answer["error"] = f"the lab cannot do this: {error!r}"
+        answer["error"] = f"the lab cannot carry out this fault request: {error!r}"
     draft = lab.folder / "fault.answering"
     draft.write_text(json.dumps(answer))
     draft.rename(lab.folder / ANSWER_FILE)

@@ -21,7 +21,7 @@ from failover.lab.kubeapi.objects import Object, timestamp
 
 
 class ApplyConflict(Exception):
-    """Other managers own fields that would change. `fields`: (manager's words, field), one for each."""
+    """Other managers own fields that would change. `fields`: one (description of the owner, field) pair per conflict."""
 
     def __init__(self, fields: list[tuple[str, str]]) -> None:
         self.fields = fields
@@ -70,7 +70,7 @@ def apply(live: Object | None, sent: Object, manager: str, *, force: bool, keyed
 def note_update(
     before: Object, after: Object, manager: str, subresource: str = "", *, keyed: bool = True
 ) -> Object:
-    """`after` with managedFields that tell who wrote what differs from `before`. Others lose those fields."""
+    """Returns `after` with `manager` as the only owner of the fields that differ from `before`."""
     old, new = managed_part(before), managed_part(after)
     changed = written(old, new, keyed=keyed)
     gone = without(fields_of(old, keyed=keyed), fields_of(new, keyed=keyed))

@@ -94,7 +94,7 @@ def _field_conflict(error: ApplyConflict) -> ApiError:
 
 
 def _updated(write: WriteRequest, before: Object) -> Object:
-    """After an update or a patch of an object that exists."""
+    """The result of an update or patch of an existing object."""
     view = scale_of(write.kind, before) if write.subresource == "scale" else copy.deepcopy(before)
     if write.method == "PUT":
         wanted = dict(write.body)
