@@ -34,7 +34,7 @@ class PagesArrive(Oracle):
 
     invariant, about = (
         "I45",
-        "every page is delivered, and resolved after that, through crashes, new leaders and dead receivers",
+        "every page is delivered and only then resolved, despite crashes, leader changes and unavailable receivers",
     )
     sees_reads = True
     SEEN_S = 5.0
@@ -81,7 +81,7 @@ class PagesArrive(Oracle):
         self.copyable_s = {page: self.copyable_s.get(page, 0.0) + step_s for page in opened}
 
     def _reached_keepers(self) -> set[ClusterName]:
-        """The keepers of the copy that every living controller reads."""
+        """The clusters that back up the open pages and that every running controller can read."""
         world = self.world
         living = [one for one in world.processes if one.alive]
         return {
@@ -126,12 +126,18 @@ class PagesArrive(Oracle):
             if one.message.event is MessageEvent.FIRING:
                 fired.add(place)
             else:
-                self.must(place in fired, one.at, f"{place[1]} was resolved at {place[0]} before it was sent")
+                self.must(
+                    place in fired,
+                    one.at,
+                    f"page {place[1]} was resolved at notifier {place[0]} before it was sent",
+                )
         for key in sorted(self.due - {name for _, name in self.forgotten}):
-            self.must(key in {name for _, name in fired}, world.mono, f"{key} was never delivered")
+            self.must(key in {name for _, name in fired}, world.mono, f"page {key} was never delivered")
         for notifier, key in left_open(world):
             self.must(
-                (notifier, key) in self.forgotten, world.mono, f"{key} was never resolved at {notifier}"
+                (notifier, key) in self.forgotten,
+                world.mono,
+                f"page {key} was never resolved at notifier {notifier}",
             )
 
 

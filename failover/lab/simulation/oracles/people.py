@@ -29,11 +29,13 @@ ROUNDING_S = 1e-6
 
 
 class PauseWins(Oracle):
-    """A person's run may be widened during a pause: it starts a single writer again where it had stopped it."""
+    """Checks that a pause stops automation. An operator's run may still be extended, to restart a single writer that it had
+    stopped.
+    """
 
     invariant, about = (
         "I23",
-        "during a pause automation starts nothing, and people still can",
+        "while automation is paused it starts nothing, and operators can still start runs",
     )
     sees_reads = True
 
@@ -53,7 +55,11 @@ class PauseWins(Oracle):
         if isinstance(event, trace.ControllerEvent) and event.what == "restored":
             self.paused = False
         if isinstance(event, trace.CommandAnswered):
-            self.must("paused" not in event.refused, event.at, f"a pause refuses an operator's {event.verb}")
+            self.must(
+                "paused" not in event.refused,
+                event.at,
+                f"an operator's {event.verb} command was refused because automation is paused",
+            )
         if not self.paused:
             return
         if isinstance(event, trace.TargetRead):
@@ -66,37 +72,48 @@ class PauseWins(Oracle):
                 self.must(
                     not automatic or event.entry.run in self.approved_by_people,
                     event.at,
-                    f"{event.entry.run} goes on while paused",
+                    f"the automatic run {event.entry.run} starts or continues while automation is paused",
                 )
             elif isinstance(entry, RunWidened):
                 run = self.runs.by_id.get(event.entry.run)
                 self.must(
                     run is not None and not run.automatic,
                     event.at,
-                    f"{event.entry.run} is widened while paused",
+                    f"the plan of {event.entry.run} is extended while automation is paused",
                 )
 
 
 class OverridesAreNamed(Oracle):
     invariant, about = (
         "I24",
-        "automation overrides no rule; what a person overrides refuses them nothing, and is named in the plan and in every intent",
+        "automation never overrides a guard; a guard that an operator overrides does not refuse the "
+        "command, and is recorded in the plan and in every journaled change",
     )
 
     def see(self, event: trace.Event) -> None:
         named = event.request.get("overrides") if isinstance(event, trace.CommandAnswered) else None
         if isinstance(event, trace.CommandAnswered) and isinstance(named, list):
             in_vain = set(event.overridable).intersection(named)
-            self.must(not in_vain, event.at, f"{event.verb} is refused by {in_vain}, which it overrides")
+            self.must(
+                not in_vain,
+                event.at,
+                f"the {event.verb} command is refused by the guards {in_vain}, although it overrides them",
+            )
         if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, IntentRecorded):
             intent = event.entry.entry.intent
             run = self.runs.by_id.get(intent.run)
             if run is None:
                 return
             if run.automatic and not run.plan.run_kind.removes_objects:  # an owed removal is a person's order
-                self.must(not intent.overrides, event.at, f"{intent.id} overrides {intent.overrides}")
+                self.must(
+                    not intent.overrides,
+                    event.at,
+                    f"the automatic change {intent.id} overrides the guards {intent.overrides}",
+                )
             self.must(
-                set(intent.overrides) == set(run.plan.overrides), event.at, f"{intent.id} hides its overrides"
+                set(intent.overrides) == set(run.plan.overrides),
+                event.at,
+                f"the overrides journaled for {intent.id} differ from those in the run's plan",
             )
 
 
@@ -158,7 +175,7 @@ class DryRunChangesNothing(Oracle):
             self.must(
                 self.world.mono - at < ANSWER_S,
                 at,
-                f"{run} belongs to an operator who asked only for a plan",
+                f"{run} was started for an operator who asked only for a plan",
             )
 
     def _check_hash(self, event: trace.CommandAnswered) -> None:
@@ -168,7 +185,9 @@ class DryRunChangesNothing(Oracle):
         if event.answer.get("run"):
             run = self.runs.by_id[str(event.answer["run"])]
             self.must(
-                run.plan.hash == event.request["hash"], event.at, f"{run.id} is not the plan that was shown"
+                run.plan.hash == event.request["hash"],
+                event.at,
+                f"the plan of {run.id} is not the plan that was shown to the operator",
             )
         elif (
             self.shown is not None
@@ -215,7 +234,9 @@ class FailbackWhenStable(Oracle):
                 continue  # no verdict can tell yet, and clients move only behind ready replicas (I11)
             if run.actor.startswith(DRILL_PREFIX):
                 serves = not self.world.outage_s(name) or self.misled_at > float("-inf")
-                self.must(serves, event.at, f"{run.id} of a drill goes home to {name}, which does not serve")
+                self.must(
+                    serves, event.at, f"the drill run {run.id} fails back to {name}, which is not serving"
+                )
                 continue
             returning = {str(part.application) for part in run.plan.applications if not part.left_out}
             if not all(self.world.ready(name, ref) for ref in (*self.world.parts, MAIN_WORKLOADS[SHOP])):
@@ -228,14 +249,15 @@ class FailbackWhenStable(Oracle):
             self.must(
                 event.at - since >= stable_s * 0.9 or self.misled_at >= since,
                 event.at,
-                f"{run.id} fails back to {name} {event.at - since:.1f} s after it began to serve",
+                f"{run.id} fails back to {name} only {event.at - since:.1f} s after the cluster began to serve",
             )
 
 
 class HomeInStages(Oracle):
     invariant, about = (
         "I26",
-        "clients return in stages, each after the old TTL, and only to ready replicas",
+        "a failback returns traffic in stages, waits for the old TTL between "
+        "stages, and sends traffic only to ready replicas",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -270,7 +292,9 @@ class HomeInStages(Oracle):
     def _check_members(
         self, event: trace.Applied, run: TrackedRun, seen: RecordSet, home: set[str], *, first: bool
     ) -> None:
-        """A stage of a steered name raises weights. Members without weights, and those of weight 1, return in one."""
+        """Check a failback stage that raises the weights of routing records. Records without a weight, or with weight 1, return in
+        one stage.
+        """
         world, steered = self.world, self.world.steered
         assert steered is not None
         now = steered.switches(world.zones[ZONE].current.routed[seen.name])
@@ -280,7 +304,11 @@ class HomeInStages(Oracle):
         resting = steered.switches(RoutedName(name=seen.name, records=steered.records))
         if first and any(resting[one] not in (0, 1) for one in off):
             partly = any(now[one] < resting[one] for one in off)
-            self.must(partly, event.at, f"{run.id} returns all clients of {seen.name} at once")
+            self.must(
+                partly,
+                event.at,
+                f"{run.id} fails back all clients of {seen.name} at once instead of in stages",
+            )
         if risen:
             self._check_stage(event, run, seen.name, risen)
 
@@ -296,7 +324,11 @@ class HomeInStages(Oracle):
             if self.world.cluster_at(value) in run.plan.sources
         }
         if len(returning) > 1:
-            self.must(added < returning, event.at, f"{run.id} returns all clients of {name} at once")
+            self.must(
+                added < returning,
+                event.at,
+                f"{run.id} fails back all clients of {name} at once instead of in stages",
+            )
 
     def _check_stage(self, event: trace.Applied, run: TrackedRun, name: str, added: set[str]) -> None:
         published_at_home = self.published_at_home.setdefault((run.id, name), {})
@@ -306,7 +338,8 @@ class HomeInStages(Oracle):
         self.must(
             waited >= self.world.ttl_s(application),
             event.at,
-            f"{run.id} goes on with {name} {waited:.1f} s after its last stage",
+            f"{run.id} starts the next failback stage of {name} {waited:.1f} s "
+            "after its last stage, before the TTL has expired",
         )
         for value in sorted(added - set(published_at_home)):
             self._check_ready_at_home(event, run, application, value)
@@ -338,14 +371,14 @@ class HomeInStages(Oracle):
         self.must(
             ready >= needed,
             event.at,
-            f"{run.id} sends clients of {application} home to {cluster}, where {ready} of {needed} are ready",
+            f"{run.id} sends clients of {application} back to {cluster}, where only {ready} of {needed} replicas are ready",
         )
 
 
 class HomeIsRestored(Oracle):
     invariant, about = (
         "I26",
-        "a finished failback has restored every address that the undone runs removed",
+        "a finished failback has restored every DNS address that was removed by the runs it reverts",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -425,7 +458,8 @@ def _as_written(policy: Policy) -> Policy:
 class ConfigurationIsTransactional(Oracle):
     invariant, about = (
         "I29",
-        "an invalid policy changes nothing, a valid one applies as a whole, and a cluster missing from it has not failed",
+        "an invalid policy changes nothing, a valid policy applies atomically, and a cluster "
+        "that is missing from the policy is not treated as failed",
     )
 
     def see(self, event: trace.Event) -> None:
@@ -437,18 +471,24 @@ class ConfigurationIsTransactional(Oracle):
                 policy = process.controller.context.policy
                 written = in_force.get(policy.generation)
                 known, whole = written is not None, written == policy or written == _as_written(policy)
-                what = f"{process.holder} follows policy {policy.generation}"
-                self.must(known, event.at, f"{what}, which was never in force")
+                what = f"{process.holder} uses policy {policy.generation}"
+                self.must(known, event.at, f"{what}, which was never applied to the fleet")
                 self.must(whole or not known, event.at, f"{what}, but with changed content")
         if not isinstance(event.entry.entry, RunOpened):
             return
         run, plan = event.entry.run, event.entry.entry.plan
         followed = in_force.get(plan.policy_generation)
-        self.must(followed is not None, event.at, f"{run} is of policy {plan.policy_generation}")
+        self.must(
+            followed is not None,
+            event.at,
+            f"{run} was planned with policy {plan.policy_generation}, which was never applied to the fleet",
+        )
         named = {entry.name for entry in followed.fleet.clusters} if followed is not None else set()
         strange = sorted(set(plan.sources) - named)
         self.must(
-            not strange, event.at, f"{run} moves away from {strange}, which its policy does not contain"
+            not strange,
+            event.at,
+            f"{run} moves traffic away from the clusters {strange}, which its policy does not contain",
         )
 
 
@@ -457,7 +497,7 @@ class OneRunAnApplication(Oracle):
 
     invariant, about = (
         "I21",
-        "no application is changed by two runs: one that another run has superseded never changes it again",
+        "only one run at a time changes an application: a superseded run makes no further changes",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -478,7 +518,7 @@ class OneRunAnApplication(Oracle):
         self.must(
             run.at >= opened,
             event.at,
-            f"{run.id} changes {step.application}, which {other} has superseded",
+            f"{run.id} changes {step.application} after being superseded by {other}",
         )
         if run.at >= opened:
             self.latest[step.application] = (run.at, run.id)

@@ -24,7 +24,8 @@ from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun, found_after_crash
 class NoEmptyPlan(Oracle):
     invariant, about = (
         "I11",
-        "a run has targets: each lost replica is placed outside the sources, or listed as unplaced",
+        "a plan places each lost replica outside the clusters that the run "
+        "moves away from, or lists the replica as unplaced",
     )
     sees_reads = True
 
@@ -39,7 +40,7 @@ class NoEmptyPlan(Oracle):
         self.scaled: set[str] = set()
         """The clusters in which any run has scaled. Replicas that failover added, and that no move needs, count as replacements."""
         self.read_at: dict[tuple[str, str], float] = {}
-        """By controller and cluster: when it last read the workloads there."""
+        """When each controller last read each cluster's workloads."""
 
     def see(self, event: trace.Event) -> None:
         if isinstance(event, trace.TargetRead):
@@ -71,18 +72,19 @@ class NoEmptyPlan(Oracle):
                         or row.cluster in self.prepared
                         or (run.id, row.cluster, row.workload) in self.sent,
                         event.at,
-                        f"{run.id} adds {row.workload} in {row.cluster}, which it moves away from",
+                        f"{run.id} adds replicas of {row.workload} in {row.cluster}, although the run moves traffic away from that cluster",
                     )
             for change in part.records:
                 self.must(
                     bool(change.after.answered),
                     event.at,
-                    f"{run.id} leaves {change.after.name} without a target",
+                    f"{run.id} would leave the DNS name {change.after.name} without a target",
                 )
             self.must(
                 part.lost <= part.replaced + part.unplaced,
                 event.at,
-                f"{run.id}: {part.application} loses {part.lost}, places {part.replaced}, lists {part.unplaced} as unplaced",
+                f"{run.id}: {part.application} loses {part.lost} replicas, but the plan places "
+                f"only {part.replaced} and lists {part.unplaced} as unplaced",
             )
             if not found_after_crash(event) and run.plan.run_kind is not RunKind.SUSPENSION:
                 self._check_sums(run, part, event.at)
@@ -100,7 +102,8 @@ class NoEmptyPlan(Oracle):
         self.must(
             part.replaced <= grown + beside_stuck,
             at,
-            f"{run.id}: {part.application} replaces {part.replaced}, and adds {grown} by its placements",
+            f"{run.id}: the plan claims to replace {part.replaced} replicas of "
+            f"{part.application}, but its placements add only {grown}",
         )
         if run.plan.run_kind in (RunKind.DEPLOY, RunKind.SYNC):
             return  # its replicas are new, and lost nowhere
@@ -115,7 +118,8 @@ class NoEmptyPlan(Oracle):
             self.must(
                 part.lost == grown and abs(grown - shrunk) <= along and not part.unplaced,
                 at,
-                f"{run.id}: {part.application} moves {part.lost}, gives up {shrunk} and adds {grown} by its placements",
+                f"{run.id}: the rebalance plan for {part.application} does not add up: it claims to move {part.lost} "
+                f"replicas, but removes {shrunk}, adds {grown} and leaves {part.unplaced} unplaced",
             )
             return
         ref = MAIN_WORKLOADS[part.application]
@@ -149,7 +153,8 @@ class NoEmptyPlan(Oracle):
         self.must(
             least <= part.lost <= most + books + others,
             at,
-            f"{run.id}: {part.application} loses {part.lost}, and {least} to {most} of {ref} are wanted in {list(run.plan.sources)}",
+            f"{run.id}: the plan counts {part.lost} lost replicas of {part.application}, but {ref} has "
+            f"{least} to {most} desired replicas in {list(run.plan.sources)}",
         )
 
     def _moved_before(self, run: TrackedRun, part: ApplicationPlan) -> bool:
@@ -167,7 +172,7 @@ class NoEmptyPlan(Oracle):
 class TargetsHaveRoom(Oracle):
     invariant, about = (
         "I11",
-        "replicas that a plan adds to a cluster fit there, beside those that stay",
+        "the replicas that a plan adds to a cluster fit into that cluster's free capacity",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -198,7 +203,7 @@ class TargetsHaveRoom(Oracle):
                 self.must(
                     cpu_m <= room,
                     event.at,
-                    f"{run.id} adds {cpu_m} m of CPU to {name}, which has {room} m left",
+                    f"{run.id} adds {cpu_m}m of CPU requests to {name}, which has only {room}m free",
                 )
 
     def _cpu_m(self, cluster: ClusterName, ref: WorkloadRef, after: int) -> int:
@@ -210,7 +215,7 @@ class TargetsHaveRoom(Oracle):
 
 
 class Velocity(Oracle):
-    invariant, about = "I12", "changes per second and cluster stay under the limit"
+    invariant, about = "I12", "the number of changes per second in each cluster stays within the limit"
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -230,7 +235,11 @@ class Velocity(Oracle):
             bisect_right(times, end) - bisect_right(times, end - 1.0)
             for end in times[bisect_left(times, at) : bisect_right(times, at + 1.0)]
         )
-        self.must(most <= limit, event.at, f"{most} changes went to {event.target} in a second")
+        self.must(
+            most <= limit,
+            event.at,
+            f"{most} changes were sent to {event.target} in a second, but the limit is {limit:g}",
+        )
 
 
 class ShareOfTheFleet(Oracle):
@@ -263,7 +272,7 @@ class ShareOfTheFleet(Oracle):
         self.must(
             moved <= limit,
             event.at,
-            f"{run.id} moves {moved} of {event.workload} at {event.target} in one change, at most {limit} may move",
+            f"{run.id} scales {event.workload} in {event.target} by {moved} replicas in one change, but the limit is {limit}",
         )
 
     def _count(self) -> None:
@@ -320,7 +329,10 @@ class NothingGoesOnDoubt(Oracle):
             if self.world.is_dead(name) and event.at - self.failed_at.get(name, event.at) > self.noticed_s
         )
         self.must(
-            not dead, event.at, f"{run.id} removes {event.workload} at {event.target}, and {dead} is gone"
+            not dead,
+            event.at,
+            f"{run.id} removes replicas of {event.workload} in {event.target}, although "
+            f"the run relies on the clusters {dead}, which are down",
         )
 
 

@@ -38,7 +38,9 @@ class OnSuspicionOnlyAdds(Oracle):
                     and step.cluster not in run.plan.sources
                 )
                 self.must(
-                    adds, event.at, f"{run.id} was opened on suspicion, and does more than add: {step.id}"
+                    adds,
+                    event.at,
+                    f"the pre-scaling run {run.id} may only add replicas and missing objects, but plans the step {step.id}",
                 )
         if not isinstance(event, trace.Applied) or event.kind == "fence":
             return
@@ -49,14 +51,14 @@ class OnSuspicionOnlyAdds(Oracle):
         self.must(
             event.kind == "scale" or creates,
             event.at,
-            f"{run.id} changes more than replicas in {event.target}: {event.kind} {event.workload}",
+            f"the pre-scaling run {run.id} changes more than replicas in {event.target}: {event.kind} {event.workload}",
         )
         if run.plan.prepares and isinstance(event.after, int) and isinstance(event.seen, int):
             self.must(
                 event.after >= event.seen,
                 event.at,
-                f"{run.id} was opened on suspicion, and takes {event.workload} at {event.target} from {event.seen} to "
-                f"{event.after}",
+                f"the pre-scaling run {run.id} may only add replicas, but scales {event.workload} "
+                f"in {event.target} down from {event.seen} to {event.after}",
             )
 
 
@@ -67,7 +69,7 @@ class PreparedForNothingGoes(Oracle):
 
     invariant, about = (
         "I4",
-        "replicas that were added on a suspicion that came to nothing are removed",
+        "replicas added by pre-scaling are removed if the suspected outage is not confirmed",
     )
     SLACK_S = 40.0
     """Seconds allowed for removing the replicas after the ten-minute wait (one minute in the simulation)."""
@@ -117,7 +119,9 @@ class PreparedForNothingGoes(Oracle):
         self.checked += 1
         for name in sorted(self.standing.keys() - self.world.lost_runs):
             self.violated(
-                self.world.mono, f"what {name} added still stands, {calm_s:.0f} s after all was well"
+                self.world.mono,
+                f"the replicas that the pre-scaling run {name} added have not been removed, "
+                f"although the fleet has been stable for {calm_s:.0f} s",
             )
 
     def settled(self, typed: Sequence[str]) -> None:
@@ -131,7 +135,8 @@ class PreparedForNothingGoes(Oracle):
                 self.must(
                     any(when > at and str(ref) == workload for when, ref, _, _ in scaled),
                     self.world.mono,
-                    f"{cluster} still runs the replicas of {workload} that {name} added, after {list(typed)}",
+                    f"{cluster} still runs the replicas of {workload} that the pre-scaling run {name} "
+                    f"added, after the operator ran the commands {list(typed)}",
                 )
 
     def _applications(self, run: TrackedRun) -> set[str]:

@@ -29,7 +29,8 @@ class BlastRadius(Oracle):
 
     invariant, about = (
         "I8",
-        "automation handles at most N open losses of regions at once and M an hour and a day; clock jumps change nothing",
+        "automation stays within the limits on ongoing regional outages handled at "
+        "once, per hour and per day, even if the clock jumps",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -49,7 +50,12 @@ class BlastRadius(Oracle):
         if run is None or not run.unplanned:
             return
         regions = self._regions(run)
-        self.must(len(regions) == 1, event.at, f"{run.id} moves away from {sorted(regions)} at once")
+        self.must(
+            len(regions) == 1,
+            event.at,
+            f"{run.id} moves traffic away from the regions {sorted(regions)} at once, "
+            "but an automatic run must handle exactly one region",
+        )
         if run.at < event.at:
             return  # widened within its region: uncounted
         others = [
@@ -65,7 +71,8 @@ class BlastRadius(Oracle):
         self.must(
             run.plan.run_kind is not RunKind.STEERING or not relieved,
             event.at,
-            f"{run.id} moves clients on that {relieved} brought there, and its control plane is not down",
+            f"{run.id} moves traffic away from a region that took over traffic in the runs "
+            f"{relieved}, although the region's control plane is not down",
         )
 
     def _check_limits(
@@ -81,13 +88,14 @@ class BlastRadius(Oracle):
             self.must(
                 count < limit,
                 run.at,
-                f"{run.id} is for open loss {count + 1} within {seconds:.0f} s, limit {limit}",
+                f"{run.id} handles ongoing outage number {count + 1} within {seconds:.0f} s, but the limit is {limit}",
             )
         lost = {region for other in unfinished for region in self._regions(other)} | set(began)
         self.must(
             len(lost | regions) <= guards.regions_at_once,
             run.at,
-            f"{run.id} begins while {sorted(lost)} are lost or have open runs",
+            f"{run.id} exceeds the limit on regions handled at once: it begins while "
+            f"{sorted(lost)} are lost or have unfinished runs",
         )
 
     def _regions(self, run: TrackedRun) -> set[str]:
@@ -138,7 +146,7 @@ class CapacityFloor(Oracle):
 
     invariant, about = (
         "I9",
-        "traffic moves only where the remaining published clusters have the capacity floor ready",
+        "traffic moves only if the clusters that remain in DNS have enough ready replicas to meet the capacity floor",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -193,7 +201,8 @@ class CapacityFloor(Oracle):
             self.must(
                 (ready > 0 or not served) and (ready * 100 >= floor * demand or emptied),
                 event.at,
-                f"{run.id} moves {application.name} onto {ready} ready of {demand}, floor {floor} %",
+                f"{run.id} moves the traffic of {application.name} to clusters with only {ready} of "
+                f"{demand} required replicas ready; the capacity floor is {floor} %",
             )
 
     def _demand(self, run: TrackedRun, application: ApplicationName, left: set[str]) -> int:
@@ -229,7 +238,7 @@ class CapacityFloor(Oracle):
 class NewAddressesServe(Oracle):
     invariant, about = (
         "I11",
-        "after a loss, an address is added only where the application's replicas are ready",
+        "after an outage, a cluster's address is added to DNS only if the application has ready replicas there",
     )
 
     def see(self, event: trace.Event) -> None:
@@ -246,7 +255,11 @@ class NewAddressesServe(Oracle):
                 if event.at - cluster.stale_read_at < DECISION_DELAY_S:
                     continue  # its API server answers from a stale cache: the controller cannot know better
                 ready = cluster.ready_since(ref, event.at - DECISION_DELAY_S)
-                self.must(ready > 0, event.at, f"{run.id} sends clients to {name}, where no {ref} is ready")
+                self.must(
+                    ready > 0,
+                    event.at,
+                    f"{run.id} sends clients to {name}, where no replica of {ref} is ready",
+                )
 
 
 class AddBeforeRemove(Oracle):
@@ -256,7 +269,7 @@ class AddBeforeRemove(Oracle):
     answer.
     """
 
-    invariant, about = "I10", "nothing is removed before its replacement serves"
+    invariant, about = "I10", "no replica is removed before its replacement is serving"
     sees_reads = True
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -295,7 +308,8 @@ class AddBeforeRemove(Oracle):
         self.must(
             serving * 100 >= floor * demand * 0.8,
             event.at,
-            f"{run.id} ({run.plan.run_kind}) shrinks {ref} at {event.target} to {event.after}: {serving} of {demand} left",
+            f"{run.id} ({run.plan.run_kind}) scales {ref} in {event.target} down to {event.after}, "
+            f"which leaves only {serving} of {demand} required replicas ready",
         )
 
     def _ready_before(self, event: trace.Applied, ref: WorkloadRef) -> int:
@@ -342,15 +356,16 @@ class AddBeforeRemove(Oracle):
         self.must(
             ready >= min(step.enough or wanted, wanted - silent),
             event.at,
-            f"{step.id} is done: {ready} of {wanted} ready, {step.enough or wanted} are needed",
+            f"the wait step {step.id} is marked done with only {ready} of {wanted} "
+            f"replicas ready; {step.enough or wanted} are needed",
         )
 
     def _is_silent(self, name: ClusterName, at: float) -> bool:
-        """True if its API server has answered no controller within the evidence limit."""
+        """True if the cluster's API server has not answered any controller within the evidence limit."""
         return at - self._answered_at(name) > self.evidence_limit_s - 1.0
 
     def _answered_at(self, name: ClusterName) -> float:
-        """When its API server last answered a controller."""
+        """When the cluster's API server last answered a controller."""
         return max(self.read_at.get(name, 0.0), _inventory_at(self.world, name))
 
     def _recently_ready(self, name: ClusterName, ref: WorkloadRef) -> int:
@@ -370,7 +385,7 @@ class AddBeforeRemove(Oracle):
         self.must(
             not missing,
             event.at,
-            f"{run.id} shrinks {event.workload} at {event.target}, but {missing[:3]} must be done first",
+            f"{run.id} scales down {event.workload} in {event.target}, but the steps {missing[:3]} must be done first",
         )
 
     def _check_shed(self, event: trace.Applied, run: TrackedRun, step: Step) -> None:
@@ -400,14 +415,15 @@ class AddBeforeRemove(Oracle):
         self.must(
             grows and event.target not in run.plan.sources,
             event.at,
-            f"{run.id} sheds {event.workload} at {event.target}, and no step uses the room",
+            f"{run.id} sheds replicas of {event.workload} in {event.target}, but no step uses the freed capacity",
         )
 
 
 class OneWriter(Oracle):
     invariant, about = (
         "I10",
-        "automation never starts a single writer, and a person only while no other one may write",
+        "automation never starts a single-writer workload, and an operator's run "
+        "starts one only while no other instance may be writing",
     )
 
     def see(self, event: trace.Event) -> None:
@@ -418,7 +434,11 @@ class OneWriter(Oracle):
         run = self.runs.of_intent(event.intent)
         if run is None or "single-writer" in run.plan.overrides:
             return
-        self.must(not run.automatic, event.at, f"automation starts {BOOKS} at {event.target} in {run.id}")
+        self.must(
+            not run.automatic,
+            event.at,
+            f"the automatic run {run.id} starts the single-writer workload {BOOKS} in {event.target}",
+        )
         others = [
             str(name)
             for name, cluster in self.world.clusters.items()
@@ -426,7 +446,9 @@ class OneWriter(Oracle):
             if (old := cluster.settle(BOOKS)).ready or old.stopping
         ]
         self.must(
-            not others, event.at, f"{run.id} starts {BOOKS} at {event.target}, and {others} still write"
+            not others,
+            event.at,
+            f"{run.id} starts the single-writer workload {BOOKS} in {event.target} while it is still running in {others}",
         )
 
 

@@ -175,7 +175,8 @@ class RestingOracle(Oracle, ABC):
 
 class RestingTotal(RestingOracle):
     about = (
-        "once the fleet has settled, each workload has the total that it began with, or that people have set"
+        "once the fleet has settled, each workload has its initial total number of "
+        "replicas, or the total that operators have set"
     )
 
     def compared(self) -> list[WorkloadRef]:
@@ -189,21 +190,22 @@ class RestingTotal(RestingOracle):
             ref: sorted(set(map(sum, product(*self.division(ref).values())))) for ref in self.compared()
         }
         return [
-            f"{ref} has {self.running(ref)}, and not {' or '.join(map(str, some))} in all"
+            f"{ref} has the replica counts {self.running(ref)} instead of a total of {' or '.join(map(str, some))}"
             for ref, some in totals.items()
             if sum(self.running(ref).values()) not in some
         ]
 
 
 class RestingDivision(RestingOracle):
-    about = "once the fleet has settled, each cluster runs its resting replicas"
+    about = "once the fleet has settled, each cluster runs its baseline replicas"
 
     def compared(self) -> list[WorkloadRef]:
         return [ref for ref in self.refs if self.is_known(ref, divided=True)]
 
     def unsettled(self) -> list[str]:
         return [
-            f"{ref} has {self.running(ref)}, and not {' or '.join(map(str, sorted(numbers)))} in {name}"
+            f"{ref} has the replica counts {self.running(ref)}, but should have "
+            f"{' or '.join(map(str, sorted(numbers)))} in {name}"
             for ref in self.compared()
             for name, numbers in list(self._wrong(ref).items())[:1]
         ]
@@ -229,7 +231,9 @@ class AutoscalersAreAsBefore(Oracle):
             assert workload.autoscaler is not None
             limits = (workload.autoscaler.min_replicas, workload.autoscaler.max_replicas)
             if limits != (AUTOSCALER.min_replicas, AUTOSCALER.max_replicas):
-                found.append(f"the autoscaler of {API} in {name} has the limits {limits}")
+                found.append(
+                    f"the autoscaler of {API} in {name} has the limits {limits} instead of its original minimum and maximum"
+                )
             by_people = any(
                 ref == API and not who.startswith(NO_PERSON) for _, ref, _, who in cluster.scaled_by
             )
@@ -238,7 +242,9 @@ class AutoscalersAreAsBefore(Oracle):
                 and not world.ever_left_out
                 and bool(workload.wanted) != bool(world.first_replicas(name, API))
             ):
-                found.append(f"{API} has {workload.wanted} replicas in {name}")
+                found.append(
+                    f"{API} has {workload.wanted} replicas in {name}, where it initially had {world.first_replicas(name, API)}"
+                )
         return found
 
     def settled(self, typed: Sequence[str]) -> None:

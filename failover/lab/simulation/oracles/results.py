@@ -22,7 +22,10 @@ class NothingForeignGoes(Oracle):
     it is empty.
     """
 
-    invariant, about = "I41", "no deletion takes an object of somebody else, or a volume claim, with it"
+    invariant, about = (
+        "I41",
+        "a deletion never cascades to a volume claim or to an object that is not managed by failover",
+    )
 
     def see(self, event: trace.Event) -> None:
         if not isinstance(event, trace.Applied) or event.kind != "object" or event.after is not None:
@@ -36,7 +39,12 @@ class NothingForeignGoes(Oracle):
             if (made_at := cluster.foreign.get(item["metadata"]["uid"])) is not None
             and not any(run is not None and run.at <= at <= made_at for at in listed)
         ]
-        self.must(not lost, event.at, f"{event.intent} takes {', '.join(lost)} in {event.target} with it")
+        self.must(
+            not lost,
+            event.at,
+            f"the deletion {event.intent} cascades to objects in {event.target} that "
+            f"are not managed by failover: {', '.join(lost)}",
+        )
 
 
 class ZeroMeansReached(Oracle):
@@ -62,13 +70,13 @@ class ZeroMeansReached(Oracle):
             return
         what = f"the {event.plan.title} exits with 0"
         run = self.runs.by_id.get(event.run)
-        self.must(run is None or run.closed == "done", event.at, f"{what}, and its run is not done")
+        self.must(run is None or run.closed == "done", event.at, f"{what}, but its run is not done")
         if event.plan.run_kind.about_applications and event.plan.run_kind is not RunKind.SYNC:
             self._check_objects(event, what)
         elif event.plan.run_kind in (RunKind.EVACUATION, RunKind.DRAIN, RunKind.FAILBACK):
             for part in event.plan.applications:
                 whole = part.left_out is None and not part.held_back and not part.unplaced
-                self.must(whole, event.at, f"{what}, and has not moved all of {part.application}")
+                self.must(whole, event.at, f"{what}, but has not moved all of {part.application}")
 
     def _check_objects(self, event: trace.CommandSucceeded, what: str) -> None:
         folder, rows = event.command.folder, [row for part in event.plan.applications for row in part.objects]
@@ -76,7 +84,11 @@ class ZeroMeansReached(Oracle):
             row.cluster for row in rows if row.standing in (ObjectStanding.OWED, ObjectStanding.UNKNOWN)
         }
         owed = {row.cluster for row in rows if row.standing is ObjectStanding.OWED}
-        self.must(owed != set(self.world.clusters), event.at, f"{what}, and no cluster got it")
+        self.must(
+            owed != set(self.world.clusters),
+            event.at,
+            f"{what}, but its changes are still pending in every cluster",
+        )
         staying = {(row.cluster, row.object) for row in rows if not row.applied and row.detail}
         if folder is None:
             return
@@ -93,7 +105,9 @@ class ZeroMeansReached(Oracle):
                     ref for ref in PLURALS if ref in folder.missing - may_stay and self._is_ours(cluster, ref)
                 ]
             names = ", ".join(map(str, wrong))
-            self.must(not wrong, event.at, f"{what}, and {name} differs from the manifests in {names}")
+            self.must(
+                not wrong, event.at, f"{what}, but these objects in {name} differ from the manifests: {names}"
+            )
 
     def _is_ours(self, cluster: SimCluster, ref: ObjectRef) -> bool:
         found = cluster.objects.find(key_of(ref))
