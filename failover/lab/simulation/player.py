@@ -58,7 +58,7 @@ LOSSES = ("region-killed", "region-silent", "cluster-killed", "cluster-silent", 
     "data-plane-refused", "data-plane-500", "drain-of-the-writer")  # fmt: skip
 """Every seed has one of these losses besides its own faults, since loss, recovery and failback matter most."""
 PHASE_MAX_S = 7200.0
-"""A phase that lasts longer never ends: something waits for ever."""
+"""A phase that lasts longer than this counts as hung."""
 KINDS_MAX = 8
 FAULTS_MAX = 14
 MANIFEST_FAULTS_MAX = 4
@@ -234,7 +234,7 @@ def play(
     try:
         run_virtual(_play_world(result, shape, fault_phase_s, least_s, only, until))
     except Exception as error:
-        error.add_note(f"while playing seed {seed}")
+        error.add_note(f"while simulating seed {seed}")
         raise
     finally:
         if collecting:
@@ -381,7 +381,7 @@ async def _play_phase(
             Violation(
                 invariant="liveness",
                 at=world.mono,
-                sentence="the phase did not end: something waits for ever",
+                sentence="the simulation phase did not end within its time limit: a task appears to be stuck",
             )
         )
     return lasting

@@ -14,7 +14,9 @@ from .true_state import TrueState
 
 
 class PushedSource(StoredPolicySource):
-    """Follows the store like `failover run --until-pushed`. The fleet's first policy stands for the folder."""
+    """Loads the policy from the store, like `failover run --until-pushed`. The fleet's first policy takes the place of the policy
+    folder.
+    """
 
     def __init__(self, world: TrueState, process: SimProcess) -> None:
         super().__init__(Confinement())

@@ -15,7 +15,7 @@ BYTES_MAX = 1 << 20
 
 
 class StoryError(ValueError):
-    """The file is no saved seed. The message gives the reason."""
+    """The file is not a valid saved seed. The message gives the reason."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,14 +54,18 @@ def read_story(path: Path) -> Story:
     try:
         story: Story = from_plain(Story, json.loads(content))
     except DecodeError as error:
-        raise StoryError(f"it is no story: {error}") from None
+        raise StoryError(f"not a valid saved seed: {error}") from None
     except (ValueError, RecursionError) as error:
         raise StoryError(f"not JSON: {error}") from None
     if story.shape not in SHAPES:
-        raise StoryError(f"`shape` is one of {', '.join(SHAPES)}")
+        raise StoryError(f"`shape` must be one of {', '.join(SHAPES)}")
     for number, item in enumerate(story.schedule, 1):
         if item.fault not in FAULTS:
-            raise StoryError(f"fault {number} of `schedule` is none that `--list-faults` shows: {item.fault}")
+            raise StoryError(
+                f"fault {number} of `schedule` is unknown: {item.fault}; `--list-faults` shows the valid names"
+            )
         if not (0 <= item.at < float("inf") and 0 <= item.seconds < float("inf")):
-            raise StoryError(f"fault {number} of `schedule`: `at` and `seconds` are seconds, 0 or more")
+            raise StoryError(
+                f"fault {number} of `schedule`: `at` and `seconds` must be finite numbers of seconds, 0 or more"
+            )
     return story

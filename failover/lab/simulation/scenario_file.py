@@ -41,17 +41,17 @@ class Expect(_Strict):
     """Expected state at one moment. Fields that are left out are not checked.
 
     * `verdicts`: by cluster or region; a list means any of them.
-    * `runs`: "KIND STATE" of all runs, in order. Preparations count only where the list names one.
-    * `records`: by application, the clusters in its DNS name at every server that answers.
-    * `changes_max`: changes that clusters and zones accepted so far.
-    * `ready_min`: by application, ready replicas in clusters that serve it.
+    * `runs`: "KIND STATE" of all runs, in order. Pre-scaling (`preparation`) runs count only if the list includes one.
+    * `records`: by application, the clusters in its DNS name at every name server that answers.
+    * `changes_max`: the maximum number of changes that clusters and zones have accepted so far.
+    * `ready_min`: by application, the minimum number of ready replicas in clusters that serve it.
     * `lost_max`: the highest share of any application's requests that may fail now, 0 to 1.
-    * `single_writer`: the only cluster in which the single writer is wanted.
+    * `single_writer`: the only cluster in which the single writer has desired replicas.
     * `duplicates`: clusters that still run replicas that were moved elsewhere.
     * `refusals`, `alerts`: codes in `status`.
-    * `doubt`, `waits` (of runs), `problems` (of the policy): words in that part of `status`; "" if it must be empty.
-    * `acts`: the active controller.
-    * `said`, `unsaid`: words that the log must or must not contain so far.
+    * `doubt`, `waits` (of runs), `problems` (of the policy): text in that part of `status`; "" if it must be empty.
+    * `acts`: the name of the leader.
+    * `said`, `unsaid`: text that the log must or must not contain so far.
     """
 
     verdicts: dict[str, str | list[str]] = Field(default_factory=dict)
@@ -80,11 +80,15 @@ class Expect(_Strict):
                 raise ValueError(f"there is no cluster or region {name!r}")
             for kind in [kinds] if isinstance(kinds, str) else kinds:
                 if kind not in VERDICTS:
-                    raise ValueError(f"there is no verdict {kind!r}; there are {', '.join(VERDICTS)}")
+                    raise ValueError(
+                        f"there is no verdict {kind!r}; valid verdicts are {', '.join(VERDICTS)}"
+                    )
         clusters = [name for names in self.records.values() for name in names]
         for name in [*clusters, *(self.duplicates or ()), *(self.held_down or ())]:
             if name not in CLUSTERS:
-                raise ValueError(f"there is no cluster {name!r}; there are {', '.join(sorted(CLUSTERS))}")
+                raise ValueError(
+                    f"there is no cluster {name!r}; valid clusters are {', '.join(sorted(CLUSTERS))}"
+                )
         return self
 
 
@@ -104,13 +108,13 @@ class TimelineEntry(_Strict):
     @model_validator(mode="after")
     def _one_thing(self) -> "TimelineEntry":
         if sum(item is not None for item in (self.fault, self.command, self.expect)) != 1:
-            raise ValueError("a moment has exactly one of fault, command and expect")
+            raise ValueError("a timeline entry must have exactly one of `fault`, `command` and `expect`")
         if self.fault is not None and self.fault not in KINDS:
             raise ValueError(f"there is no fault {self.fault!r}; `failover simulate --list-faults` shows all")
         if self.fault is None and (self.of or self.lasts is not None):
-            raise ValueError("`of` and `lasts` belong to a fault")
+            raise ValueError("`of` and `lasts` are allowed only together with `fault`")
         if self.command is not None and not isinstance(self.command.get("verb"), str):
-            raise ValueError("a command has a verb")
+            raise ValueError("`command` requires a `verb` field with a string value")
         return self
 
 
@@ -156,7 +160,7 @@ class Script(_Strict):
     def _asks_something(self) -> "Script":
         if not self.expect.model_fields_set:
             keys = ", ".join(map(_kebab, Expect.model_fields))
-            raise ValueError(f"`expect` asks nothing, so the scenario could not fail; its keys are {keys}")
+            raise ValueError(f"`expect` is empty, so the scenario could not fail; set at least one of {keys}")
         return self
 
 
@@ -165,7 +169,9 @@ def load_script(name: str) -> Script:
     path = Path(name) if name.endswith((".yaml", ".yml")) else FOLDER / f"{Path(name).name}.yaml"
     try:
         if path.stat().st_size > SIZE_MAX:
-            raise ScenarioError(f"{path} is larger than {SIZE_MAX // 1024} KiB: that is no scenario")
+            raise ScenarioError(
+                f"{path} is larger than {SIZE_MAX // 1024} KiB, the limit for a scenario file"
+            )
         text = decoded(path.read_bytes())
     except NotText as error:
         raise ScenarioError(f"{path}:{error.line}:{error.column}: the file {error}") from None
@@ -173,7 +179,7 @@ def load_script(name: str) -> Script:
         if path.parent != FOLDER:
             raise ScenarioError(f"{path} cannot be read: {error.strerror}") from None
         known = ", ".join(known_scripts())
-        raise ScenarioError(f"there is no scenario {name!r}; there are {known}") from None
+        raise ScenarioError(f"there is no scenario {name!r}; available scenarios are {known}") from None
     return parse_script(str(path), text)
 
 

@@ -191,7 +191,7 @@ class Timeline:
     ) -> None:
         self._world, self._ledger, self._found, self._beside = world, recorder, found, on_check
         self._began = world.mono
-        world.log("the story begins: its seconds are counted from here")
+        world.log("the scenario begins: its timeline counts seconds from here")
         self._ends: list[tuple[float, str, Undo]] = []
         self._meters = {
             name: (LostRequests(world, name), IdealOperator(world, name)) for name in MAIN_WORKLOADS
@@ -256,9 +256,11 @@ class Timeline:
         finally:
             world.random = dice
         if targeted.not_offered:
-            raise ScenarioError(f"the fault {name} has no {', '.join(targeted.not_offered)} to choose")
+            raise ScenarioError(
+                f"the fault {name} cannot target {', '.join(targeted.not_offered)}; check its `of` field"
+            )
         if moment.lasts is None:
             return
         if undo is None:
-            raise ScenarioError(f"the fault {name} happens at once and lasts for no time; leave out `lasts`")
+            raise ScenarioError(f"the fault {name} is instantaneous and has no duration; leave out `lasts`")
         self._ends.append((self.second + moment.lasts, name, cast(Undo, undo)))

@@ -19,7 +19,7 @@ APPROVED_SHARE = 0.7
 BALANCED_SHARE = 0.1
 UNEVEN_SHARE = 0.2
 FIRST_DEPLOYS_MAX = 2
-"""The second one finds nothing to do."""
+"""The second deploy should find nothing left to change."""
 
 
 async def keep_pushing(world: SimulatedWorld) -> None:
@@ -54,7 +54,7 @@ async def fail_back_regions(world: SimulatedWorld, seconds: float, *, keep_tryin
 
 
 async def stop_spare_controllers(world: SimulatedWorld) -> None:
-    """Keep the active controller and one standby, as a real fleet does. Faults start further ones."""
+    """Keep only the leader and one standby controller, as a real fleet does. Faults may have started more."""
     acting = world.acting
     standbys = [process for process in world.processes if process.alive and process is not acting]
     for process in () if world.homes else standbys[:-1]:

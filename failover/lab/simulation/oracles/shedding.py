@@ -14,7 +14,7 @@ from .base import UNPLANNED, Oracle, Runs, TrackedRun
 class ShedsForTheEarlier(Oracle):
     invariant, about = (
         "I9",
-        "no replica stays unplaced where a lower tier may be shed for it",
+        "no replica stays unplaced while a lower-priority application could be scaled down to free capacity",
     )
 
     SINGLE_CLUSTER_FAULTS = ("api-429", "api-answers-lost", "api-conflict-storm")
@@ -120,5 +120,6 @@ class ShedsForTheEarlier(Oracle):
             self.must(
                 not part.unplaced or kept <= 1,  # its name must not lead to an empty cluster
                 at,
-                f"{run.id} leaves {part.unplaced} of {shop.name} unplaced, and {row.cluster} keeps {kept} of {API}",
+                f"{run.id} leaves {part.unplaced} replicas of {shop.name} unplaced, although "
+                f"{row.cluster} keeps {kept} replicas of the lower-priority {API}",
             )

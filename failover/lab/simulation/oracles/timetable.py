@@ -18,7 +18,8 @@ class TimetableIsKept(Oracle):
 
     invariant, about = (
         "I29",
-        "the stored policy is in force, a due schedule has a result, and a window is applied or `status` says why not",
+        "the controller uses the stored policy, every due schedule produces a result, "
+        "and a time window is applied or `status` says why not",
     )
     sees_reads = True
 
@@ -36,10 +37,18 @@ class TimetableIsKept(Oracle):
             return
         entry = event.entry.entry if isinstance(event, trace.Journaled) else None
         if isinstance(entry, JobFinished):
-            self.must(bool(entry.sentence), event.at, f"{entry.schedule} is {entry.result} without a reason")
+            self.must(
+                bool(entry.sentence),
+                event.at,
+                f"schedule {entry.schedule} has the result {entry.result}, but gives no reason",
+            )
             self.since.pop((event.holder, f"schedule {entry.schedule} has no result"), None)
         if isinstance(entry, RunOpened) and entry.actor.endswith("/peak") and not found_after_crash(event):
-            self.must(self._in_window(DECISION_DELAY_S), event.at, "a run of the window opens outside of it")
+            self.must(
+                self._in_window(DECISION_DELAY_S),
+                event.at,
+                "a run for a time window started outside that window",
+            )
         self.furthest = max(self.furthest, self.world.clock.wall_offset)
         if isinstance(event, trace.ControllerEvent) and event.what == "thawed":
             self.since = {}
@@ -48,7 +57,9 @@ class TimetableIsKept(Oracle):
             self.since = {key: self.since.get(key, event.at) for key in limits}
             for key, since in self.since.items():
                 self.must(
-                    event.at - since <= limits[key], event.at, f"{key[0]}: {key[1]} since {since:.0f} s"
+                    event.at - since <= limits[key],
+                    event.at,
+                    f"{key[0]}: {key[1]} (since simulation time {since:.0f} s)",
                 )
 
     def _owed(self) -> Iterator[tuple[tuple[str, str], float]]:
@@ -57,16 +68,18 @@ class TimetableIsKept(Oracle):
         if process is None or controller is None or not controller.acting or disk.trouble or disk.tearing:
             return
         if controller.policy.generation != (stored := world.stored_revision()[1]):
-            yield (process.holder, f"the stored policy {stored} is not in force"), PUSH_S
+            yield (process.holder, f"the stored policy {stored} has not taken effect"), PUSH_S
         if world.clock.wall_offset == self.furthest:
             yield (process.holder, "schedule report has no result"), REPORT_S
         if self._in_window():
             row = controller.calendar.rows()[-1]
             if row["result"] != "applied" and not row["sentence"]:
-                yield (process.holder, "the window is not applied, without a reason"), WINDOW_S
+                yield (process.holder, "the time window is not applied, and status gives no reason"), WINDOW_S
 
     def _in_window(self, grace_s: float = 0.0) -> bool:
-        """Computed here, independently of the controller's code: the window begins at one minute of every hour."""
+        """True during the time window, which opens at the same minute of every hour. Computed independently of the controller's
+        code.
+        """
         (window,) = self.world.policy.applications[-1].windows
         began_s = int(window.cron.split()[0]) * 60
         return (self.world.clock.now().wall.timestamp() - began_s) % 3600 < window.duration_s + grace_s

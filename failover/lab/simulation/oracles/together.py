@@ -15,7 +15,7 @@ class PublishedClustersAreWhole(Oracle):
 
     invariant, about = (
         "I40",
-        "no run leaves a published cluster without one of the workloads that stay together",
+        "no run leaves a cluster in DNS that lacks a workload of a `together` application",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -23,7 +23,7 @@ class PublishedClustersAreWhole(Oracle):
         zone = world.zones[ZONE]
         self.published = self._clusters(zone.answers(zone.current)[NAME, "A"].values)
         self.by_hand: set[ClusterName] = set()
-        """Clusters whose address somebody else has put into the name."""
+        """Clusters whose address was added to the DNS name by someone other than failover."""
 
     def _clusters(self, values: tuple[str, ...]) -> set[ClusterName]:
         return {name for name in map(self.world.cluster_at, values) if name is not None}
@@ -41,7 +41,7 @@ class PublishedClustersAreWhole(Oracle):
             self.must(
                 event.after != 0 or event.target not in self.published - self.by_hand,
                 event.at,
-                f"{run.id} stops {event.workload} in {event.target}, where clients are sent",
+                f"{run.id} stops {event.workload} in {event.target}, although DNS still sends clients there",
             )
         for item in event.answers:
             before = self._clusters(item.before.values if item.before else ())
@@ -56,7 +56,9 @@ class PublishedClustersAreWhole(Oracle):
             str(ref) for ref in self.world.parts if not cluster.ready_since(ref, at - DECISION_DELAY_S)
         ]
         self.must(
-            not lacking, at, f"{run.id} sends clients to {name}, where no {', '.join(lacking)} is ready"
+            not lacking,
+            at,
+            f"{run.id} sends clients to {name}, where no replica of {', '.join(lacking)} is ready",
         )
 
 

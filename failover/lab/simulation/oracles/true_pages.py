@@ -36,7 +36,7 @@ class PagesAreTrue(Oracle):
     time.
     """
 
-    invariant, about = "I45", "what a page says holds when it is sent"
+    invariant, about = "I45", "every page is accurate at the time it is sent"
     sees_reads = True
 
     LAG_S = 75.0
@@ -59,7 +59,7 @@ class PagesAreTrue(Oracle):
         self.held_at |= dict.fromkeys(self._facts(), event.at)
         for one in self.world.receivers.received[self.judged :]:
             if _is_page(one.message):
-                sentence = f"the page {one.message.key} is untrue, or needs nobody: {one.message.title}"
+                sentence = f"the page {one.message.key} is untrue, or requires no operator action: {one.message.title}"
                 self.must(self._holds(one.message, one.at), one.at, sentence)
         self.judged = len(self.world.receivers.received)
 
@@ -147,7 +147,7 @@ class OnePageALoss(Oracle):
 
     invariant, about = (
         "I45",
-        "a plain loss with its failback sends one page, and a loss after a failback another",
+        "a single region outage and its failback send exactly one page, and a new outage after the failback sends another",
     )
     sees_reads = True
 
@@ -207,13 +207,17 @@ class OnePageALoss(Oracle):
             self.must(
                 got >= count,
                 world.mono,
-                f"{region} was lost {count} times, with failbacks between, and paged {got} times",
+                f"region {region} was lost {count} times, with failbacks in between, but paged only {got} times",
             )
         if self.faults in self.PLAIN and len(self.losses) == 1:
             excused = frozenset() if self._needs_nobody(*self.losses) else LEFT_TO_PEOPLE
             excused |= {"run-halted"} if world.to_push else set()  # the loss has met a run of the timetable
             counted = sorted(f"{code}/{subject}" for code, subject, _ in pages if code not in excused)
-            self.must(len(counted) == 1, world.mono, f"a plain loss sent {len(counted)} pages: {counted}")
+            self.must(
+                len(counted) == 1,
+                world.mono,
+                f"a region outage with no other fault sent {len(counted)} pages instead of one: {counted}",
+            )
 
     def _needs_nobody(self, region: str) -> bool:
         """True if automation may move all of the region's workloads, and has the capacity to."""
