@@ -292,7 +292,7 @@ class LabProcesses:
     def spawn_member(self, site: LabSite) -> None:
         """Start or restart a region's member of etcd."""
         if (program := find_etcd()) is None:
-            raise LabError("there is no etcd on the PATH: install it, or build it by `make kube-servers`")
+            raise LabError("there is no etcd on the PATH: install it, or build it with `make kube-servers`")
         data = self.folder / "state" / f"etcd-{site.region}"
         self._spawn(f"etcd-{site.region}", "etcd", [program, *member_arguments(site, self.lab.sites, data)])
 
@@ -389,7 +389,9 @@ class LabProcesses:
         refuses it.
         """
         if (answer := self._exchange(name, asked)) != "ok":
-            raise LabError(f"{name} did not take the fault: {answer or 'it hung up'}")
+            raise LabError(
+                f"lab process {name} did not apply the fault: {answer or 'the connection was closed'}"
+            )
 
     def ask(self, name: str, asked: dict[str, Any]) -> Any:
         """Like `tell`, but returns the JSON answer."""
@@ -397,7 +399,9 @@ class LabProcesses:
         try:
             return json.loads(answer)
         except ValueError:
-            raise LabError(f"{name} did not answer: {answer or 'it hung up'}") from None
+            raise LabError(
+                f"lab process {name} sent no valid answer: {answer or 'the connection was closed'}"
+            ) from None
 
     def _exchange(self, name: str, asked: dict[str, Any]) -> str:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
@@ -407,7 +411,7 @@ class LabProcesses:
                 connection.sendall(json.dumps(asked).encode() + b"\n")
                 return connection.makefile("rb").readline().decode().strip()
             except OSError as error:
-                raise LabError(f"{name} cannot be reached: {error}") from None
+                raise LabError(f"lab process {name} cannot be reached: {error}") from None
 
     def stop(self) -> None:
         """Stop all processes: the controller with SIGTERM, the others with SIGKILL."""

@@ -25,9 +25,10 @@ FIELDS = {
 
 
 class AzureFake(TokenZone):
-    """`sets`: the properties of each record set, by relative name and type. `written`: these keys, in the order of the writes.
+    """A fake Azure DNS zone. `sets`: the properties of each record set, by relative name and type. `written`: their keys, in write
+    order.
 
-    `before_write` can be set: it is called with the key of each write before that is checked.
+    `before_write` is an optional hook, called with the key of each write before the write is validated.
     """
 
     limit, page_max = (25.0, 250.0), 1000

@@ -163,7 +163,11 @@ class CloudflareFake(TokenZone):
 
     def _list(self, query: Mapping[str, str]) -> web.Response:
         if unknown := set(query) - {"name.exact", "page", "per_page"}:
-            return answers.error(400, 1004, f"The stand-in lacks {', '.join(sorted(unknown))}")
+            return answers.error(
+                400,
+                1004,
+                f"The fake Cloudflare API does not support the parameters {', '.join(sorted(unknown))}",
+            )
         name = query.get("name.exact", "").lower()
         found = [one for one in self.records.values() if name in ("", one["name"])]
         missing = "type" if self.faults.untyped else "content" if self.faults.empty else ""

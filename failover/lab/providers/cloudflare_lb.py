@@ -21,7 +21,7 @@ def id_of(name: str) -> str:
 
 
 class CloudflareLBFake(SwitchFake):
-    """A row has the `balancer`, and the account's `pools` that it uses.
+    """A fake Cloudflare Load Balancing API. Each row has a `balancer`, and the account's `pools` that it uses.
 
     `merges`: a PATCH merges a map instead of replacing it. No source says which of the two Cloudflare does.
     """

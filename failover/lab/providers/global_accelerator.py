@@ -26,7 +26,9 @@ class GlobalAcceleratorFake(SwitchFake):
 
     @staticmethod
     def written(name: str, places: Sequence[MemberSetup]) -> Row:
-        """An endpoint's id is its address, since the lab has no load balancers with ARNs."""
+        """Builds a listener with an endpoint group per cluster. An endpoint's id is its address, since the lab has no ARNs for
+        them.
+        """
         groups = [
             {
                 "EndpointGroupArn": f"{LISTENER}/endpoint-group/{one.name}",
@@ -58,7 +60,7 @@ class GlobalAcceleratorFake(SwitchFake):
         return [row["addresses"][one["EndpointGroupRegion"]] for one in on or row["groups"]]
 
     def broken(self) -> web.Response:
-        """The API reference gives this error the status 400, like every other."""
+        """The response for an internal error. The API reference gives it the status 400, like every other error."""
         return _error("InternalServiceErrorException", "There was an internal error.")
 
     async def answer(self, request: web.Request, body: bytes) -> web.StreamResponse:
