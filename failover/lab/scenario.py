@@ -101,7 +101,7 @@ def load_scenario(name: str) -> Scenario:
 def parse_scenario(name: str, data: Any) -> Scenario:
     """Validate a parsed file. Raises ScenarioError for missing fields, unknown steps and unknown expectations."""
     if not isinstance(data, dict) or not {"story", "victim", "steps", "expect"} <= set(data):
-        raise ScenarioError(f"{name}: a scenario has story, victim, steps and expect")
+        raise ScenarioError(f"{name}: a scenario requires the fields story, victim, steps and expect")
     steps: list[tuple[str, Any]] = []
     for item in data["steps"]:
         pair = (item, None) if isinstance(item, str) else next(iter(item.items()))

@@ -139,7 +139,7 @@ class Route53Fake(StandIn):
         ]
 
     def set_load_balancer(self, host: str, *addresses: str, healthy: bool = True) -> None:
-        """Enter a load balancer into the table, in the place of any other spelling of its name."""
+        """Registers a load balancer, replacing any entry with another spelling of its host name."""
         others = {
             name: one for name, one in self.load_balancers.items() if plain_host(name) != plain_host(host)
         }
@@ -440,7 +440,7 @@ def lax_batch(
 
 
 def parts_of(batch: ChangeBatch) -> list[ChangeBatch]:
-    """A batch for each name."""
+    """Splits a batch into one batch per DNS name."""
     names = dict.fromkeys(one.name for _, one in batch.changes)
     return [
         ChangeBatch(changes=tuple(item for item in batch.changes if item[1].name == name)) for name in names

@@ -1,7 +1,7 @@
 """Choose the records with which the Route 53 fake answers a DNS query.
 
-A `member` is a routing record, and the `asker` is the DNS client. The source is "How Amazon Route 53 chooses records when
-health checking is configured" in the Developer Guide.
+The `asker` is the DNS client. The source is "How Amazon Route 53 chooses records when health checking is configured" in the
+Developer Guide.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

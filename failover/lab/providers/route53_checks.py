@@ -49,7 +49,7 @@ class HealthCheck:
 
     @classmethod
     def of(cls, row: Mapping[str, Any]) -> "HealthCheck":
-        """The check of a dictionary in boto3's shape."""
+        """Builds a health check from a dictionary in boto3's format."""
         settings = row.get("HealthCheckConfig") or {}
         return cls(
             id=row["Id"],

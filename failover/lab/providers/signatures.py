@@ -25,7 +25,7 @@ def signature_problem(
 ) -> tuple[str, str] | None:
     """Check a request's signature. Returns None, or (error code, message). `path`: as sent, with its query.
 
-    `home`: the region that is asked.
+    `home`: the region for which the request must be signed.
     """
     match = _AUTHORIZATION.fullmatch(headers.get("Authorization", ""))
     if match is None:

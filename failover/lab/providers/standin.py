@@ -1,4 +1,4 @@
-"""`StandIn`, the base class of the provider fakes: an HTTP API on loopback with a rate limit, faults and name servers."""
+"""The base class of the provider fakes: an HTTP API on loopback with a rate limit, faults and name servers."""
 
 import asyncio
 import math

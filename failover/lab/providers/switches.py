@@ -75,7 +75,7 @@ class SwitchFake(StandIn):
         self.publish()
 
     def rows(self) -> list[Row]:
-        """The objects of all names."""
+        """A copy of the vendor's objects for all DNS names."""
         return deepcopy(list(self.held.values()))
 
     def publish(self) -> None:
@@ -89,7 +89,7 @@ class SwitchFake(StandIn):
         )
 
     async def _changed(self, request: web.Request, answer: web.Response) -> web.Response:
-        """The answer to a change that was made."""
+        """Counts and publishes a change. Returns `answer`, unless a fault drops or replaces it."""
         self.changes += 1
         self.after_change()
         self.publish()

@@ -12,9 +12,10 @@ from failover.lab.providers.standin import StandIn
 
 
 class TokenZone(StandIn):
-    """`limit`: (requests a second, requests at once). `page_max`: items on a page.
+    """A fake DNS zone whose API needs a bearer token.
 
-    `fail_after`: so many changes are applied and answered with 500.
+    `limit`: (requests per second, burst). `page_max`: items per page. `fail_after`: this many changes are applied and then
+    answered with 500.
     """
 
     limit: tuple[float, float]

@@ -120,7 +120,7 @@ class TrafficManagerFake(SwitchFake):
         if sent not in [
             {**named, "properties": one} for one in ({}, *({"endpointStatus": one} for one in STATUSES))
         ]:
-            return _error(400, "BadRequest", "This stand-in takes a name, a type and endpointStatus alone.")
+            return _error(400, "BadRequest", "This fake accepts only name, type and endpointStatus.")
         if status := sent["properties"].get("endpointStatus"):
             monitor = self.monitored.get(endpoint["name"], "Online") if status == "Enabled" else "Disabled"
             endpoint["properties"] |= {"endpointStatus": status, "endpointMonitorStatus": monitor}
