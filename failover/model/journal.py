@@ -364,7 +364,7 @@ class StepProgress:
     scaled_version: str = later("")
     """The resourceVersion of the workload or autoscaler after a scale step's change has landed."""
     collided: bool = later(False)
-    """Somebody else wrote between the reading and the write of some attempt."""
+    """In some attempt, another client changed the object between failover's read and its write."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -424,7 +424,7 @@ class Run:
 
 
 def fence_of(run: Run, *, owner: str, application: ApplicationName, epoch: Epoch, holder: str) -> FenceRecord:
-    """The fence record that a run's change of an application's names carries."""
+    """Build the fence record that a run sends with a change of an application's DNS names."""
     return FenceRecord(
         owner=owner,
         application=application,

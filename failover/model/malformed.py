@@ -11,7 +11,7 @@ def why_malformed(error: Exception) -> str:
     if isinstance(error, KeyError) and error.args:
         return one_line(f"the field {error.args[0]!r} is missing", SAID_MAX)
     if isinstance(error, RecursionError):
-        return "it is nested too deeply"
+        return "the response is nested too deeply"
     if isinstance(error, TypeError | AttributeError | LookupError):
         return "a field has an unexpected type"
     if isinstance(error, OSError | EOFError):

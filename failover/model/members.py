@@ -1,7 +1,6 @@
-"""The routing records ("members") of a steered DNS name. Another tool owns one for each cluster, and failover turns them off and
-on.
+"""The routing records (`members`) of a steered DNS name, and their baseline weights, which a failback restores.
 
-`Resting` weights are the baseline weights, which a failback restores.
+Another tool owns one routing record for each cluster, and failover turns these records off and on.
 """
 
 from dataclasses import dataclass
@@ -21,7 +20,7 @@ class Routing(StrEnum):
     LATENCY = "latency"
     FAILOVER = "failover"
     SWITCHED = "switched"
-    """At a global load balancer or routing control: a member either has the weight that its owner set, or is off."""
+    """At a global load balancer or routing control: each pool or endpoint either has the weight that its owner set, or is off."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,9 +45,10 @@ class MemberRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Member:
-    """The A and AAAA records, or the CNAME, that lead to one place.
+    """The routing records (A and AAAA, or a CNAME) that point to one destination.
 
-    `value`: its value in the record set. That is the name of its cluster, or for a `foreign` member its target.
+    `value`: identifies them in the record set: the cluster's name or, if they are `foreign` and point to no cluster, their
+    target.
     """
 
     value: str
@@ -86,8 +86,9 @@ class Fallback:
     @property
     def sentence(self) -> str:
         if self.unknown:
-            return f"whether {self.name} is still answered with {self.cluster} is unknown: {self.unknown}"
+            return f"cannot tell whether DNS answers for {self.name} still point to {self.cluster}: {self.unknown}"
         return (
-            f"{self.name} is still answered with {self.cluster} ({self.server}), although that member should get no clients: "
-            "the provider falls back to it while it finds the other members unhealthy"
+            f"DNS answers for {self.name} still point to {self.cluster} ({self.server}), "
+            "although that routing record should get no clients: the provider falls back to it "
+            "while it finds the other routing records unhealthy"
         )

@@ -149,7 +149,7 @@ class ObjectAction(StrEnum):
     RELEASE = "release"
     """Remove failover's marks and stop managing the object, which otherwise stays unchanged."""
     REPLACE = "replace"
-    """It is deleted, so that the next step can create it anew."""
+    """Delete the object, so that the next step can create it again."""
 
 
 # -- what should stand in the clusters ---------------------------------------------------------------------------------
@@ -207,13 +207,13 @@ class Traits:
     due_once: bool = later(False)
     """Set for a CronJob that must run in only one cluster of the fleet."""
     pauses_in_standby: bool = later(False)
-    """Of a ScaledJob, or of a ScaledObject that scales to zero."""
+    """Set for a ScaledJob, or a ScaledObject that scales to zero: these are paused in standby clusters."""
     has_steps: bool = later(False)
-    """Of a Rollout that tries a version before it promotes it."""
+    """Set for a Rollout that tests a new version before promoting it."""
     rewritten: str = later("")
     """Says how the body departs from its manifest."""
     stops_autoscaler: bool = later(False)
-    """Of a workload that has both an autoscaler and `replicas: 0`."""
+    """Set for a workload that has both an autoscaler and `replicas: 0`."""
 
 
 NO_TRAITS = Traits()
@@ -262,7 +262,7 @@ class Manifests:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WantedObject:
-    """What one cluster should hold. `digest` names its body. `replicas`, `requests`: as in `Manifest`."""
+    """An object that one cluster should have. `digest` identifies its body. `replicas`, `requests`: as in `Manifest`."""
 
     ref: ObjectRef
     api_version: str
@@ -271,11 +271,11 @@ class WantedObject:
     requests: Resources = ONE_POD
     traits: Traits = later(NO_TRAITS)
     held_minimum: int = later(0)
-    """Of an autoscaler that is being compared: a failover needs so many replicas, so `minReplicas` is not lowered below this."""
+    """For an autoscaler that is being compared: the replicas that a failover needs. `minReplicas` is not lowered below this."""
 
     @property
     def needs_a_deploy(self) -> bool:
-        """Whether only a person's deploy brings it: a Job that runs once in the fleet, or a hook for upgrades alone."""
+        """Whether only a person's deploy creates the object: a Job that runs once in the fleet, or an upgrade-only hook."""
         hook = self.traits.hook
         return self.traits.job is JobScope.ONCE or (hook is not None and not hook.install)
 
@@ -311,7 +311,7 @@ class Release:
 
 
 class Progress(StrEnum):
-    """How far an object is. A Job is ready once it has succeeded."""
+    """An object's progress towards readiness. A Job is ready once it has succeeded."""
 
     READY = "ready"
     APPLIED = "applied"
@@ -323,7 +323,7 @@ class Progress(StrEnum):
     TERMINATING = "terminating"
     FAILED = "failed"
     UNKNOWN = "unknown"
-    """It could not be judged, or it went away before its end was seen."""
+    """The object's readiness could not be determined, or the object was deleted before its outcome was seen."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -387,9 +387,11 @@ class ObjectState:
     """It has the annotation by which a Helm chart keeps an object."""
     readiness: Readiness | None = None
     scheduling: Scheduling = ANYWHERE
-    """Of a workload that is missing."""
+    """For a workload that does not exist yet: where its replicas could run."""
     created_for: str = ""
-    """The application for which this Namespace was created while rights were granted, until its first deploy."""
+    """The application for which this Namespace was created when permissions were granted. Set until that application's first
+    deploy.
+    """
     immutable: tuple[str, ...] = ()
     """The immutable fields that cause `refused`. Only a recreated object can have the manifest's values."""
     refused_until_changed: str = ""
@@ -493,6 +495,6 @@ class ObjectStanding(StrEnum):
     REFUSED = "refused"
     """The server would refuse it."""
     UNKNOWN = "unknown"
-    """The cluster could not be read. By the ledger it got this version."""
+    """The cluster could not be read. According to the ledger, this version was applied there."""
     OWED = "owed"
     """The cluster could not be read, and this version is still pending there."""

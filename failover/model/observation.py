@@ -125,7 +125,9 @@ class ProbeDefinition:
 
     @property
     def key(self) -> tuple[str, str, str]:
-        """Identifies the series of observations: cluster, application, signal. A DNS name stands in place of the cluster."""
+        """Identifies the series of observations: cluster, application, signal. For a request to a DNS name, that name replaces the
+        cluster.
+        """
         cluster, application = self.subject.key
         if self.signal is Signal.CHECK:
             return (f"{self.host}@{cluster}", application, self.signal.value)

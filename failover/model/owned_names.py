@@ -12,15 +12,15 @@ LISTED_MAX = 5
 
 
 def not_adopted(application: ApplicationName, zone: ZoneName, names: Sequence[str]) -> Refusal:
-    """`names`: record sets that exist in a zone with `adopt: false`, each as `name type`."""
+    """Build the refusal for record sets that exist in a zone with `adopt: false`. `names`: each as `name type`."""
     listed = ", ".join(names[:LISTED_MAX])
     if len(names) > LISTED_MAX:
         listed += f" and {len(names) - LISTED_MAX} more"
     return Refusal(
         code="own-names",
         sentence=(
-            f"zone {zone}: {listed} of {application} exists and was not written by failover (`adopt: false`); review and take "
-            f"ownership with `failover dns adopt {zone}`"
+            f"zone {zone}: DNS records of {application} ({listed}) already exist and were not written by failover "
+            f"(`adopt: false`); review and take ownership with `failover dns adopt {zone}`"
         ),
         evidence=tuple(names),
         application=application,
@@ -29,17 +29,22 @@ def not_adopted(application: ApplicationName, zone: ZoneName, names: Sequence[st
 
 
 def why_unwritable(name: DNSName, held: RecordSet | None, cname: RecordSet | None) -> str:
-    """Why no run can change a name, with the remedy; "" if one can. `held`: its record set; `cname`: a CNAME at that name."""
+    """Return why no run can change a DNS name, with the remedy; "" if runs can. `held`: its record set; `cname`: a CNAME at that
+    name.
+    """
     why = held.unwritable if held is not None else ""
     if held is None and name.steered:
-        why = "it has no records, and failover creates none for a steered name: create them, or correct the name"
+        why = (
+            "the DNS name has no records, and failover creates none with `steer: true`: create "
+            "the routing records, or correct the DNS name in the policy"
+        )
     elif held is None and cname is not None:
         remedy = (
-            "write `steer: true` for it"
+            "set `steer: true` for this DNS name in the policy"
             if cname.unwritable or cname.weights
-            else "remove it, or publish a CNAME"
+            else "remove that CNAME, or change the policy to publish a CNAME"
         )
-        why = f"a CNAME stands in its place: {remedy}"
+        why = f"a CNAME record already exists at this DNS name: {remedy}"
     if not why or why.startswith(absolute_name(name.name)):
         return why
     return f"{name.label} cannot be {'steered' if name.steered else 'changed'}: {why}"
@@ -47,4 +52,7 @@ def why_unwritable(name: DNSName, held: RecordSet | None, cname: RecordSet | Non
 
 def moved_by_others(application: str) -> str:
     """The warning for an application without DNS names."""
-    return f"{application} has no `dns`, so only its replicas move: something else has to move its clients, if it has any"
+    return (
+        f"{application} has no `dns` in the policy, so only its replicas move: if the "
+        "application has clients, another tool must move their traffic"
+    )

@@ -15,7 +15,7 @@ POINTER = 2
 """Bytes of a compression pointer, which replaces a name or suffix that is already in the DNS message. The zone's name always is."""
 
 MEMBER_BYTES = 160
-"""Upper bound for the usual host name of a load balancer, and for a line of remembered weights."""
+"""Upper bound in bytes for a typical load balancer host name, and for one line of stored baseline weights."""
 
 ADDRESS_BYTES = {RecordType.A: 4, RecordType.AAAA: 16}
 

@@ -28,7 +28,7 @@ from failover.model.verdict import VerdictKind
 
 PLAN_SCHEMA = 1
 APPLICATIONS_NAMED = 3
-"""So many applications of a deploy are named in sentences; more are counted."""
+"""Messages list up to this many applications of a deploy by name, and otherwise give only their number."""
 
 
 class RunKind(StrEnum):
@@ -66,7 +66,7 @@ class RunKind(StrEnum):
 
     @cached_property
     def about_database(self) -> bool:
-        """It concerns one database, and no domain."""
+        """Whether the run concerns one database rather than a failure domain."""
         return self in (RunKind.SWITCH, RunKind.FENCING, RunKind.REJOIN)
 
     @cached_property
@@ -76,7 +76,7 @@ class RunKind(StrEnum):
 
     @cached_property
     def about_names(self) -> bool:
-        """It moves nothing away from a cluster, and only brings a DNS zone in line with earlier decisions."""
+        """Whether the run only brings a DNS zone in line with earlier decisions, and moves nothing away from a cluster."""
         return self in (RunKind.REPAIR, RunKind.ADOPTION)
 
     @cached_property
@@ -86,7 +86,7 @@ class RunKind(StrEnum):
 
     @cached_property
     def about_applications(self) -> bool:
-        """It concerns applications wherever they are, and no domain."""
+        """Whether the run concerns applications in all their clusters rather than a failure domain."""
         return self in (RunKind.DEPLOY, RunKind.SYNC) or self.removes_objects
 
 
@@ -153,7 +153,7 @@ class ObjectRow:
     equal: bool = later(False)
     """failover does not manage the object, but it already matches its manifest."""
     readiness: Readiness | None = later(None)
-    """Of an object that a deploy has read."""
+    """The object's readiness, if a deploy has read it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -274,12 +274,12 @@ class Plan:
 
     @cached_property
     def by_worker(self) -> Mapping[str, tuple[Step, ...]]:
-        """The steps by who carries them out, in plan order."""
+        """The steps grouped by the worker that executes them, in plan order."""
         return _grouped(self.steps, worker_of)
 
     @property
     def subject(self) -> str:
-        """What it is about: `region/north`, or applications."""
+        """The plan's subject for messages: a domain such as `region/north`, or applications."""
         return subject_of(self.run_kind, str(self.domain), [part.application for part in self.applications])
 
     @property
@@ -349,7 +349,9 @@ class Plan:
 
     @property
     def is_empty(self) -> bool:
-        """It changes nothing, awaits no Job or rollout, and moves no application to the replicas that its other clusters run anyway."""
+        """Whether the plan has nothing to do: no change, no wait for a Job or rollout, and no move of an application to replicas
+        that already run in its other clusters.
+        """
         moved = {part.application for part in self.applications if part.capacity_lost}
         return not any(
             is_change(step)

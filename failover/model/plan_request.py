@@ -39,7 +39,7 @@ class PlanRequest:
     member: ClusterName | None = None
     """For a database command: the member that becomes the writer, or that rejoins."""
     accepts_loss: bool = False
-    """A person lets that command lose writes."""
+    """A person has accepted that the database command may lose writes."""
     connection_drain_s: float | None = None
     """Replaces the `connectionDrain` of every application; None leaves each its own."""
     keep_running: bool = False
