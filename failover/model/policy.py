@@ -248,7 +248,7 @@ class WorkloadRef:
     namespace: str
     name: str
     custom: WorkloadKind | None = later(None, compare=False)
-    """Of a kind that is no workload by default."""
+    """Set for a kind that is not a workload by default."""
 
     @property
     def api(self) -> WorkloadKind:
@@ -296,12 +296,11 @@ class Spread:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Workload:
-    """A workload of an application with its own placement (each entry: one cluster).
+    """A workload of an application, with one placement rule for each cluster.
 
-    `fence_gate`: always ""; it is part of the policy's digest.
-    `writers_said`: the policy tells `writers`, so that the workload's volumes do not decide.
-    `requests`: of one replica, where the object itself names none. `standby`: replicas kept warm in a cluster that would
-    hold none.
+    `fence_gate`: always "", but part of the policy's digest. `writers_said`: the policy sets `writers` explicitly, so the
+    workload's volumes are ignored. `requests`: of one replica, if the object itself sets none. `standby`: replicas kept warm in
+    a cluster that would otherwise have none.
     """
 
     ref: WorkloadRef
@@ -355,11 +354,11 @@ class Application:
     windows: tuple[Window, ...] = ()
     moves_on_after_s: float = later(90.0)
     together: bool = later(False)
-    """A cluster runs a replica of each workload with the same clusters, or none of them."""
+    """Of the workloads that share the same clusters, a cluster runs either a replica of each or none."""
     together_said: bool = later(False)
     """The policy names `together` or `replicas`."""
     predates_together: bool = later(False)
-    """A release without `together` deployed it, and its workloads are still divided one by one."""
+    """The application was deployed by a failover release without `together`, so its workloads are still placed separately."""
     placement: tuple[PlacementRule, ...] = later(())
     replicas: ReplicaMode | None = later(None)
     """`placement` and `replicas` apply to workloads in the manifests that the policy does not list."""
@@ -372,7 +371,7 @@ class Application:
     ignored_workloads: tuple[str, ...] = later(())
     """Patterns for the names of workloads in its namespaces that are unprotected on purpose."""
     team_may_adopt: bool = later(True)
-    """Whether a user who is limited to it may take over objects and fields that failover does not manage."""
+    """Whether a user who is limited to this application may take over objects and fields that failover does not manage."""
     awaits_team_push: bool = later(False)
     """It has no manifests until its team pushes them."""
 

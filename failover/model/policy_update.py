@@ -1,4 +1,4 @@
-"""One difference between an application's `workloads` and the clusters, as `failover policy suggest` reports it."""
+"""One mismatch between an application's `workloads` and the clusters, as `failover policy suggest` reports it."""
 
 from dataclasses import dataclass
 from enum import StrEnum

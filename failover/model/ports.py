@@ -59,7 +59,7 @@ class Compute(Protocol):
 
 
 class Prober(Protocol):
-    """Runs one probe of the kinds it knows. Never raises for what the target does; cancellation is the caller's."""
+    """Runs one probe. A failure of the target is returned as a result, never raised. The caller handles cancellation."""
 
     async def probe(self, definition: ProbeDefinition) -> ProbeResult: ...
 
@@ -129,9 +129,9 @@ class Cluster(Protocol):
         ...
 
     async def wait_for_change(self, states: Sequence[WorkloadState], within_s: float) -> None:
-        """Return once a workload is no longer as it was read, or after `within_s`; it may also return for nothing.
+        """Wait until a workload differs from its state in `states`, or for `within_s`. May also return early without a change.
 
-        Never raises TargetError: the next reading tells what is wrong.
+        Never raises TargetError: the next read reports any problem.
         """
         ...
 
@@ -252,7 +252,7 @@ class DNSZone(Protocol):
 
     name: ZoneName
     private: bool
-    """The provider has said that only the zone's own networks can ask it. `check` and `verify` find that out."""
+    """The provider reports that only the zone's own networks can query it. Set by `check` and `verify`."""
 
     @property
     def capabilities(self) -> ZoneCapabilities: ...
@@ -268,7 +268,9 @@ class DNSZone(Protocol):
         ...
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
-        """Ask every authoritative address, and those that clients are sent to besides; silent ones are answered=False."""
+        """Query every authoritative address, and any other name server to which clients are delegated. A silent server gets
+        answered=False.
+        """
         ...
 
     async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
@@ -310,7 +312,7 @@ class DatabaseDriver(Protocol):
         ...
 
     async def fence(self, permit: Permit, change: DatabaseChange) -> None:
-        """Stop all instances of the member, so that they stay stopped. It erases nothing."""
+        """Stop all instances of the database member and keep them stopped. No data is erased."""
         ...
 
     async def demote(self, permit: Permit, change: DatabaseChange) -> None:
@@ -337,10 +339,10 @@ class Lease(Protocol):
 
 
 class Store(Protocol):
-    """Durable state: small keyed documents, the journal, and leadership. No SQL shape.
+    """Durable state: small keyed documents, the journal, and leadership. The interface does not assume SQL.
 
-    Every write raises StoreUnavailable when it is not durably on disk on return (I20), StaleEpoch when `epoch` is not
-    the acting one. On a full disk, writes use a reserve; `disk_warning` then says so and names the remedy ("" otherwise).
+    A write raises StoreUnavailable if it could not be made durable (I20), and StaleEpoch if `epoch` is not the leader's. On a
+    full disk, writes use reserved space; `disk_warning` then says so and names the remedy ("" otherwise).
     """
 
     @property
@@ -398,7 +400,7 @@ class ReplicatedStore(Protocol):
 
     @property
     def trouble(self) -> str:
-        """Why the copy does not follow the store now; "" while it does."""
+        """Why the local copy is not being updated from the store; "" while it is."""
         ...
 
     async def follow(self) -> None:
@@ -418,7 +420,7 @@ class ReplicatedStore(Protocol):
         ...
 
     async def show_locally(self, key: str, text: str) -> None:
-        """Puts a document into the copy alone, until the store answers again. Raises StoreError."""
+        """Write a document only to the local copy, until the store answers again. Raises StoreError."""
         ...
 
 
@@ -471,7 +473,7 @@ class Sender(Protocol):
         ...
 
     async def is_cut_off(self, notifier: Notifier) -> bool:
-        """Whether the network has no way to the receiver. False if that is unknown. Sends no message."""
+        """Whether there is no network path to the receiver. False if that is unknown. Sends no message."""
         ...
 
     async def check(self, notifier: Notifier) -> str:

@@ -1,5 +1,4 @@
-"""Models Kubernetes RBAC rules, and works out which permissions ("rights") failover needs to apply an application's roles and
-bindings.
+"""Models Kubernetes RBAC rules, and works out which permissions failover needs to apply an application's roles and bindings.
 
 An API server lets a user write a role only if they hold its rules or may `escalate` it, and a binding only if they hold the
 role's rules or may `bind` it.
@@ -18,7 +17,7 @@ GROUP = "rbac.authorization.k8s.io"
 ROLES = ("Role", "ClusterRole")
 BINDINGS = ("RoleBinding", "ClusterRoleBinding")
 Right = tuple[str, str, str, str, str, str]
-"""Verb, API group, resource, subresource, namespace, name. A path such as `/metrics` stands in the place of the resource."""
+"""Verb, API group, resource, subresource, namespace, name. For a non-resource URL such as `/metrics`, the path is the resource."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,7 +86,7 @@ def rules_of(documents: object) -> tuple[RbacRule, ...]:
 
 
 def _is_words(value: object) -> bool:
-    """Kubernetes reads a null in a list of words as ""."""
+    """Whether the value is a list of strings. Nulls are allowed, because Kubernetes reads them as empty strings."""
     return isinstance(value, list) and all(word is None or isinstance(word, str) for word in value)
 
 
@@ -203,7 +202,7 @@ _IN_THE_CLUSTER = {
 def admin_warnings(objects: Iterable[Manifest]) -> list[str]:
     """Return a warning for each role or binding that makes failover's permissions equivalent to cluster-admin."""
     found = (
-        f"{one.source} gives failover rights that amount to cluster-admin: it may {power}"
+        f"{one.source} gives failover permissions that amount to cluster-admin: it may {power}"
         for one in delegations(objects)
         if one.source.namespace in ("", "kube-system") and (power := _power(one))
     )

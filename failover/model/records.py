@@ -26,7 +26,7 @@ class RecordType(StrEnum):
     AAAA = "AAAA"
     CNAME = "CNAME"
     STEERED = "steered"
-    """All routing records of a steered name, as one record set whose values are its members."""
+    """All routing records of a steered DNS name, as one record set with a value for each destination."""
 
 
 WIRE_TYPES = (RecordType.A, RecordType.AAAA, RecordType.CNAME)
@@ -38,16 +38,16 @@ WHOLE = 100
 
 
 def label_of(name: str, record_type: str) -> str:
-    """A record set as sentences name it: `shop.example. A`, and a steered name by itself."""
+    """Return a record set's label for messages, such as `shop.example. A`. A steered DNS name is shown without a type."""
     return name if record_type == RecordType.STEERED else f"{name} {record_type}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecordSet:
-    """All records of one name and type. `name`: absolute, lower case, with the final dot; `values` sorted; `ttl` seconds.
+    """All records of one DNS name and type. `name`: absolute, lower case, with the final dot. `values`: sorted. `ttl`: in seconds.
 
-    `weights`: of each value in turn, or () for a plain set, where clients see all values. They are shares of their sum.
-    A latency or failover member has 1 while it is on, and 0 while it is off.
+    `weights`: the relative weight of each value, or () for a plain set, where clients see all values. A latency or failover
+    routing record has weight 1 while it is on, and 0 while it is off.
     """
 
     name: str
@@ -59,7 +59,7 @@ class RecordSet:
     """The baseline weights of the values whose weight failover has changed, sorted."""
     routing: Routing | None = later(None)
     members: tuple[Member, ...] = later(())
-    """Of a steered name: the member of each value in turn."""
+    """For a steered DNS name: the routing records of each value, in the order of `values`."""
     named: bool = later(False)
     """Its weighted records have identifiers that their owner chose."""
     unwritable: str = later("")
@@ -82,7 +82,7 @@ class RecordSet:
         return self.record_type is RecordType.STEERED
 
     def same_data(self, other: "RecordSet | None") -> bool:
-        """Equal in everything that a client sees, and in what the zone remembers."""
+        """Whether both sets are equal in everything that clients see, and in the stored baseline weights and routing records."""
         return (
             other is not None
             and self.key == other.key
@@ -185,16 +185,15 @@ class FenceRecord:
                 holder=parts["holder"],
             )
         except KeyError as error:
-            raise ValueError(f"the fence lacks {error.args[0]}") from None
+            raise ValueError(f"the fence record is missing the field {error.args[0]}") from None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ZoneState:
-    """Content of one zone, for the names asked for, read at its primary at one moment.
+    """The requested records of one zone, read from its primary at one moment.
 
-    `record_sets`: only existing ones; `fences`: by application, only existing ones; `serial`: of the SOA;
-    `read_mono`: start of the reading, in the controller's monotonic seconds. A zone that could not be read completely has no ZoneState: its
-    reader raises an error.
+    `record_sets`, `fences`: only those that exist. `serial`: of the SOA. `read_mono`: when the read began, in the controller's
+    monotonic seconds. An incomplete read raises an error instead of returning a ZoneState.
     """
 
     zone: ZoneName
@@ -214,7 +213,7 @@ class ZoneState:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecordChange:
-    """One record set's move from what must be there now to what shall be there. `before` None: must not exist.
+    """A change of one record set from its expected state to its desired state. `before` is None if the set must not exist yet.
 
     `after` is never empty and never None: a managed record set is never removed (I13).
     """
@@ -262,10 +261,14 @@ def changes_members(change: RecordChange) -> str:
     """
     before, after = change.before, change.after
     if before is None or (before.values, before.members) != (after.values, after.members):
-        return "its members would be created, changed or deleted"
+        return "the change would create, edit or delete routing records, but failover may only turn them off and on"
     foreign = (one.value for one in after.members if one.foreign)
     touched = [value for value in foreign if before.weight_of(value) != after.weight_of(value)]
-    return f"{touched[0]} leads to no cluster, and would be switched" if touched else ""
+    return (
+        f"the change would alter the weight of the routing record for {touched[0]}, which points to no cluster"
+        if touched
+        else ""
+    )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -333,19 +336,21 @@ class Verification:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ZoneCapabilities:
-    """A DNS provider: its abilities and limits, and the fields that a `DNSZone` document has for it.
+    """A DNS provider's features and limits, and the fields of its `DNSZone` document.
 
-    `required`, `optional`: those fields, as a policy file spells them. Other providers' fields are errors in the document.
-    `atomic_names`: names of one address each that one atomic change surely holds, old and new and the fence included.
-    `atomic_bytes`: what one atomic change surely holds, the fence aside: of values, old and new, or, where it is one DNS
-    `message`, of its records on the wire.
-    `weights`: weighted record sets, of at most `weight_max` a value. `health_checked`: records that the provider itself
-    takes out by a check of its own (`prepare`). `steers`: it has routing records, which `steer` switches
-    off and on. `minimum_ttl` in seconds. `values_max`, `weighted_max`: values of one plain and of one weighted record set, 0
-    where only the atomic change bounds them; `raisable`: a project may have a quota of its own instead.
-    `compares`: the provider refuses a whole change if any of its records differs from what was read. `fence_inferred`: its
-    documents do not promise that it refuses a stale fence, so the zone must say `fence`.
-    `switch`: it holds no records, only members that are on or off (`dnszones/switches`).
+    * `required`, `optional`: those fields, as a policy file spells them. Other providers' fields are errors.
+    * `atomic_names`: how many single-address DNS names always fit in one atomic change, with old values and the fence.
+    * `atomic_bytes`: how many bytes of old and new values always fit, or of wire records if the change is a DNS `message`. The
+    fence is not counted.
+    * `weights`: supports weighted record sets, with weights up to `weight_max`.
+    * `health_checked`: the provider can withdraw records by its own health checks (`prepare`).
+    * `steers`: has routing records, which `steer` turns off and on.
+    * `minimum_ttl`: in seconds.
+    * `values_max`, `weighted_max`: the most values in a plain and in a weighted record set; 0 if only the atomic change limits
+    them. `raisable`: a project may have its own quota instead.
+    * `compares`: the provider refuses a whole change if any record differs from what was read.
+    * `fence_inferred`: the provider does not document that it refuses a stale fence, so the zone must set `fence`.
+    * `switch`: a global load balancer or routing control, which holds no DNS records (`dnszones/switches`).
     """
 
     provider: str

@@ -57,7 +57,7 @@ def needs_of(ref: ObjectRef, body: str) -> frozenset[ObjectRef]:
 
 
 def _fields(node: Any) -> Iterator[tuple[str, Any]]:
-    """All fields in it, at any depth."""
+    """Yield every key and value in a JSON structure, at any depth."""
     if isinstance(node, list):
         for item in node:
             yield from _fields(item)
