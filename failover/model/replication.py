@@ -16,12 +16,12 @@ from failover.model.time import Now
 LOOK_EVERY_S = 2.0
 LOOK_TIMEOUT_S = 3.0
 FRESH_S = 10.0
-"""An older answer says nothing about the present."""
+"""A database member's answer counts as current for this many seconds."""
 ELECTION_S = 120.0
 ARCHIVING_S = 30.0
 """Seconds from the end of a WAL segment until a standby database has replayed it from the archive."""
 ESTIMATE_AGE_MAX_S = 300.0
-"""A provider reports a lag once a minute, and some minutes late."""
+"""The oldest usable lag estimate. Providers report the lag once a minute, and some minutes late."""
 
 
 class MemberRole(StrEnum):
@@ -43,14 +43,14 @@ class Handover:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Look:
-    """One answer of a member. Positions count bytes of the write-ahead log."""
+    """One status response from a database member. Positions count bytes of the write-ahead log."""
 
     configured: MemberRole = MemberRole.UNKNOWN
     """The role that its settings ask for; `stopped` under a fence."""
     role: MemberRole = MemberRole.UNKNOWN
     """The role that its instances show. `stopped` needs proof that none of them runs; an instance that is silent is `unknown`."""
     system: str = ""
-    """Equal in all members that were copied from each other."""
+    """The database system identifier, which is equal in all members that were cloned from each other."""
     history: str = ""
     """Of a writer: it changes whenever the log may have forked, as with another instance or timeline."""
     position: int | None = None
@@ -61,7 +61,7 @@ class Look:
     source: ClusterName | None = None
     """The member from which a standby database is configured to replicate."""
     handover: Handover | None = None
-    """Of a former writer whose demotion is complete. It may stem from an earlier demotion."""
+    """Set for a former writer whose demotion is complete. The handover may be from an earlier demotion."""
     estimate: datetime | None = None
     """For a standby database without positions: the provider's estimate of its recovery point."""
     lag_s: float | None = None
@@ -107,7 +107,9 @@ class Sample:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberState:
-    """`look`: its latest answer, which was asked for at `asked_mono`. `error`: why a later look failed."""
+    """The observed state of a database member. `look`: its latest status, requested at `asked_mono`. `error`: why a later request
+    failed.
+    """
 
     cluster: ClusterName
     look: Look = Look()
@@ -132,7 +134,7 @@ class MemberState:
     written: int | None = None
     """Its last position as a writer."""
     was_fenced: bool = False
-    """It was seen under a fence, and has shown neither a writer's settings nor a write since."""
+    """The member was seen fenced, and has not been seen configured as a writer or writing since."""
     was_member: bool = later(False)
     """It was seen inside the replication. Only then do its own writes count once it is `detached`."""
     blocked_mono: float | None = later(None)
@@ -231,7 +233,7 @@ class DatabaseState:
         return tuple(one.cluster for one in self.seen.members if one.is_now(MemberRole.WRITER, now))
 
     def silent_s(self, now: Now) -> float:
-        """For how long this controller has looked, and seen no writer."""
+        """For how many seconds this controller has polled the database without seeing a writer."""
         began = now.mono if self.seen.began_mono is None else self.seen.began_mono
         return now.mono - max(began, began if self.seen.wrote_mono is None else self.seen.wrote_mono)
 

@@ -73,7 +73,7 @@ class RestingRecord:
 
     @property
     def standing(self) -> int:
-        """The replicas that our changes have left there. For an autoscaler they are its minimum."""
+        """The replicas that failover's changes have left in the cluster. For an autoscaled workload, the autoscaler's minimum."""
         if self.resting.autoscaled and self.set_to and self.resting.replicas:
             return max(self.resting.replicas, self.limits.minimum_set if self.limits is not None else 0)
         return max(self.set_to, self.limits.minimum_set if self.limits is not None and self.set_to else 0)

@@ -46,9 +46,9 @@ def cordoned_vantages(cordons: Iterable[Cordon]) -> frozenset[VantageName]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Displacement:
-    """A finished run that moved something off a domain and has not been reverted yet. A failback reverts it.
+    """A finished run that moved applications off a domain and is awaiting failback.
 
-    `moved`: the applications that it moved, also those for which it had nothing to change because all was prepared.
+    `moved`: the applications that the run moved, including those that needed no change because they were pre-scaled.
     """
 
     run: RunId
@@ -111,7 +111,7 @@ class Snapshot:
     inventories: tuple[ClusterInventory, ...] = ()
     """The latest complete inventory of each cluster, however old. A cluster that was never read has none."""
     zones: tuple[ZoneState, ...] = ()
-    """Only those that could be read completely."""
+    """The DNS zones that could be read completely."""
     demands: tuple[Demand, ...] = ()
     cordons: tuple[Cordon, ...] = ()
     displacements: tuple[Displacement, ...] = ()
@@ -131,7 +131,7 @@ class Snapshot:
     changed_at: Mapping[ApplicationName, datetime] = field(default_factory=dict)
     """The end of each application's last run, where inventories may be older than that."""
     owned: frozenset[OwnedName] = frozenset()
-    """Names that we have written."""
+    """The DNS names that failover has written, and therefore manages."""
     hosting: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
     """Clusters that hold workloads which failover has created for an application. Only the comparison of `status` gets them."""
     left_running: frozenset[tuple[ClusterName, WorkloadRef]] = frozenset()

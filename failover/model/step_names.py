@@ -79,4 +79,8 @@ def name_in(plan: Plan, step_id: StepId) -> str:
     step = plan.by_id.get(step_id)
     if step is not None:
         return step_name(step)
-    return f"the fence of {step_id.removeprefix('fence/')}" if step_id.startswith("fence/") else "a change"
+    return (
+        f"the fence update in {step_id.removeprefix('fence/')}"
+        if step_id.startswith("fence/")
+        else "a change"
+    )

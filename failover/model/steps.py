@@ -73,7 +73,7 @@ class WaitReadyStep:
     rollout: bool = later(False)
     objects: tuple[tuple[ClusterName, ObjectRef], ...] = later(())
     enough: int = later(0)
-    """The replicas that are enough. 0 leaves it to `share`, which is otherwise only shown."""
+    """How many ready replicas are enough. If 0, `share` decides; otherwise `share` is only displayed."""
 
     def threshold(self, wanted: int) -> int:
         """How many of `wanted` replicas must be ready."""
@@ -139,10 +139,10 @@ class ProveGoneStep:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectStep:
-    """Create or change one object in one cluster by server-side apply, delete it, or let go of it.
+    """Create or change one object in one cluster by server-side apply, delete it, or stop managing it.
 
-    `digest`: of what is applied. `uid`: of the object that is changed, "" to create one where none is. `force`: take
-    fields over from other managers.
+    `digest`: of the applied body. `uid`: of the object to change, or "" to create the object. `force`: take fields over from
+    other managers.
     """
 
     kind: ClassVar[str] = "object"

@@ -1,4 +1,4 @@
-"""A reading of the clocks, passed to the core as a value: the core never reads a clock itself."""
+"""The current time as a value, which is passed to the core because the core never reads a clock itself."""
 
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

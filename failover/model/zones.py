@@ -1,4 +1,4 @@
-"""DNS zones, and the names that publish an application, as the compiled policy has them."""
+"""DNS zones, and the DNS names that publish an application, as the compiled policy describes them."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -38,20 +38,26 @@ silent one later.
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Zone:
-    """One DNS zone at one provider, and how it is changed. Several may have one apex: each is fenced by itself.
+    """One DNS zone at one provider, and how to change it. Several zones may share an apex; each has its own fence.
 
-    `authoritative`: every address that is read back (I15). `adopt`: may a change claim names that we never wrote.
-    `resolvers`: recursive servers that are looked at once the TTL is over. `repair`: is drift put right unasked.
-    RFC 2136: `primary`, and `tsig_key_file`, a BIND key file of mode 0600.
-    Route 53, Cloud DNS: `hosted_zone` (the id; the managed zone's name), `project`, `credentials_file` and `profile`
-    (without them the SDK's own chain), `endpoint` (a URL other than the provider's own).
-    `requests_per_s`: what the account may send, of which a part is kept for failovers; 0: the provider's own default.
-    `prepare`: health-checked records beside the plain path (Route 53). `credentials_expire`: ISO date, "" for never.
-    `patience_s`: how long a run waits for a provider that answers nothing, before it goes on without it.
-    Cloudflare: `hosted_zone` is the zone's id. Azure: `subscription` and `resource_group`.
-    Switches: `hosted_zone` is the zone, profile or control panel, `project` Cloudflare's account, and `cluster_endpoints` ARC's
-    URLs with their regions.
-    `fence`: BEST_EFFORT or SELFTESTED where the provider does not promise to refuse a stale change, else "".
+    * `authoritative`: every address from which changes are read back (I15).
+    * `adopt`: whether a change may take over DNS names that failover never wrote.
+    * `resolvers`: recursive servers that are checked once the TTL has passed.
+    * `repair`: whether drift is corrected automatically.
+    * `requests_per_s`: the account's request limit, part of which is reserved for failovers; 0 for the provider's default.
+    * `prepare`: use health-checked records as well (Route 53).
+    * `credentials_expire`: ISO date, "" for never.
+    * `patience_s`: how long a run waits for a silent provider before continuing without it.
+    * `fence`: BEST_EFFORT or SELFTESTED if the provider does not guarantee to refuse a stale change, else "".
+
+    Fields by provider:
+
+    * RFC 2136: `primary`, and `tsig_key_file`, a BIND key file of mode 0600.
+    * Route 53, Cloud DNS: `hosted_zone` (the id, or the managed zone's name), `project`, `credentials_file` and `profile` (by
+    default the SDK's credential chain), and `endpoint` (overrides the provider's URL).
+    * Cloudflare: `hosted_zone` is the zone's id. Azure: `subscription` and `resource_group`.
+    * Global load balancers and routing controls: `hosted_zone` is the zone, profile or control panel, `project` is Cloudflare's
+    account, and `cluster_endpoints` are ARC's URLs with their regions.
     """
 
     name: ZoneName
@@ -97,7 +103,7 @@ class DNSName:
     identifiers: tuple[tuple[ClusterName, str], ...] = later(())
     """For a steered DNS name: the set identifier of each cluster whose routing record does not point to the cluster's endpoint."""
     create_only: bool = later(False)
-    """An external-dns that has marked the name never changes it."""
+    """The external-dns instance that owns this DNS name only creates records, and never changes them."""
 
     @property
     def steered(self) -> bool:

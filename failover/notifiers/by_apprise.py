@@ -33,4 +33,6 @@ def send_by_apprise(url: str, message: Message) -> None:
         notify_type="success" if message.event is MessageEvent.RESOLVED else kind,
     )
     if not accepted:
-        raise Unavailable("apprise could not deliver the message; its own command line, with -vv, tells why")
+        raise Unavailable(
+            "apprise could not deliver the message; to see why, run the apprise command-line tool with -vv"
+        )

@@ -101,7 +101,9 @@ class NetworkSender:
         their order.
         """
         if (last := self._threads.get(notifier.name)) is not None and not last.done():
-            raise Unavailable("apprise still waits for the answer to an earlier message")
+            raise Unavailable(
+                "apprise is still waiting for the answer to an earlier message, so this message was not sent"
+            )
         self._threads[notifier.name] = start_thread(partial(send_by_apprise, endpoint.url, message))
         await asyncio.wrap_future(self._threads[notifier.name])
 
@@ -132,19 +134,22 @@ async def _post(request: PagerRequest, ca_file: str) -> ReceiverAnswer:
                 status=response.status, body=body, retry_after=response.headers.get("Retry-After", "")
             )
     except aiohttp.ClientConnectorCertificateError:
-        sentence = "the receiver's certificate is not trusted, has expired, or has another name; `caFile` names a private CA"
+        sentence = (
+            "the receiver's certificate is not trusted, has expired, or is for another "
+            "host name; to trust a private CA, set `caFile`"
+        )
         raise LocalFault(sentence) from None
     except aiohttp.ClientSSLError:
         raise Unavailable("the TLS handshake with the receiver fails") from None
     except (aiohttp.ClientProxyConnectionError, aiohttp.ClientHttpProxyError):
         raise Unavailable(
-            "the proxy of $HTTPS_PROXY or $HTTP_PROXY does not connect to the receiver"
+            "cannot connect to the receiver through the proxy in $HTTPS_PROXY or $HTTP_PROXY"
         ) from None
     except aiohttp.ClientConnectorError as error:
         number = error.os_error.errno or 0
         named = isinstance(error, aiohttp.ClientConnectorDNSError)
         why = (
-            "its name is not found"
+            "its host name does not resolve"
             if named
             else os.strerror(number).lower()
             if number > 0
@@ -152,13 +157,15 @@ async def _post(request: PagerRequest, ca_file: str) -> ReceiverAnswer:
         )
         raise Unavailable(f"the receiver cannot be reached: {why}") from None
     except aiohttp.ClientResponseError:
-        raise OutcomeUnknown("the receiver's answer is no HTTP") from None
+        raise OutcomeUnknown("the receiver's response is not valid HTTP") from None
     except ValueError:
         raise LocalFault(
-            "the URL cannot be used, or has a password beside the token of `secretFile`"
+            "the URL cannot be used: it is invalid, or it contains a password although `secretFile` provides a token"
         ) from None
     except (aiohttp.ClientError, OSError):
-        raise OutcomeUnknown("the receiver broke the connection off before it had answered") from None
+        raise OutcomeUnknown(
+            "the connection to the receiver was interrupted before the response arrived"
+        ) from None
 
 
 async def in_thread(call: Callable[[], T]) -> T:

@@ -34,7 +34,7 @@ def message_of(
     details, commands, delivery = topic.details, topic.commands, thread.at(notifier)
     if thread.ended is not None:
         lasted = short_duration(max(0.0, (thread.ended - since).total_seconds()))
-        over = f"This is over since {clock(thread.ended)}, after {lasted}."
+        over = f"This alert ended at {clock(thread.ended)}, after {lasted}."
         details = (
             (over,)
             if event is MessageEvent.RESOLVED
@@ -42,7 +42,10 @@ def message_of(
         )
         commands = ("failover status",)
     if delivery is not None and delivery.instead_of and event is MessageEvent.FIRING:
-        details = (*details, f"This comes here because notifier {delivery.instead_of} did not take it.")
+        details = (
+            *details,
+            f"This alert was sent here because it could not be delivered to notifier {delivery.instead_of}.",
+        )
     runbook = f"runbooks/{topic.runbook}.md"
     return Message(
         key=f"failover/{fleet.name}/{topic.key}",
@@ -70,7 +73,7 @@ def heartbeat_of(notifier: Notifier, fleet: Fleet, now: datetime) -> Message:
         fleet=fleet.name,
         code="heartbeat",
         severity="none",
-        title="A controller acts",
+        title="Heartbeat: a failover controller is running as the leader",
         began=now,
         since=now,
         link=fleet.dashboard_url,
@@ -105,7 +108,7 @@ def headline(message: Message) -> str:
 
 
 def sentences(message: Message) -> tuple[str, ...]:
-    """Since when, what happened, and what automation does."""
+    """Return the sentences of a message's body: its start time, then its details."""
     return (f"Since {clock(message.since)}.", *message.details)
 
 
@@ -113,7 +116,7 @@ def plain_text(message: Message) -> str:
     """Everything but the headline."""
     places = (("Runbook", message.runbook), ("Live page", message.link))
     lines = (
-        *(f"Type: {command}" for command in message.commands),
+        *(f"Run: {command}" for command in message.commands),
         *(f"{word}: {url}" for word, url in places if url),
     )
     return "\n".join((*sentences(message), *lines))

@@ -18,7 +18,7 @@ from failover.paging.topics import CALM_MAX_S, INCIDENT, Topic
 from failover.status.condition import Severity
 
 PAGES_BYTES_MAX = 32 * 1024
-"""About 90 pages. Every inventory reads this ConfigMap for its epoch."""
+"""The size limit of the backup, about 90 pages. It is small because every inventory reads this ConfigMap for its epoch."""
 KEEPERS_MAX = 5
 TITLE_MAX = 140
 
@@ -48,7 +48,7 @@ class OpenPage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PageCopy:
-    """`left_out`: how many pages did not fit."""
+    """A backup of a fleet's open pages. `left_out`: how many pages did not fit."""
 
     fleet: str
     pages: tuple[OpenPage, ...]
@@ -73,7 +73,9 @@ def page_copy_in(text: str) -> PageCopy | None:
 
 
 def open_pages(outbox: Outbox) -> list[OpenPage]:
-    """The threads that are open at a receiver, or may be. A page is listed while it is sent, since its controller may die right then."""
+    """Return the alerts that are, or may be, open at a receiver. This includes pages being sent, since the controller may die
+    meanwhile.
+    """
     pages = (
         OpenPage(
             key=one.topic.key,
