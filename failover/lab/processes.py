@@ -287,7 +287,7 @@ class LabProcesses:
         for site in self.lab.sites if controllers else ():
             self.spawn_site_controller(site)
             if site is self.lab.sites[0]:
-                self._await_ready(f"controller-{site.region}", "acts with epoch")
+                self._await_ready(f"controller-{site.region}", "is the leader with epoch")
 
     def spawn_member(self, site: LabSite) -> None:
         """Start or restart a region's member of etcd."""

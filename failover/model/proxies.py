@@ -18,7 +18,7 @@ def checked_proxy(url: str) -> str:
         valid = False
     if url and not valid:
         raise LocalFault(
-            f"the proxy URL must be an address that begins with one of {', '.join((f'{one}://' for one in SCHEMES))}"
+            f"the proxy URL must be an address that begins with one of {', '.join(f'{one}://' for one in SCHEMES)}"
         )
     return url
 

@@ -493,7 +493,7 @@ def _bounded(topics: Sequence[Topic], opened: set[str]) -> Iterator[Topic]:
             key=_key(code, "(more)", Severity(severity)),
             subject="",
             title=f"{len(more)} more like this: {more[0].title}",
-            details=(f"Affected: {some((one.subject for one in more))}.",),
+            details=(f"Affected: {some(one.subject for one in more)}.",),
             applications=tuple(sorted({name for one in more for name in one.applications})),
             regions=(),
         )

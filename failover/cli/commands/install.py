@@ -203,4 +203,4 @@ def unpack(
         shutil.copytree(getattr(shipped, what.name), folder, copy_function=shutil.copyfile)
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{folder} cannot be written: {error.strerror or error}") from None
-    render.line(f"unpacked into {folder}: {', '.join(sorted((one.name for one in folder.iterdir())))}")
+    render.line(f"unpacked into {folder}: {', '.join(sorted(one.name for one in folder.iterdir()))}")

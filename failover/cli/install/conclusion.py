@@ -30,7 +30,7 @@ def show_findings(remote: Place, layout: Layout, wanted: Installing, unchecked: 
     """
     render.line(
         "\n"
-        f"failover runs in {', '.join((one.name for one in layout.sites if one.parts))}, and "
+        f"failover runs in {', '.join(one.name for one in layout.sites if one.parts)}, and "
         "every path works between its components and to the API "
         f"servers{', except to ' + ', '.join(sorted(unchecked)) if unchecked else ''}."
     )

@@ -56,7 +56,7 @@ def by_site(sites: Sequence[Site], given: Sequence[str], option: str) -> dict[Si
         if not (chosen := [one for one in sites if name in ("", one.name, one.context)]):
             raise Stop(
                 exit_codes.USAGE,
-                f"{option}: {name} is not one of the clusters {', '.join((one.name for one in sites))}",
+                f"{option}: {name} is not one of the clusters {', '.join(one.name for one in sites)}",
             )
         if not value:
             raise Stop(exit_codes.USAGE, f"{option} {text} is missing a value")

@@ -135,7 +135,7 @@ def _refuse_in_an_incident(place: Place, overrides: Sequence[str]) -> None:
 
 def _show_plan(holders: Sequence[Holder], controllers: Sequence[Site]) -> None:
     render.paragraph(
-        f"In {', '.join((one.site.name for one in holders))}, the service account failover will be "
+        f"In {', '.join(one.site.name for one in holders)}, the service account failover will be "
         "recreated. That revokes every token that it ever had. The controllers lose access to each "
         "cluster for a few seconds, one cluster at a time."
     )

@@ -31,7 +31,7 @@ def find_domain(fleet: Fleet, text: str) -> Domain:
         )  # all mean the same clusters
     if found:
         raise UsageError(
-            f"{text!r} may mean {' or '.join((str(item) for item in found))}: use the full name, including its kind"
+            f"{text!r} may mean {' or '.join(str(item) for item in found)}: use the full name, including its kind"
         )
     raise UsageError(
         f"there is no domain {text!r}; there are {', '.join(str(item) for item in fleet.domains())}"

@@ -94,7 +94,7 @@ def _refusal(wanted: PlanRequest, lacking: Sequence[Lacking]) -> Refusal:
     words = " ".join(["failover deploy", *wanted.applications, *(["--previous"] if wanted.previous else [])])
     return Refusal(
         code="missing-rights",
-        sentence=f"failover lacks permissions in {some((one.cluster for one in lacking))}: "
+        sentence=f"failover lacks permissions in {some(one.cluster for one in lacking)}: "
         f"`{words} --grant` grants them with your own kubeconfig",
         evidence=tuple(f"{some(names)}: may not {rights}" for rights, names in clusters.items()),
     )

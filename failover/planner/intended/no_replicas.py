@@ -56,7 +56,7 @@ def of_no_replicas(fleet: FleetView, application: Application) -> Iterator[Diffe
             subject=name,
             application=name,
             sentence=f"no replica of {name} serves {names}; "
-            f"{some((str(one.ref) for one in workloads))} has 0 replicas in "
+            f"{some(str(one.ref) for one in workloads)} has 0 replicas in "
             f"{some(failing)}. {advice}",
             command=f"failover {'deploy' if deployed else 'explain'} {name}",
             failing=tuple(failing),

@@ -175,7 +175,7 @@ def _lacking(
     if lacking and foreign and not adopts:
         return (
             lacking,
-            f"{some((str(row.object) for row in foreign))} in {seen.cluster} is not managed by failover",
+            f"{some(str(row.object) for row in foreign)} in {seen.cluster} is not managed by failover",
         )
     return lacking, ""
 

@@ -222,7 +222,7 @@ def check_atomic(item: Parsed, known: Known) -> Iterator[Problem]:
         moves = tuple(RecordChange(before=one, after=replace(one, ttl=2)) for one in held)
         if apex and moves and len(in_parts(moves, able, apex)) > 1:
             sentence = (
-                f"has {len(held)} DNS names with {sum((len(one.values) for one in held))} values in zone {zone}, more "
+                f"has {len(held)} DNS names with {sum(len(one.values) for one in held)} values in zone {zone}, more "
                 f"than fit in one atomic change at {provider} ({able.atomic_names} short values, fewer long ones): they "
                 "are changed in several parts, additions first and removals last"
             )

@@ -57,7 +57,7 @@ class Settling(Oracle):
 
 
 def after_commands(typed: Sequence[str]) -> str:
-    return f"after the operator ran {', '.join((f'`{one}`' for one in typed)) or 'no command'}"
+    return f"after the operator ran {', '.join(f'`{one}`' for one in typed) or 'no command'}"
 
 
 def _unsettled(world: SimulatedWorld, left_out: Collection[ObjectRef]) -> Iterator[str]:
