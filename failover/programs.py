@@ -30,7 +30,7 @@ class ExitCause(Enum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Ran:
+class ProgramResult:
     """The result of a program. `output` is its stdout, empty unless it exited by itself. `complaint` is its stderr."""
 
     ending: ExitCause
@@ -48,7 +48,7 @@ def run(
     stop: Event,
     output_max: int = OUTPUT_BYTES_MAX,
     confined: bool = True,
-) -> Ran:
+) -> ProgramResult:
     """Runs a program until it exits, exceeds a limit or `stop` is set. `confined` also limits its memory and CPU time.
 
     Raises OSError if the program cannot be started.
@@ -65,12 +65,14 @@ def run(
     ) as process:
         try:
             if confined:
-                _limit(process.pid, timeout_s)
-            ending = _follow(process, output, complaint, time.monotonic() + timeout_s, stop, output_max)
+                _limit_resources(process.pid, timeout_s)
+            ending = _collect_output(
+                process, output, complaint, time.monotonic() + timeout_s, stop, output_max
+            )
         finally:
             with suppress(ProcessLookupError, PermissionError):
                 os.killpg(process.pid, signal.SIGKILL)
-    return Ran(
+    return ProgramResult(
         ending=ending,
         code=process.returncode,
         output=bytes(output) if ending is ExitCause.EXITED else b"",
@@ -78,7 +80,7 @@ def run(
     )
 
 
-def _limit(pid: int, timeout_s: float) -> None:
+def _limit_resources(pid: int, timeout_s: float) -> None:
     """Limits memory and CPU time with `prlimit` (Linux only). The CPU limit also ends a program that outlives this process."""
     seconds = math.ceil(timeout_s) * (os.cpu_count() or 1) + 1
     for kind, most in ((resource.RLIMIT_DATA, MEMORY_BYTES_MAX), (resource.RLIMIT_CPU, seconds)):
@@ -86,7 +88,7 @@ def _limit(pid: int, timeout_s: float) -> None:
             resource.prlimit(pid, kind, (most, most))
 
 
-def _follow(
+def _collect_output(
     process: "subprocess.Popen[bytes]",
     output: bytearray,
     complaint: bytearray,

@@ -46,7 +46,7 @@ def read_private_file(path: Path, what: str = "key file", *, others_may_read: bo
             raise LocalFault(f"the {what} {path} belongs to another user (uid {found.st_uid})")
         if others_may_read and found.st_mode & 0o002:
             raise LocalFault(f"the {what} {path} is world-writable: chmod 600 it")
-        if not others_may_read and (sentence := _too_open(found, path, what)):
+        if not others_may_read and (sentence := _file_mode_problem(found, path, what)):
             raise LocalFault(sentence)
         data = os.read(descriptor, BYTES_MAX + 1)
     finally:
@@ -59,12 +59,12 @@ def read_private_file(path: Path, what: str = "key file", *, others_may_read: bo
 def readable_by_others(path: Path, what: str) -> str:
     """The sentence about a secret file that others may read; "" for a private one."""
     try:
-        return _too_open(path.stat(), path, what)
+        return _file_mode_problem(path.stat(), path, what)
     except OSError:
         return ""
 
 
-def _too_open(found: os.stat_result, path: Path, what: str) -> str:
+def _file_mode_problem(found: os.stat_result, path: Path, what: str) -> str:
     if not found.st_mode & (0o037 if found.st_uid == 0 else 0o077):
         return ""
     sentence = (

@@ -13,7 +13,7 @@ T = TypeVar("T")
 Report = Callable[[Exception], None]
 
 
-def to_the_log(error: Exception) -> None:
+def log_task_error(error: Exception) -> None:
     """Reports through the event loop, which writes the traceback to stderr."""
     asyncio.get_running_loop().call_exception_handler(
         {"message": "a background task failed", "exception": error}
@@ -21,7 +21,7 @@ def to_the_log(error: Exception) -> None:
 
 
 def start_task(
-    work: Callable[[], Awaitable[object]], report: Report = to_the_log, *, restart: bool = False
+    work: Callable[[], Awaitable[object]], report: Report = log_task_error, *, restart: bool = False
 ) -> asyncio.Task[None]:
     """Runs `work` as a task and reports unexpected errors. With `restart`, reruns it after an error, with exponential backoff."""
     return asyncio.ensure_future(_supervise(work, report, restart))

@@ -11,7 +11,7 @@ from failover.model.api import reason_problem
 
 HELP = "Disaster recovery and failover for fleets of Kubernetes clusters."
 HELP_OPTIONS = ["-h", "--help"]
-LOOK, MOVE, RULE, SETUP = "Look", "Move", "Hold back and release", "Set up and run"
+LOOK_PANEL, MOVE_PANEL, CONTROL_PANEL, SETUP_PANEL = "Look", "Move", "Hold back and release", "Set up and run"
 
 app = typer.Typer(
     help=HELP,
@@ -38,25 +38,25 @@ policy_app = typer.Typer(
     help="Compare, push and fetch the policy, and bring it up to date.", no_args_is_help=True
 )
 team_app = typer.Typer(help="Deploy one application from its team's own repository.", no_args_is_help=True)
-app.add_typer(team_app, name="app", rich_help_panel=MOVE)
-app.add_typer(database_app, name="database", rich_help_panel=MOVE)
-app.add_typer(drill_app, name="drill", rich_help_panel=MOVE)
-app.add_typer(user_app, name="user", rich_help_panel=SETUP)
-app.add_typer(policy_app, name="policy", rich_help_panel=SETUP)
-app.add_typer(store_app, name="store", rich_help_panel=SETUP)
-app.add_typer(notify_app, name="notify", rich_help_panel=SETUP)
-app.add_typer(dns_app, name="dns", rich_help_panel=LOOK)
-app.add_typer(audit_app, name="audit", rich_help_panel=LOOK)
-app.add_typer(lab_app, name="lab", rich_help_panel=SETUP)
+app.add_typer(team_app, name="app", rich_help_panel=MOVE_PANEL)
+app.add_typer(database_app, name="database", rich_help_panel=MOVE_PANEL)
+app.add_typer(drill_app, name="drill", rich_help_panel=MOVE_PANEL)
+app.add_typer(user_app, name="user", rich_help_panel=SETUP_PANEL)
+app.add_typer(policy_app, name="policy", rich_help_panel=SETUP_PANEL)
+app.add_typer(store_app, name="store", rich_help_panel=SETUP_PANEL)
+app.add_typer(notify_app, name="notify", rich_help_panel=SETUP_PANEL)
+app.add_typer(dns_app, name="dns", rich_help_panel=LOOK_PANEL)
+app.add_typer(audit_app, name="audit", rich_help_panel=LOOK_PANEL)
+app.add_typer(lab_app, name="lab", rich_help_panel=SETUP_PANEL)
 
 
-def _short_reason(reason: str) -> str:
+def _validate_reason(reason: str) -> str:
     if problem := reason_problem(reason):
         raise typer.BadParameter(problem)
     return reason
 
 
-def _seconds(duration: str) -> float:
+def _parse_seconds(duration: str) -> float:
     from failover.policy.fields import parse_duration
 
     try:
@@ -87,7 +87,7 @@ Reason = Annotated[
     typer.Option(
         "--reason",
         help="Reason to record in the journal, in at most 1,000 characters.",
-        callback=_short_reason,
+        callback=_validate_reason,
     ),
 ]
 Overrides = Annotated[
@@ -127,7 +127,7 @@ ConnectionDrain = Annotated[
     typer.Option(
         "--connection-drain",
         metavar="DURATION",
-        parser=_seconds,
+        parser=_parse_seconds,
         help="After the old TTL, wait this long for open connections to close before a cluster's last replicas stop, "
         "e.g. 90s (default: `connectionDrain` of each application).",
         show_default=False,

@@ -15,10 +15,10 @@ from failover.controller.policies.stored_policy import (
     STORE,
     PolicyRevision,
     StoredPolicySource,
-    note_confinement,
-    noted_confinement,
     revisions_in,
+    save_confinement,
     save_revision,
+    saved_confinement,
 )
 from failover.controller.policies.stored_teams import TeamStore
 from failover.controller.state.releases import Releases
@@ -28,7 +28,7 @@ from failover.model.reasons import Problem
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, bundle_of
 from failover.policy.confinement import Confinement
-from failover.policy.teams.review import undone_pushes
+from failover.policy.teams.review import invalidated_pushes
 from failover.rendering import load_rendered
 from failover.store.schema import CONFINEMENT_FILE
 from failover.store.writer import open_store
@@ -80,11 +80,11 @@ async def await_stored_policy(
 ) -> None:
     """Returns once the source has something to load. Raises StoreError, PolicyError."""
     store = source.store = await open_store(state, SystemClock())
-    source.on_revision = lambda: note_confinement(state, source.confinement)
+    source.on_revision = lambda: save_confinement(state, source.confinement)
     following = start_task(store.follow) if isinstance(store, ReplicatedStore) else None
     try:
         await source.fetch()
-        note_confinement(state, source.confinement if source.revision or not source.has_folder else None)
+        save_confinement(state, source.confinement if source.revision or not source.has_folder else None)
         if seed is not None and source.revision:
             log(f"the store has revision {source.revision} of the policy, so {seed} is not read")
         elif seed is not None:
@@ -107,13 +107,13 @@ async def require_no_pushed_policy(store: Store, state: Path, log: Callable[[str
     """Keep a folder from silently replacing a pushed policy and restoring revoked tokens. Raises Stop, StoreError."""
     if known := (await revisions_in(store))[1]:
         sentence = f"the store has a pushed policy (revision {known[-1].number}, by {known[-1].by})"
-        if noted_confinement(state) is not None:
+        if saved_confinement(state) is not None:
             raise Stop(
                 exit_codes.USAGE,
                 f"{sentence}: start with `--policies {STORE}`. To go back to a folder, stop all controllers and remove {state / CONFINEMENT_FILE}",
             )
         log(f"warning: {sentence}, but this controller uses a policy folder instead")
-    note_confinement(state, None)
+    save_confinement(state, None)
 
 
 async def store_policy(
@@ -132,7 +132,7 @@ async def store_policy(
     await releases.make_key(store, SystemRandom())
     bundle = bundle_of(result, folder, releases.key)
     whole = replace(bundle, teams=await TeamStore(store).pushes())
-    if undone := undone_pushes(None, whole, validate):
+    if undone := invalidated_pushes(None, whole, validate):
         raise PolicyError(
             Problem(
                 file=str(folder),

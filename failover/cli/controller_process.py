@@ -13,23 +13,23 @@ from typing import TYPE_CHECKING
 from failover.cli import exit_codes
 from failover.cli.controller_policy import PolicyOptions, await_stored_policy, require_no_pushed_policy
 from failover.cli.exit_codes import Stop
-from failover.cli.processes import PROCESS, listen_address, log_line, run_until_signal, why_of
+from failover.cli.processes import PROCESS, listen_address, log_line, os_error_text, run_until_signal
 from failover.controller.adapters import OpenPorts, open_ports
 from failover.controller.assembly import Host, assemble
 from failover.controller.clock import SystemClock
-from failover.controller.decisions.attaching import WayBack
+from failover.controller.decisions.attaching import StoreReattachment
 from failover.controller.notifications.stored_outbox import OUTBOX_KEY, with_new_pages
 from failover.controller.policies.policy_watcher import PolicySource
 from failover.controller.policies.stored_policy import StoredPolicySource
 from failover.controller.watches.cause import Cause
 from failover.model.policy import Policy
 from failover.policy.endpoints import url_problem
-from failover.store.address import EtcdAddress, noted_address
-from failover.store.moving import detach, detached_from, finish_detach, follow_store
-from failover.telemetry import Fan, LogSink, MetricsSink
+from failover.store.address import EtcdAddress, saved_address
+from failover.store.conversion import detach, detached_from, finish_detach, follow_store
+from failover.telemetry import FanOutSink, LogSink, MetricsSink
 from failover.web.credentials import read_token
 from failover.web.seeding import Seeding
-from failover.web.served_certificate import ServedCertificate, pages_for, warning_of
+from failover.web.served_certificate import ServedCertificate, is_expiry_urgent, warning_of
 from failover.web.server import Listeners
 from failover.web.store_reads import StoreReads
 from failover.web.user_api import UserApi
@@ -42,7 +42,7 @@ CA = "CA"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Surroundings:
+class ControllerHostSettings:
     """Where a controller runs. `installed`: `failover install` has started it, and renews its certificates."""
 
     vantage: str
@@ -81,7 +81,7 @@ def run_controller(
         raise Stop(exit_codes.USAGE, "--seed-token-file needs --listen")
     if dashboard_url and (problem := url_problem(dashboard_url)):
         raise Stop(exit_codes.USAGE, f"--dashboard-url {problem}")
-    around = Surroundings(
+    around = ControllerHostSettings(
         vantage=vantage,
         dashboard_url=dashboard_url.rstrip("/"),
         member_certificate=member_certificate,
@@ -90,19 +90,19 @@ def run_controller(
         store=store,
         certificate=certificate if served else None,
     )
-    _open_more_files()
+    _raise_open_file_limit()
 
     async def until_stopped() -> None:
         if seed_token is not None and served is not None:
             try:
                 await Seeding(state, store, read_token(seed_token), log_line).wait(
-                    host, port, served, PROCESS.be_ready
+                    host, port, served, PROCESS.mark_ready
                 )
             except OSError as error:
                 raise Stop(
                     exit_codes.ERROR,
                     "the controller cannot wait for its initial store (state directory "
-                    f"{state}, listen address {listen}): {why_of(error)}",
+                    f"{state}, listen address {listen}): {os_error_text(error)}",
                 ) from None
         way_back: Attachment | None = None
         while True:  # a detach or an attach ends one controller, and begins the next on the new store
@@ -113,8 +113,8 @@ def run_controller(
                     f"this store was detached from {store}, and stays detached until you run "
                     "`failover store attach`: see runbooks/store-without-quorum.md"
                 )
-            way_back = (way_back or _way_back(state, store)) if detached_from(state) else None
-            await _controller(
+            way_back = (way_back or _prepare_reattachment(state, store)) if detached_from(state) else None
+            await _run_on_current_store(
                 state,
                 source_of_policy,
                 policies.seed,
@@ -132,39 +132,41 @@ def run_controller(
     run_until_signal(until_stopped())
 
 
-def _way_back(state: Path, store: EtcdAddress | None) -> "Attachment | None":
+def _prepare_reattachment(state: Path, store: EtcdAddress | None) -> "Attachment | None":
     """Prepare to reattach a detached store. None if the etcd address is unknown. Raises StoreError."""
     from failover.store.etcd.attaching import Attachment
 
-    if (address := store or noted_address(state)) is None:
+    if (address := store or saved_address(state)) is None:
         return None
     return Attachment(state, address, SystemClock(), {OUTBOX_KEY: with_new_pages})
 
 
-async def _controller(
+async def _run_on_current_store(
     state: Path,
     policies: PolicySource,
     seed: Path | None,
     vantages: tuple[str, int, ServedCertificate | None],
     metrics: str,
     source: str,
-    around: Surroundings,
-    way_back: WayBack | None,
+    around: ControllerHostSettings,
+    way_back: StoreReattachment | None,
 ) -> None:
     vantage = around.vantage
     if isinstance(policies, StoredPolicySource):
         await await_stored_policy(policies, state, seed, log_line)
     policy = policies.load()
-    ours = [one.name for one in policy.fleet.vantages if one.controller]
-    if vantage not in ours and (vantage or len(ours) > 1):
+    managed = [one.name for one in policy.fleet.vantages if one.controller]
+    if vantage not in managed and (vantage or len(managed) > 1):
         raise Stop(
-            exit_codes.USAGE, f"--vantage has to name this controller's vantage, one of: {', '.join(ours)}"
+            exit_codes.USAGE, f"--vantage has to name this controller's vantage, one of: {', '.join(managed)}"
         )
     for warning in policies.warnings:
         log_line(str(warning))
     counted = MetricsSink() if metrics else None
     sinks = [sink for sink in (LogSink(as_json=PROCESS.json_logs), counted) if sink is not None]
-    ports = await open_ports(policy, state, telemetry=Fan(sinks), source=source, pool=True, name=vantage)
+    ports = await open_ports(
+        policy, state, telemetry=FanOutSink(sinks), source=source, pool=True, name=vantage
+    )
     try:
         if isinstance(policies, StoredPolicySource):
             policies.store = ports.ports.store
@@ -187,8 +189,8 @@ class ControllerProcess:
         policy: Policy,
         source: PolicySource,
         ports: OpenPorts,
-        around: Surroundings,
-        way_back: WayBack | None,
+        around: ControllerHostSettings,
+        way_back: StoreReattachment | None,
     ) -> None:
         self._state, self._around = state, around
         host = Host(
@@ -212,19 +214,19 @@ class ControllerProcess:
         try:
             if certificate is not None:
                 await self._listen(host, port, certificate)
-            await self._controller.serve(self._serve_while_acting(), self._become_ready())
+            await self._controller.serve(self._serve_while_leader(), self._become_ready())
         finally:
             await self._listeners.close()
 
     async def _become_ready(self) -> None:
         """Report readiness once this controller is able to lead, because an upgrade then restarts the next."""
         await self._controller.loaded.wait()
-        PROCESS.be_ready()
+        PROCESS.mark_ready()
 
     def _causes(self, now: datetime) -> Iterator[Cause]:
         """Yield the listeners' problems and warnings about expiring etcd certificates."""
         around = self._around
-        for one in (*self._listeners.causes(now), *_ending_certificates(around, now)):
+        for one in (*self._listeners.causes(now), *_expiring_certificates(around, now)):
             if one.code == "certificate" and around.installed:
                 # Other controllers learn the sentence alone, so it has the command.
                 option = "--new-ca" if one.subject == CA else "--renew"
@@ -234,7 +236,7 @@ class ControllerProcess:
                 yield one
 
     def _make_store(self, epoch: int, documents: dict[str, str]) -> None:
-        address = noted_address(self._state)
+        address = saved_address(self._state)
         assert address is not None
         detach(self._state, address.prefix, epoch, documents)
 
@@ -243,7 +245,9 @@ class ControllerProcess:
         try:
             await self._listeners.serve_metrics(*listen_address(address), counted.registry)
         except OSError as error:
-            raise Stop(exit_codes.ERROR, f"--metrics cannot listen on {address}: {why_of(error)}") from None
+            raise Stop(
+                exit_codes.ERROR, f"--metrics cannot listen on {address}: {os_error_text(error)}"
+            ) from None
 
     async def _listen(self, host: str, port: int, certificate: ServedCertificate) -> None:
         users = UserApi(self._controller, StoreReads(self._state, self._controller.ports.store))
@@ -251,10 +255,10 @@ class ControllerProcess:
             await self._listeners.serve_vantages(host, port, certificate, users)
         except OSError as error:
             raise Stop(
-                exit_codes.ERROR, f"--listen cannot listen on {host}:{port}: {why_of(error)}"
+                exit_codes.ERROR, f"--listen cannot listen on {host}:{port}: {os_error_text(error)}"
             ) from None
 
-    async def _serve_while_acting(self) -> None:
+    async def _serve_while_leader(self) -> None:
         """Listen for commands only while this controller is the leader, or has the state directory to itself."""
         while True:
             wanted = self._controller.acting or self._controller.ports.shared_store is not None
@@ -265,7 +269,7 @@ class ControllerProcess:
             await asyncio.sleep(0.1)
 
 
-def _ending_certificates(around: Surroundings, now: datetime) -> Iterator[Cause]:
+def _expiring_certificates(around: ControllerHostSettings, now: datetime) -> Iterator[Cause]:
     """Warn of expiring certificates: the etcd member's, the CA's, and the client's unless the listener serves it too."""
     store = around.store
     client = Path(store.certificate) if store and store.certificate else None
@@ -285,7 +289,7 @@ def _ending_certificates(around: Surroundings, now: datetime) -> Iterator[Cause]
     )
     for subject, file, remedy in files:
         if file is not None and (warning := warning_of(file, now, bundle=subject == CA)):
-            page = pages_for(file, now, bundle=subject == CA)
+            page = is_expiry_urgent(file, now, bundle=subject == CA)
             yield Cause(
                 code="certificate",
                 subject=subject,
@@ -295,7 +299,7 @@ def _ending_certificates(around: Surroundings, now: datetime) -> Iterator[Cause]
             )
 
 
-def _open_more_files() -> None:
+def _raise_open_file_limit() -> None:
     """Raise the limit of open files as far as this user may: a large fleet is probed over many connections at once."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = FILES_MAX if hard == resource.RLIM_INFINITY else min(hard, FILES_MAX)

@@ -137,11 +137,13 @@ def actor() -> str:
 
 def own_kubeconfig(option: str) -> str:
     """Find the user's kubeconfig as kubectl does. Empty entries and empty files in a list are ignored."""
-    from failover.policy.path_lists import files_of
+    from failover.policy.path_lists import split_path_list
 
     text = option or os.environ.get("KUBECONFIG", "").strip(":") or str(Path.home() / ".kube" / "config")
     if ":" not in text:
         return text
-    names = [name for one in files_of(text) for name in ([one] if Path(one).is_file() else one.split(":"))]
+    names = [
+        name for one in split_path_list(text) for name in ([one] if Path(one).is_file() else one.split(":"))
+    ]
     paths = [Path(name).expanduser().absolute() for name in names if name]
     return ":".join(str(path) for path in paths if path.is_file() and path.stat().st_size) or text

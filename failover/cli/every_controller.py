@@ -84,12 +84,18 @@ def live_problems(context: ClientContext) -> list[Row]:
             key = (key, row["sentence"]) if key in keys else key
             keys.add(key)
             alike.setdefault(key, (row, []))[1].append(name)
-    found = [row if len(names) == len(answers.results) else _at(row, names) for row, names in alike.values()]
-    found += [_about(name, f"was not checked: {stop.sentence}") for name, stop in answers.failures.items()]
+    found = [
+        row if len(names) == len(answers.results) else _attribute_to_controllers(row, names)
+        for row, names in alike.values()
+    ]
+    found += [
+        _controller_problem(name, f"was not checked: {stop.sentence}")
+        for name, stop in answers.failures.items()
+    ]
     for one in answers.unasked:
         if one["state"] != "silent":
             sentence = "is not reachable at any address in the client file, so only the results of its own periodic checks are used"
-            found.append(_about(name_of(one), sentence, warning=True))
+            found.append(_controller_problem(name_of(one), sentence, warning=True))
     return [*found, *reported_problems(answers.unasked)]
 
 
@@ -98,19 +104,21 @@ def reported_problems(controllers: Sequence[ControllerRow]) -> Iterator[Row]:
     for one in controllers:
         name = name_of(one)
         if one["state"] == "silent":
-            yield _about(
+            yield _controller_problem(
                 name, "is silent (not reporting), so it is unknown whether it could take over as leader"
             )
         elif not one.get("checked"):
-            yield _about(name, "has not yet confirmed that it could take over as leader")
+            yield _controller_problem(name, "has not yet confirmed that it could take over as leader")
         for lack in one.get("lacks", ()):
             if lack["kind"] in (ZONE, CLUSTER, NOTIFIER):
                 target = f"notifier {lack['name']}" if lack["kind"] == NOTIFIER else lack["name"]
                 sentence = lack["sentence"] or "cannot be used"
-                yield _at({"target": target, "sentence": sentence, "warning": False}, [name])
+                yield _attribute_to_controllers(
+                    {"target": target, "sentence": sentence, "warning": False}, [name]
+                )
 
 
-def _at(row: Row, names: list[str]) -> Row:
+def _attribute_to_controllers(row: Row, names: list[str]) -> Row:
     who = f"controller{'s' if names[1:] else ''} {', '.join(names)}"
     return {
         **row,
@@ -119,5 +127,5 @@ def _at(row: Row, names: list[str]) -> Row:
     }
 
 
-def _about(name: str, sentence: str, *, warning: bool = False) -> Row:
+def _controller_problem(name: str, sentence: str, *, warning: bool = False) -> Row:
     return {"target": f"controller {name}", "sentence": sentence, "warning": warning, "controllers": [name]}

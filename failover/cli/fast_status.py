@@ -14,7 +14,7 @@ SWITCHES = {"-w": "watch", "--watch": "watch", "--exit-code": "exit_code"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StatusAsked:
+class FastStatusOptions:
     """The options of `status`."""
 
     state: Path | None = None
@@ -23,7 +23,7 @@ class StatusAsked:
     exit_code: bool = False
 
 
-def parse(arguments: list[str]) -> StatusAsked | None:
+def parse(arguments: list[str]) -> FastStatusOptions | None:
     """The options of a `status` command line; None for another command, for help and for mistakes."""
     if not arguments or arguments[0] != "status":
         return None
@@ -46,10 +46,10 @@ def parse(arguments: list[str]) -> StatusAsked | None:
         return None
     if "state" in found:
         found["state"] = Path(found["state"])
-    return StatusAsked(**found | {"output": render.Format(found.get("output", "table"))})
+    return FastStatusOptions(**found | {"output": render.Format(found.get("output", "table"))})
 
 
-def answer(asked: StatusAsked) -> None:
+def run_status(asked: FastStatusOptions) -> None:
     """Carry out the command. Raises Stop."""
     from failover.cli.actions.status import status
     from failover.cli.directories import place_of

@@ -37,7 +37,7 @@ def run_command(name: str) -> int:
         _take_context(sys.argv)
         asked = fast_status.parse(sys.argv[1:])
         if asked is not None:
-            fast_status.answer(asked)
+            fast_status.run_status(asked)
             return exit_codes.DONE
         from failover.cli.commands.registry import run
 
@@ -49,10 +49,10 @@ def run_command(name: str) -> int:
     except KeyboardInterrupt:
         return exit_codes.INTERRUPTED
     except BrokenPipeError:
-        render.hang_up()
+        render.discard_output()
         return exit_codes.DONE
     except Exception as error:
-        code = _sentence_for(error)
+        code = _report_known_error(error)
         if code is None:
             raise
         return code
@@ -74,7 +74,7 @@ def _take_context(words: list[str]) -> None:
             return
 
 
-def _sentence_for(error: Exception) -> int | None:
+def _report_known_error(error: Exception) -> int | None:
     """Write a known error as a sentence and return its exit code; None for a defect."""
     from failover.model import errors
     from failover.model.codec import DecodeError

@@ -5,7 +5,7 @@ import sys
 
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -3, -8
 """From glibc's malloc.h; mallopt(3)."""
-LARGE = 64 * 1024
+MMAP_THRESHOLD_BYTES = 64 * 1024
 """Bytes from which a block is allocated outside the heap."""
 
 
@@ -26,7 +26,11 @@ def return_freed_memory() -> bool:
         return False
     return all(
         mallopt(option, value) == 1
-        for option, value in ((M_MMAP_THRESHOLD, LARGE), (M_TRIM_THRESHOLD, LARGE), (M_ARENA_MAX, 1))
+        for option, value in (
+            (M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES),
+            (M_TRIM_THRESHOLD, MMAP_THRESHOLD_BYTES),
+            (M_ARENA_MAX, 1),
+        )
     )
 
 

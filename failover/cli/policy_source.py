@@ -1,4 +1,4 @@
-"""Loads the policy for a command: either the controller's active policy (`InForce`) or the user's local files."""
+"""Loads the policy for a command: either the controller's active policy (`FetchedPolicy`) or the user's local files."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -11,7 +11,7 @@ from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.model import api
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
 if TYPE_CHECKING:
     from failover.policy import LoadResult
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class InForce:
+class FetchedPolicy:
     """The controller's active policy, decoded from `api_answers.PolicyInForce`. `key`: empty for a user who may not push."""
 
     revision: int
@@ -36,7 +36,7 @@ class InForce:
 
 
 @cache
-def fetch_policy(place: Place, revision: int = 0) -> InForce:
+def fetch_policy(place: Place, revision: int = 0) -> FetchedPolicy:
     """Fetch the active policy, or the given revision, from the controller. Raises Stop."""
     from failover.model.codec import DecodeError, from_plain
     from failover.policy.bundle import Bundle
@@ -51,7 +51,7 @@ def fetch_policy(place: Place, revision: int = 0) -> InForce:
             exit_codes.ERROR,
             f"the controller is newer than this client, which cannot read its policy: {error}",
         ) from None
-    return InForce(
+    return FetchedPolicy(
         revision=answer["revision"],
         takes_pushes=answer["takes_pushes"],
         bundle=replace(bundle, teams=()),
@@ -62,19 +62,19 @@ def fetch_policy(place: Place, revision: int = 0) -> InForce:
 
 def policy_of(place: Place) -> "LoadResult":
     """Load the active policy. Raises PolicyError, Stop."""
-    from failover.controller.policies.stored_policy import noted_confinement, stored_policy
+    from failover.controller.policies.stored_policy import saved_confinement, stored_policy
     from failover.policy import load
     from failover.policy.confinement import load_bundle
 
     if place.remote is not None:
         return load_bundle(fetch_policy(place).with_teams)
-    if (confinement := noted_confinement(place.state)) is None:
+    if (confinement := saved_confinement(place.state)) is None:
         return load(place.policies)
     with place.reader() as reader:
         return stored_policy(reader, confinement)
 
 
-def written_policy(place: Place, *, with_teams: bool = True, **options: Any) -> "LoadResult":
+def load_local_policy(place: Place, *, with_teams: bool = True, **options: Any) -> "LoadResult":
     """Load and render the local policy folder, or the pushed policy if there is no folder. Raises PolicyError, Stop.
 
     An application without local manifests keeps the pushed ones. `with_teams` adds the teams' pushes. `options` go to
@@ -96,7 +96,9 @@ def written_policy(place: Place, *, with_teams: bool = True, **options: Any) -> 
         if one.application in result.absent
     }
     if kept:
-        render.print_message(f"{some(kept)}: no local folder of manifests, so the pushed manifests are kept")
+        render.print_message(
+            f"{join_abbreviated(kept)}: no local folder of manifests, so the pushed manifests are kept"
+        )
     if kept or pushes:
         result = load_rendered(
             place.policies, elsewhere=True, manifests_before=kept, pushes=pushes, **options
@@ -107,7 +109,7 @@ def written_policy(place: Place, *, with_teams: bool = True, **options: Any) -> 
     )
 
 
-def team_push_in(place: Place, path: Path) -> "TeamPush":
+def read_team_push(place: Place, path: Path) -> "TeamPush":
     """Reads and renders a team's repository. Raises PolicyError, Refused, Stop."""
     from failover.kube.built_in_kinds import GeneratedModels
     from failover.policy.teams.repository import find_application, read_push
@@ -150,9 +152,9 @@ def secrets_for(
                 "using the last pushed manifests; only Secrets are read from "
                 f"{place.policies}. To push that folder, run `failover app deploy`"
             )
-        return [] if only_warn else secret_bodies(team_push_in(place, place.policies))
+        return [] if only_warn else secret_bodies(read_team_push(place, place.policies))
     try:
-        result, held = written_policy(place, with_teams=False), fetch_policy(place)
+        result, held = load_local_policy(place, with_teams=False), fetch_policy(place)
     except PolicyError as error:
         if not only_warn or place.named:
             raise
@@ -165,13 +167,15 @@ def secrets_for(
         one for name, found in result.manifest_problems.items() if name in names for one in found
     ]:
         raise PolicyError(problems)
-    if compare and (changed := _differing(result, place, held, names)):
+    if compare and (changed := _changed_applications(result, place, held, names)):
         remedy = (
             "send your changes with `failover policy push`"
             if held.takes_pushes
             else "the controller reads its policy from a folder on its own machine"
         )
-        sentence = f"{place.policies} and the controller's policy differ for {some(changed)}: {remedy}"
+        sentence = (
+            f"{place.policies} and the controller's policy differ for {join_abbreviated(changed)}: {remedy}"
+        )
         if not only_warn:
             raise Stop(exit_codes.REFUSED, f"refused, nothing was changed: {sentence}")
         render.print_message(f"{sentence}. Using the controller's policy.")
@@ -186,16 +190,18 @@ def secrets_for(
     return [one.body for one in objects if one.secret and not one.withheld] if held.revision else []
 
 
-def _differing(result: "LoadResult", place: Place, held: InForce, names: Sequence[str]) -> list[str]:
+def _changed_applications(
+    result: "LoadResult", place: Place, held: FetchedPolicy, names: Sequence[str]
+) -> list[str]:
     """Return the applications in `names` whose document or manifests differ from the controller's."""
-    from failover.policy.bundle import bundle_of, documents_by_name, without_secret_marks
+    from failover.policy.bundle import bundle_of, documents_by_name, without_secret_digests
 
     both = (bundle_of(result, place.policies, held.key), held.bundle)
-    ours, theirs = (
+    managed, theirs = (
         (documents_by_name(one, "Application"), {str(item.application): item for item in one.manifests})
-        for one in (both if held.key else map(without_secret_marks, both))
+        for one in (both if held.key else map(without_secret_digests, both))
     )
-    return [name for name in names if [one.get(name) for one in ours] != [one.get(name) for one in theirs]]
+    return [name for name in names if [one.get(name) for one in managed] != [one.get(name) for one in theirs]]
 
 
 def secrets_for_run(place: Place, name: str) -> list[str]:

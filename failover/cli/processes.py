@@ -19,21 +19,21 @@ from failover.web.health import Health, serving_health
 
 
 @dataclass(slots=True)
-class Supervised:
+class ProcessSettings:
     """The health endpoints and the log format of this process. `address`: of `/livez` and `/readyz`; "" for none."""
 
     address: str = ""
     json_logs: bool = False
     health: Health = field(default_factory=Health)
 
-    def be_ready(self) -> None:
+    def mark_ready(self) -> None:
         self.health.ready = True
 
 
-PROCESS = Supervised()
+PROCESS = ProcessSettings()
 
 
-def supervise(health: str, *, json_logs: bool) -> None:
+def configure_process(health: str, *, json_logs: bool) -> None:
     """Set this process's health address and log format. Raises Stop."""
     if health:
         listen_address(health)
@@ -76,10 +76,12 @@ def run_dashboard(
             try:
                 await listener.start(host, port)
             except OSError as error:
-                raise Stop(exit_codes.ERROR, f"--listen cannot listen on {listen}: {why_of(error)}") from None
+                raise Stop(
+                    exit_codes.ERROR, f"--listen cannot listen on {listen}: {os_error_text(error)}"
+                ) from None
             name = f"[{host}]" if ":" in host else host
             log_line(f"the live page is at {'https' if served else 'http'}://{name}:{listener.port}/")
-            PROCESS.be_ready()
+            PROCESS.mark_ready()
             await asyncio.Event().wait()
         finally:
             await listener.close()
@@ -106,7 +108,7 @@ def run_vantage(
         source=source,
         on_event=log_line,
     )
-    PROCESS.be_ready()
+    PROCESS.mark_ready()
     run_until_signal(process.run())
 
 
@@ -129,7 +131,7 @@ def run_heartbeat(
         every_s=every_s,
         on_event=log_line,
     )
-    PROCESS.be_ready()
+    PROCESS.mark_ready()
     run_until_signal(process.run())
 
 
@@ -142,7 +144,7 @@ def log_line(sentence: str) -> None:
         render.print_message(sentence)
 
 
-def why_of(error: OSError) -> str:
+def os_error_text(error: OSError) -> str:
     """Return the operating system's error message, without the error number."""
     number = error.errno or 0
     return os.strerror(number).lower() if number > 0 else error.strerror or str(error)
@@ -168,7 +170,7 @@ def run_until_signal(main: Coroutine[Any, Any, None]) -> None:
                     )
             except OSError as error:
                 raise Stop(
-                    exit_codes.ERROR, f"--health cannot listen on {PROCESS.address}: {why_of(error)}"
+                    exit_codes.ERROR, f"--health cannot listen on {PROCESS.address}: {os_error_text(error)}"
                 ) from None
             with contextlib.suppress(asyncio.CancelledError):
                 await task

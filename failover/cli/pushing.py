@@ -8,41 +8,45 @@ from failover.cli import exit_codes, render
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.policy_source import InForce, fetch_policy, written_policy
+from failover.cli.policy_source import FetchedPolicy, fetch_policy, load_local_policy
 from failover.cli.run_plan import confirm
 from failover.cli.views.policy_diff import PolicyChange, changes_between, show_changes, with_consequences
 from failover.model import api
 from failover.model.codec import from_newer, to_plain
 from failover.model.errors import PolicyError
-from failover.model.text import counted, one_line, some
-from failover.policy.bundle import Bundle, bundle_of, documents_by_name, rolled_back, without_secret_marks
-from failover.policy.confinement import load_bundle, stays_inside
-from failover.policy.consequences import Stakes, consequences_of
+from failover.model.text import counted, join_abbreviated, one_line
+from failover.policy.bundle import Bundle, bundle_of, documents_by_name, rolled_back, without_secret_digests
+from failover.policy.confinement import is_safe_relative_path, load_bundle
+from failover.policy.consequences import PolicyChangeContext, consequences_of
 
-RENDERING = ("manifests", "namespace", "values", "jobs", "replicas", "overrides")
+RENDERED_FIELDS = ("manifests", "namespace", "values", "jobs", "replicas", "overrides")
 """The fields of an application that go into its rendered manifests."""
 
 
-def both_policies(place: Place, edits: Mapping[str, str] | None = None) -> tuple[InForce, Bundle]:
+def active_and_local_policy(
+    place: Place, edits: Mapping[str, str] | None = None
+) -> tuple[FetchedPolicy, Bundle]:
     """Return the controller's policy and the local folder's. Raises PolicyError if the folder is invalid.
 
     `edits`: new file contents, by file, that `failover install` has checked but not yet written.
     """
-    result = written_policy(place, with_teams=False, all_problems=True, vantages_follow=bool(edits))
+    result = load_local_policy(place, with_teams=False, all_problems=True, vantages_follow=bool(edits))
     result = replace(result, texts={**result.texts, **(edits or {})})
     if result.manifest_problems:
         raise PolicyError(one for found in result.manifest_problems.values() for one in found)
     held = fetch_policy(place)
     bundle = bundle_of(result, place.policies, held.key)
     _require_folders(result.absent, held.bundle, bundle)
-    return held, bundle if held.key else without_secret_marks(bundle)
+    return held, bundle if held.key else without_secret_digests(bundle)
 
 
 def _require_folders(absent: Collection[str], held: Bundle, bundle: Bundle) -> None:
     """Raises Stop if a change requires rendering manifests whose folder is not on this machine."""
     old, new = (documents_by_name(one, "Application") for one in (held, bundle)) if absent else ({}, {})
     for name in sorted(old.keys() & new.keys() & set(absent)):
-        if changed := [key for key in RENDERING if old[name]["spec"].get(key) != new[name]["spec"].get(key)]:
+        if changed := [
+            key for key in RENDERED_FIELDS if old[name]["spec"].get(key) != new[name]["spec"].get(key)
+        ]:
             raise Stop(
                 exit_codes.ERROR,
                 f"{name}: a change of `{changed[0]}` needs its folder of manifests, but "
@@ -51,8 +55,8 @@ def _require_folders(absent: Collection[str], held: Bundle, bundle: Bundle) -> N
 
 
 def diff(place: Place, output: render.Format) -> int:
-    held, bundle = both_policies(place)
-    changes = foreseen_changes(place, held.bundle, bundle)
+    held, bundle = active_and_local_policy(place)
+    changes = preview_changes(place, held.bundle, bundle)
     show_changes(changes, output)
     if not held.key and any(item.secret for one in bundle.manifests for item in one.objects):
         render.print_message(
@@ -61,7 +65,7 @@ def diff(place: Place, output: render.Format) -> int:
     return exit_codes.CHANGES_PENDING if changes else exit_codes.DONE
 
 
-def foreseen_changes(place: Place, before: Bundle, after: Bundle) -> list[PolicyChange]:
+def preview_changes(place: Place, before: Bundle, after: Bundle) -> list[PolicyChange]:
     """Lists the changes of a push and their consequences, without pushing. Every role may request them."""
     return with_consequences(changes_between(before, after), _consequences(place, before, after), before)
 
@@ -71,7 +75,9 @@ def _consequences(place: Place, before: Bundle, after: Bundle) -> list[api.Data]
     if not before.files or before.files == after.files:
         return []
     try:
-        stakes: Stakes = from_newer(Stakes, command(place, api.POLICY_STAKES, api.Nothing(), read_only=True))
+        stakes: PolicyChangeContext = from_newer(
+            PolicyChangeContext, command(place, api.POLICY_STAKES, api.Nothing(), read_only=True)
+        )
         old, new = (
             load_bundle(replace(bundle, teams=fetch_policy(place).teams)).policy for bundle in (before, after)
         )
@@ -91,9 +97,9 @@ def push(
     undoes: Sequence[str],
     output: render.Format,
 ) -> None:
-    _replace(
+    _replace_policy(
         place,
-        *both_policies(place),
+        *active_and_local_policy(place),
         reason=reason,
         yes=yes,
         dry_run=dry_run,
@@ -123,12 +129,14 @@ def rollback(
         f"rolling back to revision {revision}; users and token digests stay as they are, and nothing is deployed"
     )
     reason = f"back to revision {revision}{f': {reason}' if reason else ''}"
-    _replace(place, held, bundle, reason=reason, yes=yes, dry_run=dry_run, undoes=undoes, output=output)
+    _replace_policy(
+        place, held, bundle, reason=reason, yes=yes, dry_run=dry_run, undoes=undoes, output=output
+    )
 
 
-def _replace(
+def _replace_policy(
     place: Place,
-    held: InForce,
+    held: FetchedPolicy,
     bundle: Bundle,
     *,
     reason: str,
@@ -150,28 +158,28 @@ def _replace(
     foreseen = checked.get("consequences", [])
     show_changes(with_consequences(changes_between(held.bundle, bundle), foreseen, held.bundle), output)
     if render.is_machine_format(output):  # the person who confirms may not see the data
-        _tell(foreseen)
+        _print_consequences(foreseen)
     for warning in checked["warnings"]:
         render.print_message(warning)
     if kept := [push.application for push in held.teams if push.application not in undoes]:
-        render.print_message(f"the versions of {some(kept)} that teams pushed stay in force")
+        render.print_message(f"the versions of {join_abbreviated(kept)} that teams pushed stay in force")
     if dry_run or (bundle == held.bundle and held.revision and not undoes):
         return
     confirm(place, next(iter(documents_by_name(bundle, "Fleet"))), yes=yes, what="push this policy")
     pushed = command(place, api.POLICY_PUSH, request)
     state = "is stored, and takes effect when a controller starts" if pushed.get("alone") else "is in force"
     render.print_message(f"revision {pushed['revision']} {state} (generation {pushed['generation']})")
-    _tell(
+    _print_consequences(
         [one for one in pushed.get("consequences", ()) if one not in foreseen]
     )  # a move may have begun meanwhile
     old = {one.application: one for one in held.bundle.manifests}
     if changed := [one.application for one in bundle.manifests if old.get(one.application) != one]:
         render.print_message(
-            f"run `failover deploy` to apply the manifests of {some(changed)} to their clusters"
+            f"run `failover deploy` to apply the manifests of {join_abbreviated(changed)} to their clusters"
         )
 
 
-def _tell(consequences: list[api.Data]) -> None:
+def _print_consequences(consequences: list[api.Data]) -> None:
     for one in consequences:
         render.print_message(f"! {one_line(one['sentence'])}")
 
@@ -183,7 +191,7 @@ def get(place: Place, revision: int, output: render.Format) -> None:
         return
     if not held.bundle.files:
         raise Stop(exit_codes.ERROR, "the store holds no policy yet")
-    if outside := [name for name in held.bundle.files if not stays_inside(name)]:
+    if outside := [name for name in held.bundle.files if not is_safe_relative_path(name)]:
         raise Stop(
             exit_codes.ERROR,
             f"nothing was written: the policy has a file {outside[0]!r}, whose path points outside the folder",
@@ -197,7 +205,7 @@ def get(place: Place, revision: int, output: render.Format) -> None:
         for name, text in held.bundle.files.items():
             _write(folder / name, text)
         for name in next(iter(documents_by_name(held.bundle, "Fleet").values()))["spec"].get("folders", ()):
-            if stays_inside(f"{name.strip('/')}/a.yaml"):
+            if is_safe_relative_path(f"{name.strip('/')}/a.yaml"):
                 (folder / name.strip("/")).mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{error.filename} cannot be written: {error.strerror}") from None

@@ -27,14 +27,14 @@ def refusal_text(
         lines += [f"    {fact}" for fact in item["evidence"]]
     firm = sorted({item["code"] for item in refusals if not item["overridable"]} - WITH_OWN_REMEDY)
     if command:
-        lines += [f"  {line}" for line in further_rules(also_overridden)]
+        lines += [f"  {line}" for line in also_overridden_lines(also_overridden)]
         lines.append(f"  to proceed anyway: {command}")
     elif firm:
         lines.append(f"  {', '.join(firm)} cannot be overridden")
     return "\n".join(lines)
 
 
-def further_rules(reasons: Sequence[str]) -> list[str]:
+def also_overridden_lines(reasons: Sequence[str]) -> list[str]:
     """List the additional rules that the suggested command overrides, beyond the refusals shown."""
     return ["the command below also overrides:", *(f"  {one}" for one in reasons)] if reasons else []
 

@@ -18,7 +18,7 @@ from typing import Any, TextIO
 from failover.model.text import one_line
 
 GAP = "  "
-NARROWEST, ROOMY = 12, 40
+LAST_COLUMN_MIN, LAST_COLUMN_PREFERRED = 12, 40
 """The last column's minimum width, and the width that it must have before optional columns are shown."""
 ENTER_SCREEN, LEAVE_SCREEN = "\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"
 """Escape codes that enter and leave the terminal's alternate screen, hiding the cursor meanwhile."""
@@ -110,14 +110,14 @@ def _document(value: Any, output: Format, indent: int | None = None) -> str:
     """JSON or YAML. Escapes characters that a terminal cannot show, so that a program still reads the exact value."""
     if output is Format.JSON:
         text = json.dumps(value, indent=indent, ensure_ascii=False)
-        return text if _is_shown_whole(text) else json.dumps(value, indent=indent)
+        return text if _is_printable(text) else json.dumps(value, indent=indent)
     import yaml
 
     text = str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True))
-    return text if _is_shown_whole(text) else str(yaml.safe_dump(value, sort_keys=False))
+    return text if _is_printable(text) else str(yaml.safe_dump(value, sort_keys=False))
 
 
-def one_of_many(value: Any, output: Format) -> str:
+def stream_document(value: Any, output: Format) -> str:
     """One document in a stream of them: JSON on a line of its own, YAML after a `---`; "" for tables."""
     if not is_machine_format(output):
         return ""
@@ -153,14 +153,18 @@ def table_lines(
     shown = list(range(len(headings)))
     if to.columns is not None:
         for name in optional:
-            if sum(widths[at] + len(GAP) for at in shown[:-1]) + min(widths[shown[-1]], ROOMY) > to.columns:
+            if (
+                sum(widths[at] + len(GAP) for at in shown[:-1])
+                + min(widths[shown[-1]], LAST_COLUMN_PREFERRED)
+                > to.columns
+            ):
                 shown.remove(headings.index(name))
         fixed = sum(widths[at] + len(GAP) for at in shown[:-1])
-        widths[shown[-1]] = min(widths[shown[-1]], max(NARROWEST, to.columns - fixed))
-    return [GAP.join(_fill(row[at], widths[at], to) for at in shown).rstrip() for row in cells]
+        widths[shown[-1]] = min(widths[shown[-1]], max(LAST_COLUMN_MIN, to.columns - fixed))
+    return [GAP.join(_fit_cell(row[at], widths[at], to) for at in shown).rstrip() for row in cells]
 
 
-def _fill(text: str, width: int, to: Screen) -> str:
+def _fit_cell(text: str, width: int, to: Screen) -> str:
     """A cell, cut or padded to its width."""
     cut = text if len(text) <= width else f"{text[: width - 1]}…"
     return (
@@ -189,13 +193,13 @@ def paint(text: str, colour: Colour, to: Screen | None = None) -> str:
     return f"{_COLOUR_MARKS[colour]}{text}{_RESET_MARK}" if to.colours else text
 
 
-def _is_shown_whole(text: str) -> bool:
+def _is_printable(text: str) -> bool:
     return all(item.isprintable() for item in text.split("\n"))
 
 
 def terminal_text(text: str) -> str:
     """Make text safe for a terminal: replace control characters with spaces, except newlines and failover's own colours."""
-    if _is_shown_whole(text):
+    if _is_printable(text):
         return text
     return "".join([one if one.isprintable() or one == "\n" else _CODES.get(one, " ") for one in text])
 
@@ -213,7 +217,7 @@ def _wrapped(text: str, indent: str, hanging: str, to: Screen) -> list[str]:
         return [indent + text]
     return textwrap.wrap(
         text,
-        width=max(to.columns, 2 * NARROWEST),
+        width=max(to.columns, 2 * LAST_COLUMN_MIN),
         initial_indent=indent,
         subsequent_indent=indent + hanging,
         break_long_words=False,
@@ -280,6 +284,6 @@ def print_message(text: str) -> None:
     sys.stderr.flush()
 
 
-def hang_up() -> None:
+def discard_output() -> None:
     """Discard all further output, even at exit, after the pipe's reader has closed it (`| head`)."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())

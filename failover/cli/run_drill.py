@@ -20,7 +20,7 @@ from failover.model.drills import DRILL_PREFIX, DRILLS
 from failover.model.ports import StoreReader
 
 EXIT_CODES = {"passed": exit_codes.DONE, "failed": exit_codes.UNHEALTHY, "refused": exit_codes.REFUSED}
-HOW_TO_GO_ON = "To watch the drill: `failover drill list`. To stop it and fail back: `failover drill stop`."
+NEXT_STEPS = "To watch the drill: `failover drill list`. To stop it and fail back: `failover drill stop`."
 
 
 def run_drill(place: Place, request: api.Drilling, *, yes: bool, dry_run: bool, output: render.Format) -> int:
@@ -40,7 +40,7 @@ def run_drill(place: Place, request: api.Drilling, *, yes: bool, dry_run: bool, 
     try:
         answer = command(place, api.DRILL_RUN, confirmed)
     except KeyboardInterrupt:
-        raise Stop(exit_codes.INTERRUPTED, f"\nthe drill may have started. {HOW_TO_GO_ON}") from None
+        raise Stop(exit_codes.INTERRUPTED, f"\nthe drill may have started. {NEXT_STEPS}") from None
     if answer["outcome"] is None:
         _follow(place, answer["drill"], after)
     made = find_report(place, answer["drill"])
@@ -53,7 +53,7 @@ def run_drill(place: Place, request: api.Drilling, *, yes: bool, dry_run: bool, 
 
 def _follow(place: Place, drill: str, after: int) -> None:
     """Print progress until the drill ends. Raises Stop if the drill can no longer be followed."""
-    dead_s = follow_run.DEAD_S if place.remote is None else follow_run.REMOTE_DEAD_S
+    dead_s = follow_run.LEADER_WAIT_S if place.remote is None else follow_run.REMOTE_LEADER_WAIT_S
     try:
         with place.reader(patient=True) as reader:
             follower, alive_at = DrillFollower(reader, drill, after), time.monotonic()
@@ -72,7 +72,7 @@ def _follow(place: Place, drill: str, after: int) -> None:
             exit_codes.PARTIAL, f"drill {drill} was started, but its progress cannot be followed: {why}"
         ) from None
     except KeyboardInterrupt:
-        raise Stop(exit_codes.INTERRUPTED, f"\ndrill {drill} continues. {HOW_TO_GO_ON}") from None
+        raise Stop(exit_codes.INTERRUPTED, f"\ndrill {drill} continues. {NEXT_STEPS}") from None
 
 
 class DrillFollower:

@@ -11,8 +11,8 @@ from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import policy_of, secrets_for
-from failover.cli.turns import end_turn
-from failover.cli.views.outcome import tell_outcome
+from failover.cli.state_lock import unlock_state
+from failover.cli.views.outcome import print_outcome
 from failover.cli.views.plan import Row, domain_of, show_plan
 from failover.model import api
 from failover.model.text import one_line
@@ -20,10 +20,10 @@ from failover.store.reader import open_reader
 
 NOTHING_CHANGED = "nothing was changed"
 GRANT_READ_WITHIN_S = 5
-SENT_FOR_A_RUN = api.Planning(
+RUN_DEFAULTS = api.Planning(
     domain="", overrides=(), applications=(), moves=0, replace=(), cluster="", previous=False, strict=False
 )
-SENT_FOR_A_PLAN = api.Planning(
+PLAN_DEFAULTS = api.Planning(
     domain="", overrides=(), applications=(), moves=0, replace=(), assume_down=(), looks=False
 )
 """These fields are sent even if the command leaves them empty."""
@@ -86,7 +86,7 @@ def move(
 
     `grant_by`: the kubeconfig used to grant a deploy's missing permissions first; "" for none.
     """
-    request = api.Planning(**vars(SENT_FOR_A_RUN) | vars(request))
+    request = api.Planning(**vars(RUN_DEFAULTS) | vars(request))
     if request.kind in ("deploy", "prune"):
         found = secrets_for(place, request.applications, compare=not request.previous)
         if found and request.kind == "deploy":
@@ -94,7 +94,7 @@ def move(
     try:
         # A command that waits for its person's answer holds up no other.
         answer = command(place, api.PLAN, request, read_only=dry_run, keeps_turn=yes)
-        require_understood(request, answer)
+        require_supported_options(request, answer)
         if grant_by and answer.get("missing_rights"):
             from failover.cli.membership.grant import make_grants, plan_grants, show_grants
 
@@ -109,7 +109,7 @@ def move(
             confirm(place, confirmed_name(answer["plan"]), yes=yes, what="grant these permissions")
             make_grants(grants)
             answer, if_declined = (
-                _with_new_rights(place, request),
+                _replan_after_grant(place, request),
                 "the permissions remain granted, and nothing was deployed",
             )
         show_plan(answer, output)
@@ -119,30 +119,30 @@ def move(
         confirmed = api.Starting(**vars(request), hash=answer["hash"], last_run=answer.get("last_run", ""))
         return finish(place, command(place, api.START, confirmed), wait=wait, strict=request.strict)
     finally:
-        end_turn(place.state)
+        unlock_state(place.state)
 
 
 def end_without_run(answer: Row, kind: str, *, dry_run: bool) -> int | None:
     """Print the outcome of a refused, empty or dry-run plan, and return the exit code. Returns None if a run should start."""
     if answer["refusals"]:
         if answer.get("missing_rights") and "expected_outcome" in answer:
-            tell_outcome(answer["expected_outcome"])
+            print_outcome(answer["expected_outcome"])
         return exit_codes.REFUSED
     if kind == "sync" and dry_run:
         differs = not answer["empty"] or answer["expected_outcome"]["missing"]
         return exit_codes.CHANGES_PENDING if differs else exit_codes.DONE
     if answer["empty"] and (dry_run or not answer.get("owes_more")):
-        return tell_outcome(answer["expected_outcome"]) if "expected_outcome" in answer else exit_codes.DONE
+        return print_outcome(answer["expected_outcome"]) if "expected_outcome" in answer else exit_codes.DONE
     if dry_run:
         if "expected_outcome" in answer:
-            tell_outcome(
+            print_outcome(
                 {**answer["expected_outcome"], "warnings": [], "next_command": ""}, head="would stay missing"
             )
         return exit_codes.DONE
     return None
 
 
-def _with_new_rights(place: Place, request: api.Planning) -> Row:
+def _replan_after_grant(place: Place, request: api.Planning) -> Row:
     """Plan again, retrying briefly until the API servers honour the new permissions."""
     for _ in range(GRANT_READ_WITHIN_S):
         answer = command(place, api.PLAN, request)
@@ -154,15 +154,15 @@ def _with_new_rights(place: Place, request: api.Planning) -> Row:
 
 def plan_only(place: Place, request: api.Planning) -> dict[str, Any]:
     """Request a plan for display only, without taking the lease from a controller."""
-    request = api.Planning(**vars(SENT_FOR_A_PLAN) | vars(request))
+    request = api.Planning(**vars(PLAN_DEFAULTS) | vars(request))
     if request.looks and (found := secrets_for(place, request.applications, compare=True, only_warn=True)):
         request = api.Planning(**vars(request), secrets=found)
     answer = command(place, api.PLAN, request, read_only=True)
-    require_understood(request, answer)
+    require_supported_options(request, answer)
     return answer
 
 
-def require_understood(request: api.Planning, answer: Row) -> None:
+def require_supported_options(request: api.Planning, answer: Row) -> None:
     """Raises Stop if the plan lacks an option of the request. On its local socket, an older controller skips unknown fields."""
     for field, flag in (("connection_drain_s", "--connection-drain"), ("keep_running", "--keep-running")):
         if field in vars(request) and answer["plan"].get(field) != vars(request)[field]:
@@ -206,7 +206,7 @@ def finish(
             )
         elif planned is None or not planned["missing"]:
             render.print_message("nothing to do")
-        return tell_outcome(planned) if planned is not None else exit_codes.DONE
+        return print_outcome(planned) if planned is not None else exit_codes.DONE
     if answer.get("alone"):
         with open_reader(place.state) as reader:
             return end_of_run(reader, run, verb=verb, strict=strict)
@@ -214,4 +214,4 @@ def finish(
         render.print_message(f"run {run} started")
     if wait:
         return follow(place, run, after=after, verb=verb, strict=strict)
-    return tell_outcome(planned, head="will stay missing") if planned is not None else exit_codes.DONE
+    return print_outcome(planned, head="will stay missing") if planned is not None else exit_codes.DONE

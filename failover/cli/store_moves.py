@@ -15,26 +15,26 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.run_plan import confirm
 from failover.controller.clock import SystemClock
-from failover.controller.state.operator_state import PEOPLE_KEY, People
+from failover.controller.state.operator_state import OPERATOR_STATE_KEY, OperatorState
 from failover.model import api
 from failover.model.errors import StoreDoubt, UsageError
 from failover.model.store_member import StoreMember
-from failover.store.address import noted_address, parse_address
+from failover.store.address import parse_address, saved_address
 from failover.store.backends import ETCD, backend_of
 from failover.store.errors import NoStore
 from failover.store.schema import FILE_NAME
 
-ACTS_WITHIN_S = 60.0
+DETACH_TIMEOUT_S = 60.0
 ATTACHED_WITHIN_S = 300.0
 """The time allowed for copying the whole journal to etcd."""
-FOLLOW_WITHIN_S = 20.0
+STANDBY_TIMEOUT_S = 20.0
 """How long an attach waits for the other controllers, which may still be dead."""
 
 
 def copy(source: str, target: str, *files: Path | None) -> None:
     """Copy the store between two state directories, or between a state directory and etcd. Raises Stop, StoreError."""
+    from failover.store.conversion import back_up
     from failover.store.etcd.copying import from_etcd, to_etcd
-    from failover.store.moving import back_up
 
     try:
         if "://" in source and "://" in target:
@@ -44,7 +44,7 @@ def copy(source: str, target: str, *files: Path | None) -> None:
         elif "://" in target:
             head = asyncio.run(to_etcd(Path(source), parse_address(target, *files), SystemClock()))
         else:
-            head = back_up(Path(source), Path(target), **{PEOPLE_KEY: in_doubt})
+            head = back_up(Path(source), Path(target), **{OPERATOR_STATE_KEY: mark_unverified})
     except UsageError as error:
         raise Stop(exit_codes.USAGE, f"nothing was copied: {error}") from None
     except NoStore as error:
@@ -63,11 +63,7 @@ def backup(place: Place, target: Path, keep: int | None) -> None:
 
     directory = target if keep is None else target / new_name()
     try:
-        head = (
-            _backup_from_here(place, directory)
-            if place.remote is None
-            else _backup_from_afar(place, directory)
-        )
+        head = _back_up_local(place, directory) if place.remote is None else _back_up_remote(place, directory)
     except UsageError as error:
         raise Stop(exit_codes.USAGE, f"nothing was copied: {error}") from None
     except NoStore as error:
@@ -80,11 +76,11 @@ def backup(place: Place, target: Path, keep: int | None) -> None:
         raise Stop(exit_codes.PARTIAL, f"{error.filename} cannot be deleted: {error.strerror}") from None
 
 
-def _backup_from_here(place: Place, target: Path) -> int:
+def _back_up_local(place: Place, target: Path) -> int:
     from failover.store.backups import verified_head
-    from failover.store.moving import back_up
+    from failover.store.conversion import back_up
 
-    back_up(place.state, target, **{PEOPLE_KEY: in_doubt})
+    back_up(place.state, target, **{OPERATOR_STATE_KEY: mark_unverified})
     try:
         return verified_head(target)
     except StoreDoubt:
@@ -93,20 +89,22 @@ def _backup_from_here(place: Place, target: Path) -> int:
         raise
 
 
-def _backup_from_afar(place: Place, target: Path) -> int:
-    from failover.store.backups import Contents, write_backup
-    from failover.store.segments import SealedSegment, segment_in
+def _back_up_remote(place: Place, target: Path) -> int:
+    from failover.store.backups import StoreContents, write_backup
+    from failover.store.segments import SealedSegment, parse_segment
 
     assert place.remote is not None
     remote = remote_of(place.remote)
 
     def segment_after(after: int) -> SealedSegment | None:
         text = remote.call(api.SEGMENT, api.After(after=after))["segment"]
-        return segment_in(text) if text else None
+        return parse_segment(text) if text else None
 
     found = remote.call(api.BACKUP, api.Nothing())
-    documents = found["documents"] | {PEOPLE_KEY: in_doubt(found["documents"].get(PEOPLE_KEY, ""))}
-    contents = Contents(
+    documents = found["documents"] | {
+        OPERATOR_STATE_KEY: mark_unverified(found["documents"].get(OPERATOR_STATE_KEY, ""))
+    }
+    contents = StoreContents(
         install_id=found["install_id"],
         head=found["head"],
         hash=found["hash"],
@@ -117,9 +115,9 @@ def _backup_from_afar(place: Place, target: Path) -> int:
     return contents.head
 
 
-def in_doubt(stored: str) -> str:
+def mark_unverified(stored: str) -> str:
     """Mark a backup's journal as unverified, so that a controller started from it waits for `failover resume` (I28)."""
-    people = People.from_json(stored) if stored else People()
+    people = OperatorState.from_json(stored) if stored else OperatorState()
     doubt = (
         f"this store is a backup of {SystemClock().now().wall:%Y-%m-%d %H:%M} UTC, and lacks "
         "all later changes; check what was lost, then `failover resume`"
@@ -127,9 +125,9 @@ def in_doubt(stored: str) -> str:
     return replace(people, doubt=people.doubt or doubt).to_json(stored)
 
 
-def members_of(state: Path) -> tuple[StoreMember, ...]:
+def etcd_members(state: Path) -> tuple[StoreMember, ...]:
     """Return the etcd members, or () if this state directory does not use etcd. Raises StoreError."""
-    if backend_of(state) is not ETCD or (address := noted_address(state)) is None:
+    if backend_of(state) is not ETCD or (address := saved_address(state)) is None:
         return ()
     from failover.store.etcd.client import Client
 
@@ -169,7 +167,7 @@ def detach(place: Place, reason: str, *, yes: bool) -> None:
     )
     confirm(place, "dead", yes=yes, what="confirm that all other controllers are dead")
     epoch = _ask(place, api.STORE_DETACH, api.Detaching(reason=reason, others_are_dead=True))["epoch"]
-    until = time.monotonic() + ACTS_WITHIN_S
+    until = time.monotonic() + DETACH_TIMEOUT_S
     while (fences := _fences(place, epoch)) is None or fences["raising"]:
         if time.monotonic() > until:
             lacking = (
@@ -217,10 +215,13 @@ def attach(place: Place, reason: str, *, yes: bool) -> None:
     if status.get("detached"):
         why = status.get("attach_failure", "its controller was stopped meanwhile")
         raise Stop(exit_codes.ERROR, f"the store is still detached: {why}. You can run the command again")
-    status = _await_status(place, epoch + 1, FOLLOW_WITHIN_S, lambda one: not _absent(one)) or status
+    status = (
+        _await_status(place, epoch + 1, STANDBY_TIMEOUT_S, lambda one: not _missing_controllers(one))
+        or status
+    )
     absent = (
         f" Controllers not on standby yet: {', '.join(names)}."
-        if (names := _absent(status))
+        if (names := _missing_controllers(status))
         else " The other controllers are on standby."
     )
     paused = " Automation is still paused: `failover resume`" if status["pause"] else ""
@@ -229,7 +230,7 @@ def attach(place: Place, reason: str, *, yes: bool) -> None:
     )
 
 
-def _absent(status: dict[str, Any]) -> list[str]:
+def _missing_controllers(status: dict[str, Any]) -> list[str]:
     """Return the policy's controllers that are neither leader nor standby."""
     there = {one["vantage"] for one in status["controllers"] if one["state"] in ("acts", "stands by")}
     return [one["name"] for one in status["vantages"] if one["controller"] and one["name"] not in there]

@@ -9,7 +9,7 @@ from failover.cli.actions.follow_run import follow
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.policy_source import fetch_policy, is_admin, team_push_in
+from failover.cli.policy_source import fetch_policy, is_admin, read_team_push
 from failover.cli.refusals import stop_for
 from failover.cli.run_plan import confirm, end_without_run, finish, plan_of_run
 from failover.cli.views.plan import show_plan
@@ -17,18 +17,18 @@ from failover.cli.views.policy_diff import PolicyChange, changes_between, show_c
 from failover.model import api
 from failover.model.codec import from_plain, to_plain
 from failover.model.errors import Refused
-from failover.policy.bundle import Bundle, without_secret_marks
+from failover.policy.bundle import Bundle, without_secret_digests
 from failover.policy.confinement import load_bundle
 from failover.policy.teams.push import TeamPush
 from failover.policy.teams.repository import secret_bodies
-from failover.policy.teams.review import accept, part_of, team_named
+from failover.policy.teams.review import accept, application_bundle, team_named
 
 PLANS_MAX = 10
 """Another team's release can outdate a plan before it starts. The deploy is then planned again, up to this many times."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Shipment:
+class TeamDeploy:
     """A push and its deploy. `request` holds the options of the deploy. The public methods return the exit code."""
 
     place: Place
@@ -39,11 +39,11 @@ class Shipment:
     output: render.Format
 
     def from_repository(self, path: Path) -> int:
-        push = team_push_in(self.place, path)
+        push = read_team_push(self.place, path)
         pushing = api.PushingApplication(
             application=push.application, push=to_plain(push), reason=self.request.reason
         )
-        return self._ship(pushing, secret_bodies(push))
+        return self._push_and_deploy(pushing, secret_bodies(push))
 
     def from_revision(self, application: str, number: int) -> int:
         """Push and deploy an earlier revision. `number` 0 means the revision before the latest."""
@@ -53,9 +53,11 @@ class Shipment:
         number = number or earlier[-1]
         reason = f"back to revision {number}: {self.request.reason}".removesuffix(": ")[: api.REASON_MAX]
         render.print_message(f"{application} goes back to revision {number}")
-        return self._ship(api.PushingApplication(application=application, revision=number, reason=reason), ())
+        return self._push_and_deploy(
+            api.PushingApplication(application=application, revision=number, reason=reason), ()
+        )
 
-    def _ship(self, pushing: api.PushingApplication, secrets: Sequence[str]) -> int:
+    def _push_and_deploy(self, pushing: api.PushingApplication, secrets: Sequence[str]) -> int:
         name = pushing.application
         checked = command(self.place, api.APP_CHECK, pushing, read_only=True)
         changes = _changes(checked)
@@ -138,7 +140,7 @@ def _changes(checked: api.Data) -> list[PolicyChange]:
 
 
 def diff(place: Place, path: Path, output: render.Format) -> int:
-    push = team_push_in(place, path)
+    push = read_team_push(place, path)
     if is_admin(place):
         request = api.PushingApplication(application=push.application, push=to_plain(push))
         changes = _changes(command(place, api.APP_CHECK, request, read_only=True))
@@ -165,7 +167,8 @@ def _changes_for_a_viewer(bundle: Bundle, push: TeamPush) -> list[PolicyChange]:
     if accepted.secrets:
         render.print_message("the values of Secrets were not compared: that needs a token which may push")
     old, new = (
-        without_secret_marks(part_of(result, push.application)) for result in (before, accepted.result)
+        without_secret_digests(application_bundle(result, push.application))
+        for result in (before, accepted.result)
     )
     return changes_between(old, new)
 

@@ -17,7 +17,7 @@ from failover.model.user import Role, User
 from failover.policy import load
 from failover.policy.certificates import read_certificates
 from failover.policy.fields import NAME_PATTERN
-from failover.policy.lint.known_names import unknown
+from failover.policy.lint.known_names import describe_unknown_name
 from failover.policy.user_document import parse_moment
 from failover.web.new_user import client_file_text, user_document
 from failover.web.tokens import new_token, token_digest
@@ -42,13 +42,13 @@ def add_user(
     controllers = controllers or (own.controllers if own else ())
     known = next((one for one in policy.users if one.name == name), None)
     file = place.policies / f"user-{name}.yaml"
-    if problem := _problem(
+    if problem := _usage_problem(
         name, known, file, role=role, controllers=controllers, expires=expires, rotate=rotate
     ):
         raise Stop(exit_codes.USAGE, problem)
     names = [str(one.name) for one in policy.applications]
     for wrong in sorted(set(applications) - set(names)):
-        raise Stop(exit_codes.USAGE, unknown("application", wrong, names))
+        raise Stop(exit_codes.USAGE, describe_unknown_name("application", wrong, names))
     token, out = new_token(), out or Path(f"{name}.config")
     ca = read_certificates(str(ca_file)) if ca_file else own.ca if own else ""
     spec: dict[str, Any] = {
@@ -81,7 +81,7 @@ def add_user(
         render.line("run `failover policy push` to apply the change")
 
 
-def _problem(
+def _usage_problem(
     name: str,
     known: User | None,
     file: Path,

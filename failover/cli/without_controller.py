@@ -12,19 +12,19 @@ from functools import partial
 from typing import Any
 
 from failover.cli import exit_codes
-from failover.cli.actions.follow_run import RunFollower, how_to_go_on, stands_still
+from failover.cli.actions.follow_run import RunFollower, halted_run_advice, orphaned_run_advice
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.inventory_retries import InventoryRetries
 from failover.cli.refusals import refusal_text
 from failover.cli.render import print_message
-from failover.cli.slow_readings import SlowReadings
 from failover.controller.adapters import open_ports
 from failover.controller.app import Controller
 from failover.controller.assembly import Host, assemble
 from failover.controller.decisions.single_probe import judge_once, probe_and_judge
 from failover.controller.policies.policy_watcher import PolicySource
 from failover.controller.policies.replica_requests import with_requests
-from failover.controller.policies.stored_policy import StoredPolicySource, noted_confinement, stored_policy
+from failover.controller.policies.stored_policy import StoredPolicySource, saved_confinement, stored_policy
 from failover.controller.state.caller import Caller
 from failover.controller.status.document import STATUS_KEY
 from failover.controller.status.run_rows import run_row
@@ -75,7 +75,7 @@ POLICY_VERBS = frozenset(
         "app-push",
     }
 )
-VERBS_WITHOUT_READING = (OPERATOR_VERBS | POLICY_VERBS | {"name-release"}) - {"resume"}
+VERBS_WITHOUT_INVENTORY = (OPERATOR_VERBS | POLICY_VERBS | {"name-release"}) - {"resume"}
 """Commands that need no inventory of the fleet. `resume` is excluded because it must see the fences first (I28)."""
 REPLICA_FIELDS = (
     "replicas_ready",
@@ -97,7 +97,7 @@ def run_standalone(
     try:
         return asyncio.run(alone.act())
     except KeyboardInterrupt:
-        print_message(f"\n{stands_still(alone.run)}" if alone.run else "\nnothing was changed")
+        print_message(f"\n{orphaned_run_advice(alone.run)}" if alone.run else "\nnothing was changed")
         raise
     except Refused as error:
         text = refusal_text([to_plain(item) for item in error.refusals], error.command, error.also_overridden)
@@ -118,7 +118,7 @@ class StandaloneCommand:
     ) -> None:
         self._place, self._route, self._request, self._caller = place, route, request, caller
         self._verb, self._after = route.name, after
-        self._confinement = noted_confinement(place.state)
+        self._confinement = saved_confinement(place.state)
         self.run = request.run if isinstance(request, api.OnRun) else ""
 
     async def act(self) -> dict[str, Any]:
@@ -133,9 +133,12 @@ class StandaloneCommand:
                 controller.context.releases.problems = found.manifest_problems
                 controller.context.releases.unrendered = found.unrendered
                 await controller.in_force.use_manifests(with_requests(found.manifests))
-            if self._verb not in VERBS_WITHOUT_READING:
-                slow = SlowReadings(controller.context.observed, print_message)
-                controller.context.observed.after_refresh, pace = slow.read_again, start_task(slow.watch_pace)
+            if self._verb not in VERBS_WITHOUT_INVENTORY:
+                slow = InventoryRetries(controller.context.observed, print_message)
+                controller.context.observed.after_refresh, pace = (
+                    slow.read_again,
+                    start_task(slow.watch_for_stalls),
+                )
                 await self._probe_fleet(controller, slow)
             if (
                 self._verb in {"survivability", "plan", "policy-suggest", *POLICY_VERBS}
@@ -147,10 +150,10 @@ class StandaloneCommand:
             await cancel_and_wait(pace)
             await ports.close()
 
-    async def _probe_fleet(self, controller: Controller, slow: SlowReadings) -> None:
+    async def _probe_fleet(self, controller: Controller, slow: InventoryRetries) -> None:
         """Read and probe the fleet. For an automatic run, only read it: such a run needs a quorum's verdicts, not one local probe."""
         context = controller.context
-        if self._of_automation(controller):
+        if self._is_automatic_run(controller):
             await context.observed.refresh_all(context.policy)
             return
         context.judgement = await probe_and_judge(context, controller.definitions)
@@ -188,9 +191,9 @@ class StandaloneCommand:
                 )
         try:
             with open_reader(self._place.state) as reader:
-                return last_known(reader.document(STATUS_KEY)), None
+                return policy_from_status(reader.document(STATUS_KEY)), None
         except (NoStore, ValueError, KeyError, TypeError):
-            return last_known(None), None  # there is no readable status
+            return policy_from_status(None), None  # there is no readable status
 
     async def _lead(self, controller: Controller) -> dict[str, Any]:
         """Take the lease, carry out the command, and finish its run."""
@@ -245,7 +248,7 @@ class StandaloneCommand:
                 restart=True,
             )
         )
-        if not self._of_automation(controller):
+        if not self._is_automatic_run(controller):
             watching.append(
                 start_task(
                     partial(_repeat, controller, interval_s, lambda: _judge(controller)),
@@ -254,7 +257,7 @@ class StandaloneCommand:
                 )
             )
 
-    def _of_automation(self, controller: Controller) -> bool:
+    def _is_automatic_run(self, controller: Controller) -> bool:
         """Whether the command is about a run of automation."""
         run = controller.context.runs.get(RunId(self.run))
         return run is not None and is_automatic(run.actor)
@@ -276,7 +279,7 @@ class StandaloneCommand:
                 follower.poll()
                 if run.state.final or run.state in (RunState.HALTED, RunState.AWAITING_APPROVAL):
                     if run.halted is not None:
-                        print_message(how_to_go_on(run_id, run.halted.sentence))
+                        print_message(halted_run_advice(run_id, run.halted.sentence))
                         if is_automatic(run.actor):
                             print_message(
                                 "  (a run started by automation needs a running controller; a run that you start does not)"
@@ -284,9 +287,10 @@ class StandaloneCommand:
                     return run.state.value
                 if not context.leadership.acting(context.now()):
                     raise Stop(
-                        exit_codes.PARTIAL, f"another controller took the lease; {stands_still(run_id)}"
+                        exit_codes.PARTIAL,
+                        f"another controller took the lease; {orphaned_run_advice(run_id)}",
                     )
-                controller.runner.poke()
+                controller.runner.start_drivers()
                 context.journal_changed.clear()
                 try:
                     async with asyncio.timeout(0.2):
@@ -353,7 +357,7 @@ async def _write_into_status(store: Store, seen: Status, epoch: Epoch) -> None:
     await store.cas(STATUS_KEY, found[0], canonical_json(document), epoch=epoch)
 
 
-def last_known(status: dict[str, Any] | None) -> Policy:
+def policy_from_status(status: dict[str, Any] | None) -> Policy:
     """Build a policy from the last status, so that `pause` and `cordon` work while the policy files are invalid (I23).
 
     The result has only names, so it cannot be used to plan, probe or change anything. It is empty if there is no status.

@@ -25,7 +25,7 @@ def ask_zone(
     return asyncio.run(here(policy_of(place).policy))
 
 
-def may_be_led(place: Place) -> bool:
+def may_have_leader(place: Place) -> bool:
     """Whether a controller or another command holds the lease of a local store, or may hold that of its etcd. Raises NoStore."""
     if not has_store(place.state):
         return False

@@ -50,7 +50,7 @@ class OpenPorts:
     async def follow(self, policy: Policy) -> bool:
         """Open and close adapters to match a changed policy or kubeconfig. Returns True if anything changed.
 
-        Each problem is reported once, when it begins; `BlindnessWatch` pages for those that last.
+        Each problem is reported once, when it begins; `MonitoringGapWatch` pages for those that last.
         """
         ports = self.ports
         self.prober.allow(policy.fleet.probe_allow_cidrs)
@@ -58,7 +58,7 @@ class OpenPorts:
         zones = open_zones(policy, ports.clock, ports.zones, store=ports.store)
         await self.databases.follow(policy, clusters)
         new = {name: sentence for name, sentence in problems.items() if ports.closed.get(name) != sentence}
-        _tell_closed(ports.telemetry, ports.clock.now().wall, new)
+        _report_unopened(ports.telemetry, ports.clock.now().wall, new)
         same = clusters == ports.clusters and zones == ports.zones and problems == ports.closed
         ports.closed, ports.unreadable_keys = problems, _unreadable_keys(policy)
         ports.access_warnings = tuple(access_warnings(clusters, problems, ports.clock.now().wall))
@@ -106,7 +106,7 @@ async def open_ports(
     zones = open_zones(policy, clock, store=store)
     databases = OpenDrivers(clock)
     await databases.follow(policy, clusters)
-    _tell_closed(teller, clock.now().wall, problems)
+    _report_unopened(teller, clock.now().wall, problems)
     prober = ProberSet(allow_cidrs=policy.fleet.probe_allow_cidrs, source=source)
     workloads = sum(len(application.workloads) for application in policy.applications)
     ports = Ports(
@@ -160,7 +160,7 @@ def _unreadable_keys(policy: Policy) -> dict[ZoneName, str]:
     return found
 
 
-def _tell_closed(telemetry: Telemetry, at: datetime, problems: Mapping[ClusterName, str]) -> None:
+def _report_unopened(telemetry: Telemetry, at: datetime, problems: Mapping[ClusterName, str]) -> None:
     """Report the clusters that cannot be opened, with one event per reason, since many may share a kubeconfig."""
     reasons: dict[str, list[ClusterName]] = {}
     for name, sentence in problems.items():

@@ -7,12 +7,12 @@ from datetime import datetime
 from functools import partial
 
 from failover.controller.automation.loop import AutomationLoop
-from failover.controller.decisions.attaching import WayBack
+from failover.controller.decisions.attaching import StoreReattachment
 from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.remote_commands import RemoteCommands, require_leader
 from failover.controller.decisions.verbs import read_message
 from failover.controller.drills.conductor import Conductor
-from failover.controller.drills.kept import kept_order
+from failover.controller.drills.kept_connections import kept_order
 from failover.controller.leading.election import Election
 from failover.controller.leading.fence_sweep import FenceSweep
 from failover.controller.leading.fitness import Fitness
@@ -32,8 +32,8 @@ from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
 from failover.controller.status.condition_watch import ConditionWatch
 from failover.controller.status.databases import database_rows
-from failover.controller.status.differences import DriftRows
 from failover.controller.status.document import build_status
+from failover.controller.status.drift_rows import DriftRows
 from failover.controller.status.drills import drills_row
 from failover.controller.status.outlook import Outlook
 from failover.controller.status.service import ServiceRows
@@ -42,10 +42,10 @@ from failover.controller.storage.baseline_keeper import COPY_EVERY_S, BaselineKe
 from failover.controller.storage.journal_reader import JournalReader
 from failover.controller.storage.persistence import StatePersistence
 from failover.controller.storage.store_upkeep import StoreOnDisk, StoreUpkeep
-from failover.controller.watches.blindness import BlindnessWatch
 from failover.controller.watches.cause import Cause
 from failover.controller.watches.drift import DRIFT_EVERY_S, DriftWatch
 from failover.controller.watches.journal_heads import JournalHeadWatch
+from failover.controller.watches.monitoring_gaps import MonitoringGapWatch
 from failover.controller.watches.object_watch import ObjectWatch
 from failover.controller.watches.overwritten import OverwrittenScaleWatch
 from failover.health import Inputs, judge
@@ -62,7 +62,7 @@ from failover.model.time import Now
 from failover.status.document import Status
 from failover.supervision import cancel_and_wait, start_task
 
-ANSWER_S = 0.3
+RESPONSE_GRACE_S = 0.3
 """The time allowed for sending the response to a detach or attach before the controller stops."""
 DUTIES_PER_S = 200.0
 """The rate, in applications per second, at which the controller recomputes which clusters should serve them."""
@@ -89,7 +89,7 @@ class Controller:
     calendar: Calendar
     conductor: Conductor
     store_moved: asyncio.Event
-    way_back: WayBack | None
+    way_back: StoreReattachment | None
     fence_sweep: FenceSweep | None
     notifications: Dispatcher
     conditions: ConditionWatch
@@ -111,7 +111,7 @@ class Controller:
         context = self.context
         self.journal_heads, self._resolvers = JournalHeadWatch(context), ResolverWatch(context)
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
-        self._blindness, self._objects = BlindnessWatch(context), ObjectWatch(context)
+        self._blindness, self._objects = MonitoringGapWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), Outlook(context)
         self._baselines, store = BaselineKeeper(context), context.ports.store
         self._upkeep = StoreUpkeep(context, self.peers, store) if isinstance(store, StoreOnDisk) else None
@@ -198,7 +198,7 @@ class Controller:
             async with asyncio.TaskGroup() as group:
                 tasks = [group.create_task(loop) for loop in (*more, *self._loops())]
                 await self.store_moved.wait()
-                await self.ports.clock.sleep(ANSWER_S)
+                await self.ports.clock.sleep(RESPONSE_GRACE_S)
                 for task in tasks:
                     task.cancel()
         finally:
@@ -258,7 +258,7 @@ class Controller:
 
     async def load(self) -> None:
         """Read all state that outlives a restart."""
-        await self.context.load_people()
+        await self.context.load_operator_state()
         try:
             await self.journal_reader.catch_up()
         except StoreDoubt as error:
@@ -352,7 +352,7 @@ class Controller:
         self.decider.consider()
         if not self.alone:
             self.conductor.consider()
-        self.runner.poke()
+        self.runner.start_drivers()
 
     def _due(self, what: str, every_s: float, now: Now) -> bool:
         if now.mono - self._last.get(what, float("-inf")) < every_s:

@@ -8,7 +8,7 @@ from functools import partial
 
 from failover.controller.app import Controller
 from failover.controller.automation.loop import AutomationLoop
-from failover.controller.decisions.attaching import AttachCommand, WayBack
+from failover.controller.decisions.attaching import AttachCommand, StoreReattachment
 from failover.controller.decisions.check_commands import CheckCommands
 from failover.controller.decisions.detaching import DetachCommand, MakeStore
 from failover.controller.decisions.hold_commands import HoldCommands
@@ -29,7 +29,7 @@ from failover.controller.own_vantage import OwnVantage
 from failover.controller.pace import Pace
 from failover.controller.policies.policy_in_force import ActivePolicy, OpenTargets
 from failover.controller.policies.policy_watcher import PolicySource
-from failover.controller.policies.renderings import open_incident
+from failover.controller.policies.renderings import ongoing_incident
 from failover.controller.ports import Ports
 from failover.controller.runs.runner import Runner
 from failover.controller.schedule.calendar import Calendar
@@ -74,7 +74,7 @@ class Host:
     """The URL of this controller's live page, used if the Fleet names none."""
     detached: bool = False
     """The controller's store was detached from etcd."""
-    way_back: WayBack | None = None
+    way_back: StoreReattachment | None = None
     make_store: MakeStore | None = None
     open_targets: OpenTargets = _same_targets
     listener_causes: Callable[[datetime], Iterable[Cause]] = lambda now: ()
@@ -138,7 +138,7 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
         service=service,
         vantage=vantage,
         in_force=in_force,
-        decider=AutomationLoop(context, pace, runner.poke),
+        decider=AutomationLoop(context, pace, runner.start_drivers),
         runner=runner,
         commands=Commands(context, runner, lambda: in_force.probes.definitions, verbs, alone=alone),
         remote=RemoteCommands(context, lambda *command: controller.execute(*command)),
@@ -211,6 +211,6 @@ def _connect(context: Context, in_force: ActivePolicy, *, alone: bool) -> None:
         "cluster.stranger", why, cluster=name
     )
     observed.on_defect = renderings.report = context.report_defect
-    renderings.incident = partial(open_incident, context)
+    renderings.incident = partial(ongoing_incident, context)
     if not alone:  # a single command has just read the files itself
         context.releases.read_files = in_force.read_source

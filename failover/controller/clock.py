@@ -13,7 +13,7 @@ from failover.model.time import Now
 
 T = TypeVar("T")
 
-NEVER_STOPS = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+SUSPEND_AWARE_CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """A clock that keeps counting while the machine is suspended, or the monotonic clock where there is none.
 
 Linux's monotonic clock stops during a suspend, so old evidence would look fresh and an expired lease valid.
@@ -24,7 +24,7 @@ class SystemClock:
     """Wall time, and monotonic time that also counts while the machine is suspended."""
 
     def now(self) -> Now:
-        return Now(mono=time.clock_gettime(NEVER_STOPS), wall=datetime.now(UTC))
+        return Now(mono=time.clock_gettime(SUSPEND_AWARE_CLOCK), wall=datetime.now(UTC))
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(max(0.0, seconds))

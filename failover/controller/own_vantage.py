@@ -53,9 +53,10 @@ class OwnVantage:
 
     def follow(self, policy: Policy, definitions: tuple[ProbeDefinition, ...]) -> None:
         """Start the probes, or adjust them to the policy; unchanged probes keep their history."""
-        ours = [one for one in policy.fleet.vantages if one.controller]
+        managed = [one for one in policy.fleet.vantages if one.controller]
         mine = next(
-            (one for one in ours if one.name == self._chosen or (not self._chosen and len(ours) == 1)), None
+            (one for one in managed if one.name == self._chosen or (not self._chosen and len(managed) == 1)),
+            None,
         )
         settings = (mine.name, policy.fleet.timing.jitter) if mine is not None else None
         if self._probing is not None and settings != self._settings:
@@ -63,7 +64,7 @@ class OwnVantage:
             self._probing = None
         self._settings = settings
         if mine is None:
-            self._check_myself(policy, None)
+            self._restart_self_check(policy, None)
             return
         if self._probing is None:
             self.name, self._boots = mine.name, self._boots + 1
@@ -82,14 +83,14 @@ class OwnVantage:
                 ),
             )
         self._probing.update(definitions, policy.generation)
-        self._check_myself(policy, mine)
+        self._restart_self_check(policy, mine)
 
     def keep(self, order: KeptOrder | None) -> None:
         """Keep the connections of a drill, or close them."""
         if self._probing is not None:
             self._probing.keep(order)
 
-    def _check_myself(self, policy: Policy, mine: VantageEntry | None) -> None:
+    def _restart_self_check(self, policy: Policy, mine: VantageEntry | None) -> None:
         """Start or restart the check of our own references if the policy changed it."""
         timing = policy.fleet.timing
         asked = (mine.references, timing.interval_s, timing.timeout_s) if mine is not None else None

@@ -13,10 +13,10 @@ import msgspec
 
 from failover.model.errors import LocalFault
 from failover.model.user import User
-from failover.policy.text import NotText, decoded
+from failover.policy.text import NotText, decode_text
 from failover.secret_files import read_private_file
 from failover.store.reader import NoStore, open_reader
-from failover.web.tokens import bearer_in, user_with
+from failover.web.tokens import bearer_in, find_user_by_token
 
 PASSWORD_CHARS_MIN = 8
 USERS_EVERY_S = 1.0
@@ -29,7 +29,7 @@ def is_loopback(host: str) -> bool:
         return False
 
 
-def names_loopback(header: str) -> bool:
+def is_loopback_header(header: str) -> bool:
     """Whether a `Host` header names this machine. A foreign site can point its own name here (DNS rebinding).
 
     The port may differ, as behind `ssh -L`.
@@ -45,7 +45,7 @@ def names_loopback(header: str) -> bool:
 def read_password(path: Path) -> str:
     """Reads the dashboard password from a file. Raises LocalFault if the file or the password is unusable."""
     try:
-        password = decoded(read_private_file(path, "password file")).strip()
+        password = decode_text(read_private_file(path, "password file")).strip()
     except NotText:
         password = ""
     if len(password) < PASSWORD_CHARS_MIN or not password.isprintable():
@@ -94,4 +94,4 @@ class Login:
 
     def user(self, header: str) -> User | None:
         """The user whose token this is. It blocks."""
-        return user_with(self.users(), secret_in(header))
+        return find_user_by_token(self.users(), secret_in(header))

@@ -5,14 +5,14 @@ from datetime import timedelta
 
 from failover.dashboard.run_view import BAR_MIN, Bar
 from failover.execution.drills import wording
-from failover.execution.drills.report import INCIDENT, DrillReport, Past
+from failover.execution.drills.report import INCIDENT, DrillReport, PastDrillOrIncident
 
 MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 """Not `strftime`, whose words follow the locale."""
 STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600)
 TOP, BOTTOM, UNTIMED = 12, 124, 146
 """Pixels from the top of the chart: the longest duration, zero seconds, and the row for entries without a duration."""
-AFTERWARDS = ("hold", "failback")
+LATER_PHASES = ("hold", "failback")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,8 +36,8 @@ class Trend:
 
 def bars_of(made: DrillReport) -> list[tuple[str, list[Bar]]]:
     """Titled bar charts of the phases. The move away gets its own chart, because a hold of minutes would dwarf its phases."""
-    out = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase not in AFTERWARDS]
-    later = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase in AFTERWARDS]
+    out = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase not in LATER_PHASES]
+    later = [(one.phase, one.begin_s, one.end_s) for one in made.spans if one.phase in LATER_PHASES]
     away = [("failover", 0.0, later[0][1])] if later else []
     return [
         (title, _bars(spans))
@@ -73,7 +73,7 @@ def trend_of(made: DrillReport) -> Trend:
     def height(seconds: float) -> float:
         return round(BOTTOM - (BOTTOM - TOP) * seconds / (steps * step), 1)
 
-    def mark(one: Past) -> Mark:
+    def mark(one: PastDrillOrIncident) -> Mark:
         seconds, promised = (one.worst.total_s, one.worst.promised_s) if one.worst else (None, None)
         took = f", {one.worst.subject} {wording.total(one.worst)}" if one.worst else ""
         return Mark(

@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from failover.model.text import capitalised, counted, some
+from failover.model.text import capitalised, counted, join_abbreviated
 from failover.status import drill_texts as drill_texts
 from failover.status import service_texts as service_texts
 from failover.status.condition import Condition, Rank, Severity, Shown
@@ -16,9 +16,9 @@ from failover.status.document import ApplicationRow, ClusterRow, Details, RunRow
 from failover.status.drill_rows import ObjectiveRow
 from failover.status.headline import headline_of
 from failover.status.off_target import intended_beside_ready as intended_beside_ready
-from failover.status.offers import untold
-from failover.status.outages import NOT_SERVING, OPEN, reachable
+from failover.status.outages import NOT_SERVING, UNFINISHED_STATES, reachable
 from failover.status.outages import verdict_shown as verdict_shown
+from failover.status.suggested_commands import without_repeats
 from failover.status.times import seconds_of
 
 FOLD_ABOVE = 30
@@ -27,7 +27,7 @@ RUN_SHOWN_S = 900.0
 """How long a run that has ended keeps its place on the page."""
 _SENTENCE_ENDS = re.compile(r"(?<=\.) (?!(?:A|AAAA|CNAME)\b)")
 """A DNS name ends with a dot too, and its type follows."""
-_NO_NAMES = (
+_CAPITALISED_WORDS = (
     "region",
     "cluster",
     "drill",
@@ -65,11 +65,11 @@ def headline(status: Status, conditions: Sequence[Condition]) -> Headline:
     holding = [one["name"] for one in status["applications"] if dead_in(one)]
     if dead or holding:
         first = f"Clients fail: {first}"
-        rest = f"{rest} DNS names{f' of {some(holding, 3)}' if holding else ''} still point to a dead address.".strip()
+        rest = f"{rest} DNS names{f' of {join_abbreviated(holding, 3)}' if holding else ''} still point to a dead address.".strip()
     lost = bool(dead or holding) or (worst is not None and worst.rank <= Rank.HELD)
     return Headline(
         word=word,
-        first=capitalised(first) if first.partition(" ")[0] in _NO_NAMES else first,
+        first=capitalised(first) if first.partition(" ")[0] in _CAPITALISED_WORDS else first,
         rest=rest,
         tone="lost" if lost else "wait" if word in ("WARNING", "PAUSED") else "",
         since=worst.since if worst is not None and word != "OK" else None,
@@ -95,14 +95,17 @@ def promises(status: Status) -> list[ObjectiveRow]:
 def notes(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
     """The notes of `failover status`, and each paging condition that has no sentence there: the page links its runbook."""
     hidden = [one for one in conditions if one.shown is Shown.NOWHERE and one.severity is Severity.PAGE]
-    found = [*(one for one in untold(status, conditions) if one.shown in (Shown.NOTE, Shown.ALERT)), *hidden]
+    found = [
+        *(one for one in without_repeats(status, conditions) if one.shown in (Shown.NOTE, Shown.ALERT)),
+        *hidden,
+    ]
     kept = (one for one in found if one.code not in ("loss", "moving", "no-controller"))
     return sorted(kept, key=lambda one: SEVERITIES.index(one.severity))
 
 
-def foremost_run(status: Status, now: float) -> RunRow | None:
+def highlighted_run(status: Status, now: float) -> RunRow | None:
     """The run to highlight: an open run, or else a run that just ended. Pre-scaling has the lowest priority."""
-    found = [run for run in status["runs"] if run["state"] in OPEN]
+    found = [run for run in status["runs"] if run["state"] in UNFINISHED_STATES]
     found = found or [
         run
         for run in status["runs"]
@@ -200,7 +203,7 @@ def applications(status: Status) -> list[ApplicationRow]:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Prospect:
+class RegionLossForecast:
     """The predicted result of losing one region. `icon`: `down`, `ask` or `up`."""
 
     region: str
@@ -209,20 +212,20 @@ class Prospect:
     aside: str = ""
 
 
-def prospects(status: Status) -> list[Prospect]:
+def prospects(status: Status) -> list[RegionLossForecast]:
     """The predicted result of losing each region, worst first."""
-    found = map(_prospect, (status.get("outlook") or {}).get("regions", ()))
+    found = map(_loss_forecast, (status.get("outlook") or {}).get("regions", ()))
     return sorted(found, key=lambda one: ("down", "ask", "up").index(one.icon))
 
 
-def _prospect(row: Details) -> Prospect:
+def _loss_forecast(row: Details) -> RegionLossForecast:
     region, missing = row["domains"][0].removeprefix("region/"), row["unplaced"] + row["waiting"]
     name = next(iter(row.get("names", ())), "")
     if row["survives"] is None:
-        doubt = f"no recent inventory of {some(row['unseen'], 2)}" if row["unseen"] else name
-        return Prospect(region=region, icon="ask", sentence=f"unknown: {doubt}")
+        doubt = f"no recent inventory of {join_abbreviated(row['unseen'], 2)}" if row["unseen"] else name
+        return RegionLossForecast(region=region, icon="ask", sentence=f"unknown: {doubt}")
     if not missing and (waits := [one for one in row.get("databases", ()) if not one["automatic"]]):
-        return Prospect(
+        return RegionLossForecast(
             region=region, icon="ask" if waits[0]["copy"] else "down", sentence=waits[0]["sentence"]
         )
     if not row["survives"]:
@@ -232,15 +235,15 @@ def _prospect(row: Details) -> Prospect:
             else "its clients could not be served"
         )
         aside = f"not enough {row['tightest']}" if row["unplaced"] and row["tightest"] else name
-        return Prospect(region=region, icon="down", sentence=sentence, aside=aside)
+        return RegionLossForecast(region=region, icon="down", sentence=sentence, aside=aside)
     fits = (
         f"would fit if other applications shed {counted(row['shed'], 'replica')}"
         if row["shed"]
         else "everything would fit"
     )
     if not row["witnessed"]:
-        return Prospect(
+        return RegionLossForecast(
             region=region, icon="ask", sentence=f"{fits}, but too few vantages could detect the outage"
         )
     aside = f"{row['headroom_percent']:.0f} % {row['tightest']} left" if row["tightest"] else ""
-    return Prospect(region=region, icon="up", sentence=fits, aside=aside)
+    return RegionLossForecast(region=region, icon="up", sentence=fits, aside=aside)

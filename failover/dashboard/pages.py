@@ -17,15 +17,15 @@ from failover.dashboard import overview
 from failover.dashboard.drill_view import UNTIMED, bars_of, trend_of
 from failover.dashboard.run_view import RunView
 from failover.execution.drills import wording
-from failover.execution.drills.report import DrillReport, Promise
+from failover.execution.drills.report import DrillReport, ObjectiveResult
 from failover.execution.guards.rules import unexplained_overrides
-from failover.model.text import capitalised, counted, one_line, some
+from failover.model.text import capitalised, counted, join_abbreviated, one_line
 from failover.model.user import User
 from failover.shipped import find_runbook
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
-from failover.status.offers import tasks_of
 from failover.status.records import answers_of
+from failover.status.suggested_commands import tasks_of
 from failover.status.times import ago, is_current
 
 STATIC = Path(__file__).with_name("static")
@@ -47,7 +47,7 @@ class HtmlPage:
     age_s: float = 0.0
 
 
-def _plain(value: Any) -> Any:
+def _sanitise(value: Any) -> Any:
     """Removes control characters from text, such as marks that reverse the direction of writing."""
     return one_line(value) if type(value) is str else value
 
@@ -79,7 +79,7 @@ def _templates() -> Environment:
         loader=PackageLoader("failover.dashboard"),
         autoescape=True,
         undefined=StrictUndefined,
-        finalize=_plain,
+        finalize=_sanitise,
         trim_blocks=True,
         lstrip_blocks=True,
         auto_reload=False,
@@ -89,7 +89,7 @@ def _templates() -> Environment:
         "time": _time_of_day,
         "ago": ago,
         "counted": counted,
-        "some": some,
+        "some": join_abbreviated,
         "answers": answers_of,
     }
     made.filters["capitalised"] = capitalised
@@ -103,7 +103,7 @@ def _render(template: str, *, depth: int = 0, **values: Any) -> str:
     return _templates().get_template(template).render(root="../" * depth or "./", **values)
 
 
-def _live(template: str, status: Status, now: float, trouble: str, **values: Any) -> HtmlPage:
+def _render_live(template: str, status: Status, now: float, trouble: str, **values: Any) -> HtmlPage:
     stale = bool(trouble) or not is_current(status)
     if stale and not trouble:
         holder = status["leader"].get("holder")
@@ -119,27 +119,29 @@ def overview_page(
     """Renders the overview. `trouble`: why no newer status could be read. `user`: the user who logged in with a token."""
     conditions = conditions_of(status, now)
     tasks = tasks_of(status, conditions, now, user)
-    return _live("overview.html", status, now, trouble, conditions=conditions, tasks=tasks, run=run)
+    return _render_live("overview.html", status, now, trouble, conditions=conditions, tasks=tasks, run=run)
 
 
 def run_page(run: RunView, status: Status, now: float) -> HtmlPage:
-    return _live("run.html", status, now, "", depth=1, run=run)
+    return _render_live("run.html", status, now, "", depth=1, run=run)
 
 
-def _offline(template: str, **values: Any) -> str:
+def _render_offline(template: str, **values: Any) -> str:
     """Renders a template as one self-contained file, with inline styles and no script."""
     style = "".join((STATIC / name).read_text(encoding="utf-8") for name in ("style.css", "report.css"))
     digest = base64.b64encode(hashlib.sha256(style.encode()).digest()).decode()
     return _render(template, offline={"style": Markup(style), "digest": digest}, **values)  # noqa: S704
 
 
-def offline_report(run: RunView, promises: Sequence[Promise] = ()) -> str:
-    """A run's report as one HTML file. `promises`: the outage's impact on clients."""
-    return _offline("run.html", run=run, at=None, promises=promises)
+def offline_report(run: RunView, objectives: Sequence[ObjectiveResult] = ()) -> str:
+    """A run's report as one HTML file. `objectives`: the outage's impact on clients."""
+    return _render_offline("run.html", run=run, at=None, promises=objectives)
 
 
 def drill_page(made: DrillReport) -> str:
-    return _offline("drill.html", made=made, pictures=bars_of(made), trend=trend_of(made), untimed=UNTIMED)
+    return _render_offline(
+        "drill.html", made=made, pictures=bars_of(made), trend=trend_of(made), untimed=UNTIMED
+    )
 
 
 def trouble_page(trouble: str, *, depth: int = 0) -> HtmlPage:

@@ -9,10 +9,10 @@ from pathlib import Path
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from failover.dashboard.access import Login, names_loopback
+from failover.dashboard.access import Login, is_loopback_header
 from failover.dashboard.pages import CLOCK, STATIC, HtmlPage, not_found, runbook_page
 from failover.dashboard.source import StoreSource
-from failover.web.bounded_listener import welcome
+from failover.web.bounded_listener import mark_authenticated
 
 HEADERS = {
     "Content-Security-Policy": "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; "
@@ -33,7 +33,7 @@ def dashboard_app(state: Path, admission: Login | None = None) -> web.Applicatio
 
     @web.middleware
     async def admit(request: web.Request, handler: Handler) -> web.StreamResponse:
-        if admission is None and not names_loopback(request.headers.get("Host", "")):
+        if admission is None and not is_loopback_header(request.headers.get("Host", "")):
             raise web.HTTPForbidden(
                 text="Without --login, this page answers only for localhost and loopback addresses.\n"
             )
@@ -47,7 +47,7 @@ def dashboard_app(state: Path, admission: Login | None = None) -> web.Applicatio
             )
         if request.method not in ("GET", "HEAD"):
             raise web.HTTPMethodNotAllowed(request.method, ("GET", "HEAD"), text="This page is read-only.\n")
-        welcome(request, "viewers", VIEWERS_MAX)
+        mark_authenticated(request, "viewers", VIEWERS_MAX)
         return await handler(request)
 
     def showing(make: Callable[[str], HtmlPage]) -> Handler:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from jinja2 import UndefinedError
 
 from failover.dashboard import pages
-from failover.dashboard.overview import foremost_run
+from failover.dashboard.overview import highlighted_run
 from failover.dashboard.run_view import RunView, run_view
 from failover.execution.runs.fold import fold
 from failover.model.ids import RunId
@@ -15,7 +15,7 @@ from failover.model.journal import JournalEntry
 from failover.model.user import User
 from failover.status.document import Status
 from failover.store.reader import NoStore, open_reader
-from failover.store.status_reading import entries_in, of_this_version, status_in
+from failover.store.status_reading import entries_in, explain_status_errors, status_in
 
 if TYPE_CHECKING:
     from failover.model.ports import StoreReader
@@ -35,9 +35,11 @@ class StoreSource:
         """The overview page. While the store is unreadable, shows the error above the last status in grey."""
         now = time.time()
         try:
-            with open_reader(self._state) as reader, of_this_version():
+            with open_reader(self._state) as reader, explain_status_errors():
                 status = status_in(reader, now)
-                page = pages.overview_page(status, self._foremost(reader, status, now), now, user=user)
+                page = pages.overview_page(
+                    status, self._highlighted_view(reader, status, now), now, user=user
+                )
                 self._last = status
                 return page
         except (NoStore, OSError) as error:
@@ -48,9 +50,9 @@ class StoreSource:
             return pages.trouble_page(trouble)
         return pages.overview_page({**self._last, "controller": "unknown"}, None, now, trouble=trouble)
 
-    def _foremost(self, reader: "StoreReader", status: Status, now: float) -> RunView | None:
+    def _highlighted_view(self, reader: "StoreReader", status: Status, now: float) -> RunView | None:
         """Returns the view of the highlighted run. None if the journal is unreadable, so that the status is still shown."""
-        row = foremost_run(status, now)
+        row = highlighted_run(status, now)
         try:
             return self._view(reader, row["id"]) if row is not None else None
         except NoStore:
@@ -59,7 +61,7 @@ class StoreSource:
     def run(self, name: str) -> pages.HtmlPage:
         now = time.time()
         try:
-            with open_reader(self._state) as reader, of_this_version():
+            with open_reader(self._state) as reader, explain_status_errors():
                 view = self._view(reader, name)
                 if view is None:
                     return pages.not_found(f"There is no run {name}.", depth=1)

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from importlib import import_module
 
 from failover.dnszones.adapter import ZoneAdapter
-from failover.dnszones.switches.memory import Documents, no_documents
+from failover.dnszones.switches.baselines import Documents, no_documents
 from failover.dnszones.switches.zone import SwitchZone
 from failover.model.errors import LocalFault
 from failover.model.ids import ZoneName

@@ -5,11 +5,11 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
 
 from failover.dnszones.conflicts import explain_conflict
-from failover.dnszones.neighbours import Around
+from failover.dnszones.neighbours import ZonePolicyContext
 from failover.dnszones.readback.delegated_servers import DelegatedServers, PublishedServers
 from failover.dnszones.readback.fallbacks import fallbacks
 from failover.dnszones.readback.resolvers import resolver_answers
-from failover.dnszones.switches.memory import Documents
+from failover.dnszones.switches.baselines import Documents
 from failover.dnszones.wire.names import absolute_name
 from failover.model.errors import Conflict, Rejected, TargetError, Unavailable
 from failover.model.members import Fallback
@@ -38,7 +38,7 @@ class ZoneAdapter(DNSZone, ABC):
         self.where = f"zone {zone.name}"
         self._apex = absolute_name(zone.apex)
         self._mono = mono
-        self.around = Around()
+        self.around = ZonePolicyContext()
         self.private = False
         self.delegated = DelegatedServers(zone, mono=mono, published=self._published)
 
@@ -52,7 +52,7 @@ class ZoneAdapter(DNSZone, ABC):
 
     def follow(self, policy: Policy) -> None:
         """Follow a new policy: the other providers that serve this zone, and the clusters."""
-        self.around = Around.of(policy, self.name)
+        self.around = ZonePolicyContext.of(policy, self.name)
         self.delegated.beside(
             tuple(
                 one
@@ -121,7 +121,7 @@ class ZoneAdapter(DNSZone, ABC):
 
     def _require_valid(self, permit: Permit) -> None:
         """Call this right before a change is sent (I22). Raises Unavailable once the permit has expired."""
-        if not permit.still_good(self._mono()):
+        if not permit.is_valid_at(self._mono()):
             raise Unavailable(
                 f"{self.where}: the permit for {permit.intent} has expired, because the leader's "
                 "lease has ended or is about to end; nothing was sent",

@@ -28,9 +28,9 @@ def binding_of(text: str, owner: str) -> ServiceBinding:
     )
 
 
-def hinted(parameters: str, kind: RecordType) -> tuple[str, ...]:
+def hinted_addresses(parameters: str, kind: RecordType) -> tuple[str, ...]:
     """The addresses that a record's hint of this family names."""
-    found = _hint(HINTS[kind]).search(parameters)
+    found = _hint_pattern(HINTS[kind]).search(parameters)
     return tuple(found[1].strip('"').split(",")) if found else ()
 
 
@@ -47,8 +47,8 @@ def with_addresses(text: str, record_set: RecordSet) -> str:
     weights = record_set.weights or (most,) * len(record_set.values)
     values = [value for value, weight in zip(record_set.values, weights, strict=True) if weight == most]
     word = HINTS[record_set.record_type]
-    return _hint(word).sub(f"{word}={','.join(values)}", text)
+    return _hint_pattern(word).sub(f"{word}={','.join(values)}", text)
 
 
-def _hint(word: str) -> re.Pattern[str]:
+def _hint_pattern(word: str) -> re.Pattern[str]:
     return re.compile(rf'(?<!\S){word}=("[^"]*"|\S+)')

@@ -4,7 +4,7 @@ import dns.name
 
 from failover.dnszones.wire.names import absolute_name, rdata_type
 from failover.model.errors import FencedOff, Rejected
-from failover.model.fences import foreign_fence
+from failover.model.fences import why_fenced_off
 from failover.model.permit import Permit
 from failover.model.records import (
     CAPABILITIES,
@@ -13,7 +13,7 @@ from failover.model.records import (
     RecordSet,
     RecordType,
     ZoneChange,
-    changes_members,
+    why_exceeds_steering,
 )
 from failover.model.zones import Zone
 
@@ -41,7 +41,7 @@ def refuse_unsafe_change(zone: Zone, permit: Permit, change: ZoneChange) -> None
         raise Rejected(f"{where}: the change holds no record set")
     before = change.fence_before
     if before is not None:
-        if foreign := foreign_fence(before, change.fence_after):
+        if foreign := why_fenced_off(before, change.fence_after):
             raise FencedOff(f"{where}: {foreign}", target=zone.name)
     elif not (zone.adopt or change.adopt) and any(
         item.before is not None and not item.before.steered for item in change.changes
@@ -64,7 +64,7 @@ def _refuse_unsafe_record(zone: Zone, item: RecordChange, seen: dict[dns.name.Na
         raise Rejected(f"{what}: {item.before.unwritable}", target=zone.name)
     if not after.steered:
         rdata_type(after.record_type)
-    elif sentence := changes_members(item):
+    elif sentence := why_exceeds_steering(item):
         raise Rejected(f"{what}: {sentence}", target=zone.name)
     if not name.is_subdomain(apex):
         raise Rejected(f"{what}: the name lies outside the zone {zone.apex}", target=zone.name)

@@ -2,11 +2,11 @@
 
 from failover.dnszones.wire.names import canonical_record_set
 from failover.model.errors import Conflict, FencedOff, TargetError
-from failover.model.fences import fence_text, foreign_fence
+from failover.model.fences import fence_text, why_fenced_off
 from failover.model.records import RecordSet, ZoneChange, ZoneState, label_of
 
 
-class Unexplained(Conflict):
+class UnexplainedConflict(Conflict):
     """A precondition failed, although the records are now exactly as they were read."""
 
 
@@ -15,12 +15,12 @@ def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetE
     provider's words.
     """
     where = f"zone {change.zone}, application {change.application}"
-    fence, ours = state.fence(change.application), change.fence_after
-    if fence is not None and (foreign := foreign_fence(fence, ours)):
+    fence, managed = state.fence(change.application), change.fence_after
+    if fence is not None and (foreign := why_fenced_off(fence, managed)):
         return FencedOff(f"{where}: {foreign}", target=change.zone)
     actual = {item.key: item for item in state.record_sets}
     made = all(_data_of(actual.get(item.after.key)) == _data_of(item.after) for item in change.changes)
-    if fence_text(fence) == ours.text and (made or fence_text(change.fence_before) != ours.text):
+    if fence_text(fence) == managed.text and (made or fence_text(change.fence_before) != managed.text):
         return Conflict(f"{where}: the zone already has this change ({said})", target=change.zone)
     expected = {canonical_record_set(item.after).key: item.before for item in change.changes}
     different = sorted(
@@ -31,7 +31,7 @@ def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetE
         different.append(f"the fence record ({fence_text(fence) or 'absent'})")
     different += [f"{item} conflicts with the change" for item in unexpected]
     if not different:
-        return Unexplained(
+        return UnexplainedConflict(
             f"{where}: the change was refused ({said}), although the records have not "
             "changed since they were read; nothing was written",
             target=change.zone,

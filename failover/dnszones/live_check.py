@@ -7,12 +7,17 @@ from datetime import UTC, datetime
 import dns.name
 import dns.rdatatype
 
-from failover.dnszones.readback.authoritative import Asker, Silent, read_serial, serial_before
+from failover.dnszones.readback.authoritative import (
+    NameServerClient,
+    NameServerSilent,
+    read_serial,
+    serial_before,
+)
 from failover.dnszones.readback.delegated_servers import DelegatedServers
 from failover.dnszones.wire.names import absolute_name, rdata_type
 from failover.model.errors import TargetError
-from failover.model.expiry import expiry
-from failover.model.inventory import RightProblem
+from failover.model.expiry import expiry_warnings
+from failover.model.inventory import PermissionProblem
 from failover.model.records import ServerAnswer
 from failover.model.zones import Zone, ZoneServer
 
@@ -38,7 +43,7 @@ def check_names(zone: Zone, names: Sequence[tuple[str, str]]) -> tuple[list[Ques
 
 def check_expiry(zone: Zone) -> list[str]:
     """A warning if the credentials expire soon."""
-    return list(expiry(zone.credentials_expire, datetime.now(UTC).date()))
+    return list(expiry_warnings(zone.credentials_expire, datetime.now(UTC).date()))
 
 
 async def check_servers(zone: Zone, delegated: DelegatedServers, serial: int | None) -> list[str]:
@@ -62,10 +67,10 @@ async def check_servers(zone: Zone, delegated: DelegatedServers, serial: int | N
 
 async def _check_server(zone: Zone, server: ZoneServer, serial: int | None) -> list[str]:
     where = f"name server {server.address} port {server.port}"
-    asker = Asker(server, timeout_s=zone.timeout_s)
+    asker = NameServerClient(server, timeout_s=zone.timeout_s)
     try:
         theirs = await read_serial(asker, absolute_name(zone.apex))
-    except Silent as error:
+    except NameServerSilent as error:
         return [f"{where} does not answer for {zone.apex}: {error}"]
     except TargetError as error:
         return [str(error)]
@@ -76,10 +81,10 @@ async def _check_server(zone: Zone, server: ZoneServer, serial: int | None) -> l
     return []
 
 
-def right_problems(
+def as_zone_problems(
     zone: Zone, problems: Sequence[str], warnings: Sequence[str] = ()
-) -> tuple[RightProblem, ...]:
+) -> tuple[PermissionProblem, ...]:
     """Wraps problem and warning messages as `RightProblem`s."""
-    return tuple(RightProblem(target=zone.name, sentence=item) for item in problems) + tuple(
-        RightProblem(target=zone.name, sentence=item, warning=True) for item in warnings
+    return tuple(PermissionProblem(target=zone.name, sentence=item) for item in problems) + tuple(
+        PermissionProblem(target=zone.name, sentence=item, warning=True) for item in warnings
     )

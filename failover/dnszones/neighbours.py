@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from failover.dnszones.address_hints import HINTS, HTTPS, ServiceBinding, binding_of, hinted
+from failover.dnszones.address_hints import HINTS, HTTPS, ServiceBinding, binding_of, hinted_addresses
 from failover.dnszones.steering.routing_records import endpoint_key
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ZoneName
@@ -49,7 +49,7 @@ class NameFinding(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Around:
+class ZonePolicyContext:
     """The parts of the policy that are needed to judge a zone's other records.
 
     `clusters`: maps an address or host name to its cluster. `names`: the DNS names published in any zone. `applications`: those
@@ -63,7 +63,7 @@ class Around:
     """DNS names whose external-dns runs with `--policy=create-only`, and so reverts nothing."""
 
     @classmethod
-    def of(cls, policy: Policy, zone: ZoneName) -> "Around":
+    def of(cls, policy: Policy, zone: ZoneName) -> "ZonePolicyContext":
         clusters = {
             endpoint_key(value): str(entry.name)
             for entry in policy.fleet.clusters
@@ -86,7 +86,7 @@ class Around:
         return ", ".join(dict.fromkeys(cluster for cluster in found if cluster))
 
 
-def questions(names: Sequence[RecordKey], apex: str) -> tuple[RecordKey, ...]:
+def neighbour_queries(names: Sequence[RecordKey], apex: str) -> tuple[RecordKey, ...]:
     """Returns the names and types to query at a server that cannot list its zone."""
     wanted: list[RecordKey] = [(f"{WILDCARD}{apex}", kind.value) for kind in WIRE_TYPES]
     for name, kind in names:
@@ -98,7 +98,7 @@ def questions(names: Sequence[RecordKey], apex: str) -> tuple[RecordKey, ...]:
 
 
 def findings(
-    names: Sequence[RecordKey], records: RecordValues, around: Around, apex: str
+    names: Sequence[RecordKey], records: RecordValues, around: ZonePolicyContext, apex: str
 ) -> list[NameFinding]:
     """Finds the other records and tools that would hinder or revert a failover of these DNS names."""
     steered = {name for name, kind in names if kind == RecordType.STEERED}
@@ -108,7 +108,7 @@ def findings(
     told = (*marked.values(), *(delegation_of(name, records, apex) for name in plain))
     found = [
         *(NameFinding(sentence, stays=True) for sentence in told if sentence),
-        *_encrypted_marks([name for name in plain if name not in around.create_only], records),
+        *_encrypted_owner_records([name for name in plain if name not in around.create_only], records),
         *_hidden_by_fences(managed, records, around, apex),
     ]
     bindings = _bindings(records)
@@ -117,13 +117,15 @@ def findings(
             found += _other_families(key[0], managed, records, around)
             for owner, kind, text in bindings.get(key[0], ()):
                 if text.startswith(ALIAS):
-                    found.append(_left_behind(f"{owner} {kind}", (text,), around, "remove that record"))
+                    found.append(
+                        _unmoved_record_finding(f"{owner} {kind}", (text,), around, "remove that record")
+                    )
                     continue
                 follows = owner == key[0] and kind == HTTPS and key[0] not in steered
                 binding = binding_of(text, key[0])
-                found += _bound(f"{owner} {kind}", binding, key, managed, around, follows)
+                found += _binding_findings(f"{owner} {kind}", binding, key, managed, around, follows)
         if key[0].startswith(WILDCARD):
-            found += _below(key[0], managed, records, around)
+            found += _wildcard_exceptions(key[0], managed, records, around)
     return list(dict.fromkeys(found))
 
 
@@ -141,7 +143,11 @@ def owner_sentences(
     for (mark, kind), values in sorted(records.items()):
         text = " ".join(values)
         tool = _HERITAGE.search(text)
-        if kind != "TXT" or not (tool or OCTODNS in text) or (name := _marked(mark, held)) not in names:
+        if (
+            kind != "TXT"
+            or not (tool or OCTODNS in text)
+            or (name := _name_owned_by(mark, held)) not in names
+        ):
             continue
         if tool and name in create_only:
             continue
@@ -160,14 +166,14 @@ def owner_sentences(
     return found
 
 
-def _encrypted_marks(names: Collection[str], records: RecordValues) -> Iterator[NameFinding]:
+def _encrypted_owner_records(names: Collection[str], records: RecordValues) -> Iterator[NameFinding]:
     """Finds possible ownership records from `--txt-encrypt-enabled`, which are plain base64. Skips those at the DNS name itself,
     which are usually other services' tokens.
     """
     held = {*names, *(name for name, kind in records if kind != "TXT")}
     for (mark, kind), values in sorted(records.items()):
         opaque = kind == "TXT" and any(map(_ENCRYPTED.fullmatch, values))
-        if opaque and mark not in held and mark[0] != "_" and (name := _marked(mark, held)) in names:
+        if opaque and mark not in held and mark[0] != "_" and (name := _name_owned_by(mark, held)) in names:
             sentence = (
                 f"the owner of {name} is unknown: the TXT record {mark} looks like an encrypted ownership record of "
                 "external-dns, which would undo a failover. If so, exclude the DNS name in external-dns"
@@ -175,7 +181,7 @@ def _encrypted_marks(names: Collection[str], records: RecordValues) -> Iterator[
             yield NameFinding(sentence, stays=False)
 
 
-def _marked(mark: str, held: Collection[str]) -> str:
+def _name_owned_by(mark: str, held: Collection[str]) -> str:
     """The DNS name that an ownership record refers to: its longest suffix that has records, or "".
 
     A prefix that ends with a dot is a separate label: `edns-a.shop.example.` or `_edns.a-shop.example.`. If the first label
@@ -216,12 +222,14 @@ def delegation_of(name: str, records: RecordValues, apex: str) -> str:
 
 
 def _other_families(
-    name: str, managed: Collection[RecordKey], records: RecordValues, around: Around
+    name: str, managed: Collection[RecordKey], records: RecordValues, around: ZonePolicyContext
 ) -> Iterator[NameFinding]:
     for other in ADDRESSES:
         values = records.get((name, other.value), ())
         if values and (name, other.value) not in managed:
-            yield _left_behind(f"{name} {other}", values, around, f"publish {other} records as well")
+            yield _unmoved_record_finding(
+                f"{name} {other}", values, around, f"publish {other} records as well"
+            )
 
 
 def _bindings(records: RecordValues) -> dict[str, list[tuple[str, str, str]]]:
@@ -238,31 +246,31 @@ def _bindings(records: RecordValues) -> dict[str, list[tuple[str, str, str]]]:
     return found
 
 
-def _bound(
+def _binding_findings(
     what: str,
     binding: ServiceBinding,
     key: RecordKey,
     managed: Collection[RecordKey],
-    around: Around,
+    around: ZonePolicyContext,
     follows: bool,
 ) -> Iterator[NameFinding]:
     """What one HTTPS or SVCB record does. `follows`: a change of the addresses changes its hints."""
     name, kind = key
-    hints = {family: hinted(binding.parameters, family) for family in ADDRESSES}
+    hints = {family: hinted_addresses(binding.parameters, family) for family in ADDRESSES}
     if binding.target:
         if binding.target not in around.names:
             values = (binding.target, *(value for found in hints.values() for value in found))
-            yield _left_behind(what, values, around, f"point the record at {name}, or remove it")
+            yield _unmoved_record_finding(what, values, around, f"point the record at {name}, or remove it")
         return
     for family, found in hints.items():
         if not found:
             continue
         if (name, family.value) not in managed:
-            yield _left_behind(
+            yield _unmoved_record_finding(
                 what, found, around, f"remove its {HINTS[family]}, or publish {family} records as well"
             )
         elif not follows:
-            yield _left_behind(what, found, around, f"remove its {HINTS[family]}")
+            yield _unmoved_record_finding(what, found, around, f"remove its {HINTS[family]}")
         elif family.value == kind:
             yield NameFinding(
                 f"{what}: during a failover, its {HINTS[family]} changes together with the {family} record",
@@ -270,7 +278,9 @@ def _bound(
             )
 
 
-def _left_behind(what: str, values: Sequence[str], around: Around, remedy: str) -> NameFinding:
+def _unmoved_record_finding(
+    what: str, values: Sequence[str], around: ZonePolicyContext, remedy: str
+) -> NameFinding:
     where = around.clusters_at(values)
     shown = ", ".join(values[:SHOWN_MAX])
     told = f"{shown} ({where})" if where else shown
@@ -282,8 +292,8 @@ def _left_behind(what: str, values: Sequence[str], around: Around, remedy: str) 
 # -- wildcards -----------------------------------------------------------------------------------------------------------
 
 
-def _below(
-    wildcard: str, managed: Collection[RecordKey], records: RecordValues, around: Around
+def _wildcard_exceptions(
+    wildcard: str, managed: Collection[RecordKey], records: RecordValues, around: ZonePolicyContext
 ) -> Iterator[NameFinding]:
     """Names below a managed wildcard with records of their own: the wildcard does not answer for them."""
     parent = wildcard.removeprefix("*")
@@ -298,7 +308,7 @@ def _below(
 
 
 def _hidden_by_fences(
-    managed: Collection[RecordKey], records: RecordValues, around: Around, apex: str
+    managed: Collection[RecordKey], records: RecordValues, around: ZonePolicyContext, apex: str
 ) -> Iterator[NameFinding]:
     """A fence makes `<application>.<zone>` exist, and a wildcard answers only for names that do not (RFC 4592 section 2.2.2)."""
     wildcard = f"{WILDCARD}{apex}"

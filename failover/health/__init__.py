@@ -4,6 +4,7 @@ Votes, quorum, confirmation, flap damping, warm-up and freeze live here. Clocks,
 do not. Times are the controller's monotonic seconds; only what survives a restart is wall time.
 """
 
+from failover.health.detection_model import describe_detection_quality
 from failover.health.detector import (
     initial_state,
     judge,
@@ -12,7 +13,6 @@ from failover.health.detector import (
     restart_warm_up,
 )
 from failover.health.durable import DurableHealth, durable, restore
-from failover.health.expectation import expected
 from failover.health.intake import Inputs, after_clock_jump
 from failover.health.state import HealthState
 from failover.health.suspicion import suspect_regions
@@ -22,8 +22,8 @@ __all__ = [
     "HealthState",
     "Inputs",
     "after_clock_jump",
+    "describe_detection_quality",
     "durable",
-    "expected",
     "initial_state",
     "judge",
     "lift_freeze",

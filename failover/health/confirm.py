@@ -28,7 +28,9 @@ class Confirmation(Struct, frozen=True):
     dissent_possible: bool
 
 
-def advance(clock: float | None, tally: Tally, judged_mono: float, now_mono: float) -> float | None:
+def advance_confirm_clock(
+    clock: float | None, tally: Tally, judged_mono: float, now_mono: float
+) -> float | None:
     """When the clock started (monotonic seconds), or None while it is stopped. `judged_mono`: the previous judgement."""
     if tally.confirm_floor is None:
         return None
@@ -63,8 +65,8 @@ def confirmation(
             needed_s=needed,
             dissent_possible=dissent_possible,
         )
-    data = _running((data_clock,), now_mono)
-    confirming = _running((data_clock, control_clock), now_mono) if kind is VerdictKind.DOWN else data
+    data = _elapsed_s((data_clock,), now_mono)
+    confirming = _elapsed_s((data_clock, control_clock), now_mono) if kind is VerdictKind.DOWN else data
     return Confirmation(
         confirmed=confirming is not None and confirming >= needed,
         data_confirmed=data is not None and data >= needed,
@@ -74,7 +76,7 @@ def confirmation(
     )
 
 
-def _running(clocks: tuple[float | None, ...], now_mono: float) -> float | None:
+def _elapsed_s(clocks: tuple[float | None, ...], now_mono: float) -> float | None:
     """For how long all of these clocks have run; None while one of them is stopped."""
     began = [clock for clock in clocks if clock is not None]
     if len(began) < len(clocks):

@@ -16,7 +16,7 @@ from msgspec import structs
 from failover.health.quorum import Tally
 from failover.health.series import Series
 from failover.health.state import HealthState, SignalKey
-from failover.health.votes import HIDDEN, Seat
+from failover.health.votes import HIDDEN, VantageVoter
 from failover.model.ids import ClusterName, VantageName
 from failover.model.observation import Outcome, Signal
 from failover.model.timing import Timing
@@ -25,7 +25,7 @@ from failover.model.verdict import SignalState, Vote
 SILENT_INTERVALS = 2
 """A vantage that had an answer within this many intervals does not abstain yet: the controller's inventory may predate the outage."""
 
-ABOUT_READINESS = (Outcome.OK, Outcome.SERVER_ERROR, Outcome.WRONG_ANSWER)
+READINESS_OUTCOMES = (Outcome.OK, Outcome.SERVER_ERROR, Outcome.WRONG_ANSWER)
 
 
 def note_hidden(
@@ -53,7 +53,7 @@ def note_hidden(
             for name, series in asked.items()
             if name not in known
             and read_mono is not None
-            and _tells_nothing(series, read_mono, timing)
+            and _lacks_readiness_answer(series, read_mono, timing)
             and _reaches_the_cluster(state, key, name, now_mono)
         }
         if again or silent:
@@ -66,7 +66,7 @@ def _succeeded(control: Series) -> bool:
     return control.successes > 0 and control.heard_mono <= control.measured_mono
 
 
-def _tells_nothing(control: Series, read_mono: float, timing: Timing) -> bool:
+def _lacks_readiness_answer(control: Series, read_mono: float, timing: Timing) -> bool:
     """Whether the vantage got no readiness answer, both before and after the controller read the API server."""
     if control.heard_mono - timing.timeout_s < read_mono:
         return False
@@ -74,7 +74,7 @@ def _tells_nothing(control: Series, read_mono: float, timing: Timing) -> bool:
         control.latest is None or control.heard_mono > control.measured_mono
     ):  # 401, 403, a name that does not resolve
         return read_mono - control.measured_mono >= SILENT_INTERVALS * timing.interval_s
-    if control.latest.outcome in ABOUT_READINESS or control.down_since is None:
+    if control.latest.outcome in READINESS_OUTCOMES or control.down_since is None:
         return False
     return control.down_since <= read_mono
 
@@ -94,12 +94,14 @@ def _votes_again(control: Series, now_mono: float, timing: Timing) -> bool:
     """Whether the vantage gets enough readiness answers to vote again."""
     return (
         control.latest is not None
-        and control.latest.outcome in ABOUT_READINESS
+        and control.latest.outcome in READINESS_OUTCOMES
         and control.vote(now_mono, timing) is not Vote.UNKNOWN
     )
 
 
-def without_hidden(seats: tuple[Seat, ...], hidden: Collection[VantageName]) -> tuple[Seat, ...]:
+def without_hidden(
+    seats: tuple[VantageVoter, ...], hidden: Collection[VantageName]
+) -> tuple[VantageVoter, ...]:
     """Returns the voters for a control plane, with the `hidden` vantages marked as abstaining."""
     return tuple(
         replace(seat, abstains=HIDDEN) if seat.vantage in hidden and not seat.abstains else seat
@@ -107,7 +109,7 @@ def without_hidden(seats: tuple[Seat, ...], hidden: Collection[VantageName]) -> 
     )
 
 
-def with_reading(counted: Tally, seats: tuple[Seat, ...], read_until: float) -> Tally:
+def with_controller_read(counted: Tally, seats: tuple[VantageVoter, ...], read_until: float) -> Tally:
     """Returns the tally with an "up" vote for each hidden vantage, because the controller has read the API server. Valid until
     `read_until`.
     """

@@ -10,27 +10,32 @@ The n-th hold-down lasts `min(base * 2^(n-1), max)`; n falls by one per quiet da
 
 from dataclasses import replace
 
-from failover.health.state import History
-from failover.model.time import doubling_s
+from failover.health.state import VerdictHistory
+from failover.model.time import exponential_backoff_s
 from failover.model.timing import Timing
 from failover.model.verdict import VerdictKind
 
-FORGIVEN_AFTER_S = 86_400.0
+ESCALATION_DECAY_S = 86_400.0
 UNSEEN, UNSEEN_MAX_S = (VerdictKind.UNKNOWN, VerdictKind.CONTROL_PLANE_UNKNOWN), 180.0
-AGAIN_AFTER_S = 30.0
+HOLD_RENEWAL_S = 30.0
 """A hold-down of a cluster that still fails starts again this often, so that its end does not change with each judgement."""
 
 
 def note_verdict(
-    history: History | None, kind: VerdictKind, timing: Timing, now_mono: float, *, failing: bool = False
-) -> History:
+    history: VerdictHistory | None,
+    kind: VerdictKind,
+    timing: Timing,
+    now_mono: float,
+    *,
+    failing: bool = False,
+) -> VerdictHistory:
     """Adds the current verdict to the history. Begins a hold-down after too many changes within the policy's window.
 
     `failing`: some vantage's latest probe of it has failed.
     """
     serving = _serving(kind)
     if history is None:
-        return History(kind=kind, since_mono=now_mono, serving=serving)
+        return VerdictHistory(kind=kind, since_mono=now_mono, serving=serving)
     if kind is not history.kind or history.healthy is not None:
         history = _with_kind(history, kind, now_mono, failing=failing)
     if serving is None or serving is history.serving:
@@ -40,10 +45,12 @@ def note_verdict(
     oldest = now_mono - timing.hold_down_window_s
     turns = (*(turn for turn in history.turns if turn >= oldest), now_mono)
     history = replace(history, serving=serving, turns=turns)
-    return _hold(history, timing, now_mono) if len(turns) >= timing.hold_down_changes else history
+    return _start_hold_down(history, timing, now_mono) if len(turns) >= timing.hold_down_changes else history
 
 
-def _with_kind(history: History, kind: VerdictKind, now_mono: float, *, failing: bool) -> History:
+def _with_kind(
+    history: VerdictHistory, kind: VerdictKind, now_mono: float, *, failing: bool
+) -> VerdictHistory:
     """A short time without a verdict, as during a restart of the controllers, does not begin the wait for `stable` anew."""
     since_mono = history.since_mono if kind is history.kind else now_mono
     healthy = history.healthy or (
@@ -56,33 +63,33 @@ def _with_kind(history: History, kind: VerdictKind, now_mono: float, *, failing:
     return replace(history, kind=kind, since_mono=since_mono, healthy=healthy if kind in UNSEEN else None)
 
 
-def hold_down(history: History, timing: Timing, now_mono: float) -> History:
+def hold_down(history: VerdictHistory, timing: Timing, now_mono: float) -> VerdictHistory:
     """Holds down a cluster that fails intermittently. After each relapse the hold-down is twice as long."""
     if (
-        held(history, now_mono)
+        is_held_down(history, now_mono)
         and history.last_hold is not None
-        and now_mono - history.last_hold < AGAIN_AFTER_S
+        and now_mono - history.last_hold < HOLD_RENEWAL_S
     ):
         return history
-    return _hold(history, timing, now_mono)
+    return _start_hold_down(history, timing, now_mono)
 
 
-def held(history: History, now_mono: float) -> bool:
+def is_held_down(history: VerdictHistory, now_mono: float) -> bool:
     """Is the subject held down now?"""
     return history.hold_until is not None and now_mono < history.hold_until
 
 
-def release(history: History) -> History:
+def release(history: VerdictHistory) -> VerdictHistory:
     """Ends the hold-down on an operator's `ack` and forgets past changes. The next hold-down is still longer."""
     return replace(history, hold_until=None, turns=(), acknowledged=True)
 
 
-def _hold(history: History, timing: Timing, now_mono: float) -> History:
+def _start_hold_down(history: VerdictHistory, timing: Timing, now_mono: float) -> VerdictHistory:
     escalations = history.escalations
-    if not held(history, now_mono):
+    if not is_held_down(history, now_mono):
         quiet_s = now_mono - history.last_hold if history.last_hold is not None else 0.0
-        escalations = max(0, escalations - max(0, int(quiet_s // FORGIVEN_AFTER_S))) + 1
-    seconds = doubling_s(escalations, timing.hold_down_base_s, timing.hold_down_max_s)
+        escalations = max(0, escalations - max(0, int(quiet_s // ESCALATION_DECAY_S))) + 1
+    seconds = exponential_backoff_s(escalations, timing.hold_down_base_s, timing.hold_down_max_s)
     until = now_mono + seconds
     return replace(
         history,

@@ -7,27 +7,27 @@ from msgspec import Struct, structs
 
 from failover.health import warmup
 from failover.health.alerts import raise_alerts
-from failover.health.confirm import advance, confirmation
-from failover.health.control_plane import note_hidden, with_reading, without_hidden
-from failover.health.damping import held, hold_down, note_verdict, release
+from failover.health.confirm import advance_confirm_clock, confirmation
+from failover.health.control_plane import note_hidden, with_controller_read, without_hidden
+from failover.health.damping import hold_down, is_held_down, note_verdict, release
 from failover.health.freezing import update_freeze
-from failover.health.intake import Inputs, adopt, keep_time, note_reports, take_in
+from failover.health.intake import Inputs, add_observations, adopt_policy, detect_jump_or_stall, note_reports
 from failover.health.intermittent import update_intermittent
 from failover.health.quorum import Tally, tally
-from failover.health.sentences import sentence_for
+from failover.health.sentences import describe_verdict
 from failover.health.series import NEVER
 from failover.health.state import (
+    CachedVerdict,
     HealthState,
-    History,
-    Judged,
     JudgedCluster,
     SignalKey,
     SubjectLayout,
+    VerdictHistory,
     origin_of,
 )
-from failover.health.table import application_verdict_of, verdict_of
-from failover.health.votes import Seat, seats_for
-from failover.model.endpoints import has_endpoint, no_endpoint
+from failover.health.verdict_table import application_verdict_of, verdict_of
+from failover.health.votes import VantageVoter, voters_for
+from failover.model.endpoints import has_endpoint, no_endpoint_warning
 from failover.model.ids import ClusterName, Subject, VantageName
 from failover.model.observation import Signal
 from failover.model.time import Now
@@ -72,10 +72,10 @@ def judge(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, Ju
     """Adds the new observations, judges every subject, and reports what stops automation."""
     policy = inputs.policy
     voters = (state.suspects, state.cordoned)
-    state = keep_time(state, policy, now)
-    state = adopt(state, inputs, now)
+    state = detect_jump_or_stall(state, policy, now)
+    state = adopt_policy(state, inputs, now)
     state = note_reports(state, inputs.reports)
-    state, touched = take_in(state, inputs, now)
+    state, touched = add_observations(state, inputs, now)
     if state.cordoned != inputs.cordoned or state.heartbeats is not inputs.heartbeats:
         state = structs.replace(state, cordoned=inputs.cordoned, heartbeats=inputs.heartbeats)
     if voters != (state.suspects, state.cordoned):
@@ -94,14 +94,14 @@ def judge(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, Ju
         freeze=state.freeze,
         warm_up=warmup.describe(state, policy, now),
         suspect_vantages=tuple([item.name for item in policy.fleet.vantages if item.name in state.suspects]),
-        silent_vantages=_silent(state, now),
+        silent_vantages=_silent_vantages(state, now),
         intermittent=state.intermittent,
     )
     state, alerts = raise_alerts(state, judgement, policy, now)
     return state, replace(judgement, alerts=alerts) if alerts else judgement
 
 
-class _Round(Struct, frozen=True, kw_only=True):
+class _JudgementRound(Struct, frozen=True, kw_only=True):
     """The constants of one judgement. `touched`: signals with new observations. `intermittent`: clusters found to fail again and
     again. `readings`: when the controller last read each cluster.
     """
@@ -113,7 +113,7 @@ class _Round(Struct, frozen=True, kw_only=True):
     intermittent: frozenset[ClusterName]
     readings: Mapping[ClusterName, float]
 
-    def control(self, watched: JudgedCluster, seats: tuple[Seat, ...], before: Tally | None) -> Tally:
+    def control(self, watched: JudgedCluster, seats: tuple[VantageVoter, ...], before: Tally | None) -> Tally:
         """Counts the votes on a control plane. The controller's own inventory replaces the votes of vantages that cannot probe the
         API server.
         """
@@ -127,13 +127,15 @@ class _Round(Struct, frozen=True, kw_only=True):
             return before
         seats = without_hidden(seats, hidden)
         counted = self.tally(key, Signal.CONTROL_PLANE, seats, None)
-        return with_reading(counted, seats, read_until) if read else counted
+        return with_controller_read(counted, seats, read_until) if read else counted
 
     def still_counts(self, key: SignalKey, before: Tally) -> bool:
         """Is a count still valid: no new observations, and none that became too old?"""
         return key not in self.touched and self.now.mono < before.fresh_until
 
-    def tally(self, key: SignalKey, signal: Signal, seats: tuple[Seat, ...], before: Tally | None) -> Tally:
+    def tally(
+        self, key: SignalKey, signal: Signal, seats: tuple[VantageVoter, ...], before: Tally | None
+    ) -> Tally:
         """Counts a signal, or returns the previous count if it is still valid."""
         if before is not None and self.still_counts(key, before):
             return before
@@ -150,14 +152,16 @@ class _Round(Struct, frozen=True, kw_only=True):
 
     def clock(self, key: SignalKey, counted: Tally, confirm_clocks: dict[SignalKey, float]) -> float | None:
         """Advances the confirm clock of a signal, and enters it into `confirm_clocks`."""
-        clock = advance(self.state.confirm_clocks.get(key), counted, self.state.judged_mono, self.now.mono)
+        clock = advance_confirm_clock(
+            self.state.confirm_clocks.get(key), counted, self.state.judged_mono, self.now.mono
+        )
         if clock is None:
             confirm_clocks.pop(key, None)
         else:
             confirm_clocks[key] = clock
         return clock
 
-    def still_valid(self, last: Judged, key: SignalKey, control: Tally) -> bool:
+    def still_valid(self, last: CachedVerdict, key: SignalKey, control: Tally) -> bool:
         """Is the previous verdict still valid: no new observations, and none that became too old?"""
         return last.control is control and self.now.mono < last.valid_until and key not in self.touched
 
@@ -174,14 +178,14 @@ def _judge_all(
     layout = state.layout
     assert layout is not None
     intermittent = frozenset(item.cluster for item in state.intermittent)
-    round_ = _Round(
+    round_ = _JudgementRound(
         state=state, layout=layout, touched=touched, now=now, intermittent=intermittent, readings=readings
     )
-    judged: dict[Subject, Judged] = {}
-    histories = {key: item for key, item in state.histories.items() if held(item, now.mono)}
+    judged: dict[Subject, CachedVerdict] = {}
+    histories = {key: item for key, item in state.histories.items() if is_held_down(item, now.mono)}
     confirm_clocks = dict(state.confirm_clocks)
     seats = state.seats or {
-        region: seats_for(layout.policy.fleet, region, state.suspects, state.cordoned)
+        region: voters_for(layout.policy.fleet, region, state.suspects, state.cordoned)
         for region in dict.fromkeys(watched.region for watched in layout.clusters)
     }
     for watched in layout.clusters:
@@ -199,11 +203,11 @@ def _judge_all(
 
 
 def _judge_cluster(
-    round_: _Round,
+    round_: _JudgementRound,
     watched: JudgedCluster,
-    seats: tuple[Seat, ...],
-    judged: dict[Subject, Judged],
-    histories: dict[Subject, History],
+    seats: tuple[VantageVoter, ...],
+    judged: dict[Subject, CachedVerdict],
+    histories: dict[Subject, VerdictHistory],
     confirm_clocks: dict[SignalKey, float],
 ) -> None:
     """Judges all subjects of one cluster. They share its control plane, which is counted once."""
@@ -219,7 +223,7 @@ def _judge_cluster(
             continue
         data = round_.tally(data_key, Signal.DATA_PLANE, seats, last.data if last else None)
         data_clock = round_.clock(data_key, data, confirm_clocks)
-        kind = _kind(round_, subject, before, data, control)
+        kind = _verdict_kind(round_, subject, before, data, control)
         failing = kind is not VerdictKind.HEALTHY and (_has_failed(data) or control.first_failure is not None)
         history = note_verdict(before, kind, timing, now_mono, failing=failing)
         if (
@@ -230,7 +234,7 @@ def _judge_cluster(
             history = hold_down(history, timing, now_mono)
         histories[subject] = history
         verdict = _verdict(round_, subject, kind, history, data, control, (data_clock, control_clock))
-        judged[subject] = Judged(
+        judged[subject] = CachedVerdict(
             verdict=verdict,
             data=data,
             control=control,
@@ -242,10 +246,10 @@ def _has_failed(data: Tally) -> bool:
     return any(one.series is not None and one.series.first_failure is not None for one in data.sights)
 
 
-def _kind(
-    round_: _Round, subject: Subject, before: History | None, data: Tally, control: Tally
+def _verdict_kind(
+    round_: _JudgementRound, subject: Subject, before: VerdictHistory | None, data: Tally, control: Tally
 ) -> VerdictKind:
-    breached = _breached(round_, before, data)
+    breached = _objective_breached(round_, before, data)
     if subject.application is not None:
         return application_verdict_of(data.view.state, control.view.state, slo_breached=breached)
     return verdict_of(
@@ -256,7 +260,7 @@ def _kind(
     )
 
 
-def _breached(round_: _Round, before: History | None, data: Tally) -> bool:
+def _objective_breached(round_: _JudgementRound, before: VerdictHistory | None, data: Tally) -> bool:
     """Did too many probes miss the objective? A DEGRADED subject must come well below the limit to recover."""
     if not data.lingering_percent and not data.missed_percent:
         return False
@@ -267,10 +271,10 @@ def _breached(round_: _Round, before: History | None, data: Tally) -> bool:
 
 
 def _verdict(
-    round_: _Round,
+    round_: _JudgementRound,
     subject: Subject,
     kind: VerdictKind,
-    history: History,
+    history: VerdictHistory,
     data: Tally,
     control: Tally,
     confirm_clocks: tuple[float | None, float | None],
@@ -285,15 +289,15 @@ def _verdict(
         timing=fleet.timing,
         now_mono=now.mono,
     )
-    hold = history.hold_until if held(history, now.mono) else None
+    hold = history.hold_until if is_held_down(history, now.mono) else None
     missed = data.lingering_percent if kind is VerdictKind.DEGRADED else data.missed_percent
     return Verdict(
         subject=subject,
         kind=kind,
         since=state.wall(history.since_mono),
-        sentence=no_endpoint(subject.cluster)
+        sentence=no_endpoint_warning(subject.cluster)
         if kind is VerdictKind.UNKNOWN and not has_endpoint(fleet, subject.cluster)
-        else sentence_for(subject, kind, data, control, proof, now.mono),
+        else describe_verdict(subject, kind, data, control, proof, now.mono),
         data=data.view,
         control=control.view,
         confirmed=proof.confirmed,
@@ -310,7 +314,9 @@ def _verdict(
     )
 
 
-def _valid_until(round_: _Round, verdict: Verdict, history: History, data: Tally, control: Tally) -> float:
+def _valid_until(
+    round_: _JudgementRound, verdict: Verdict, history: VerdictHistory, data: Tally, control: Tally
+) -> float:
     """Until when the verdict stays the same without new observations. An outage is judged every time."""
     if verdict.kind.no_longer_serves:
         return round_.now.mono
@@ -320,7 +326,7 @@ def _valid_until(round_: _Round, verdict: Verdict, history: History, data: Tally
     return until
 
 
-def _silent(state: HealthState, now: Now) -> tuple[VantageName, ...]:
+def _silent_vantages(state: HealthState, now: Now) -> tuple[VantageName, ...]:
     layout = state.layout
     assert layout is not None
     limit = layout.policy.fleet.timing.evidence_max_age_s

@@ -9,9 +9,9 @@ from datetime import datetime
 
 from msgspec import structs
 
-from failover.health.damping import held
+from failover.health.damping import is_held_down
 from failover.health.detector import initial_state
-from failover.health.state import HealthState, History
+from failover.health.state import HealthState, VerdictHistory
 from failover.model.codec import later
 from failover.model.ids import ClusterName, RegionName, Subject, VantageName
 from failover.model.time import Now
@@ -79,7 +79,7 @@ def durable(state: HealthState, now: Now, *, boot_id: str = "") -> DurableHealth
                 since=now.wall_of(history.since_mono),
                 serving=history.serving,
                 turns=tuple(now.wall_of(turn) for turn in history.turns),
-                hold_left_s=_left(history, now),
+                hold_left_s=_hold_down_left_s(history, now),
                 escalations=history.escalations,
                 last_hold=None if history.last_hold is None else now.wall_of(history.last_hold),
                 healthy=tuple(map(now.wall_of, history.healthy or ())),
@@ -94,7 +94,9 @@ def restore(saved: DurableHealth, now: Now, *, boot_id: str = "") -> HealthState
     away_s = max(0.0, (now.wall - saved.saved_at).total_seconds())
     if boot_id and boot_id == saved.boot_id:
         away_s = max(0.0, now.mono - saved.saved_mono)
-    histories = {item.subject: _history(item, saved.saved_at, away_s, now) for item in saved.histories}
+    histories = {
+        item.subject: _restore_history(item, saved.saved_at, away_s, now) for item in saved.histories
+    }
     hidden = {item.cluster: frozenset(item.vantages) for item in saved.hidden}
     return structs.replace(
         initial_state(now),
@@ -105,19 +107,19 @@ def restore(saved: DurableHealth, now: Now, *, boot_id: str = "") -> HealthState
     )
 
 
-def _left(history: History, now: Now) -> float:
-    if history.hold_until is None or not held(history, now.mono):
+def _hold_down_left_s(history: VerdictHistory, now: Now) -> float:
+    if history.hold_until is None or not is_held_down(history, now.mono):
         return 0.0
     return history.hold_until - now.mono
 
 
-def _history(item: DurableHistory, saved_at: datetime, away_s: float, now: Now) -> History:
+def _restore_history(item: DurableHistory, saved_at: datetime, away_s: float, now: Now) -> VerdictHistory:
     def mono(wall: datetime) -> float:
         return now.mono - away_s - (saved_at - wall).total_seconds()
 
     left_s = max(0.0, item.hold_left_s - away_s)
     healthy = item.healthy or ((item.since, saved_at) if item.verdict is VerdictKind.HEALTHY else ())
-    return History(
+    return VerdictHistory(
         healthy=(mono(healthy[0]), mono(healthy[-1])) if healthy else None,
         kind=item.verdict,
         since_mono=mono(item.since),

@@ -27,7 +27,7 @@ class WrongRegion:
     began: tuple[float, ...]
 
 
-def wrong_regions(
+def failing_regions(
     judgement: Judgement, policy: Policy, up_votes: Mapping[ClusterName, int]
 ) -> dict[RegionName, WrongRegion]:
     """The regions that appear to be failing, each with the reason. A region counts once, however many of its clusters fail.
@@ -43,18 +43,18 @@ def wrong_regions(
         if region is None or verdict.subject.application is not None:
             continue
         if verdict.kind.no_longer_serves:
-            found[region] = _with(found.get(region), verdict, f"{cluster} is {verdict.kind}")
+            found[region] = _add_failing_cluster(found.get(region), verdict, f"{cluster} is {verdict.kind}")
             if verdict.confirmed:
                 victims.setdefault(region, []).append(verdict)
         elif verdict.kind is VerdictKind.UNKNOWN and not up_votes.get(cluster) and _seen_to_fail(verdict):
             reason = f"probes of {cluster} fail, but too few vantages report for a verdict"
-            found[region] = _with(found.get(region), verdict, reason)
+            found[region] = _add_failing_cluster(found.get(region), verdict, reason)
     suspects = _suspects(judgement, policy, victims) if victims else {}
     for verdict in judgement.verdicts if suspects else ():
         region = region_of.get(verdict.subject.cluster)
         if region in suspects and verdict.subject.application is None and _seen_to_fail(verdict):
             reason = f"no successful probe since {suspects[region]} failed"
-            found[region] = _with(found.get(region), verdict, reason)
+            found[region] = _add_failing_cluster(found.get(region), verdict, reason)
     return found
 
 
@@ -62,7 +62,7 @@ def _seen_to_fail(verdict: Verdict) -> bool:
     return verdict.first_failure_mono is not None
 
 
-def _with(region: WrongRegion | None, verdict: Verdict, reason: str) -> WrongRegion:
+def _add_failing_cluster(region: WrongRegion | None, verdict: Verdict, reason: str) -> WrongRegion:
     """The region with one more failing cluster. Keeps the first reason."""
     first = () if verdict.first_failure_mono is None else (verdict.first_failure_mono,)
     if region is None:
@@ -95,17 +95,17 @@ def failed_at_once(wrong: Mapping[RegionName, WrongRegion], apart_s: float) -> f
     return most | undated
 
 
-def note_returned(
+def note_recovered_regions(
     state: HealthState, judgement: Judgement, policy: Policy, moved_away: Collection[RegionName]
 ) -> HealthState:
     """Notes which of the regions that were moved away from have been healthy since: they count again when they fail."""
     if state.returned == frozenset(moved_away):
         return state
-    returned = frozenset(moved_away) & (state.returned | _healthy(judgement, policy))
+    returned = frozenset(moved_away) & (state.returned | _healthy_regions(judgement, policy))
     return state if returned == state.returned else structs.replace(state, returned=returned)
 
 
-def _healthy(judgement: Judgement, policy: Policy) -> frozenset[RegionName]:
+def _healthy_regions(judgement: Judgement, policy: Policy) -> frozenset[RegionName]:
     """Regions of which every cluster serves and is not held down."""
     region_of = policy.fleet.region_of
     clusters: Iterable[Verdict] = [item for item in judgement.verdicts if item.subject.application is None]
@@ -117,7 +117,7 @@ def _healthy(judgement: Judgement, policy: Policy) -> frozenset[RegionName]:
     return frozenset(policy.fleet.regions()) - lost
 
 
-def _recovering(
+def _recovering_regions(
     state: HealthState, judgement: Judgement, policy: Policy, up_votes: Mapping[ClusterName, int], now: Now
 ) -> dict[RegionName, WrongRegion]:
     """The regions of the freeze that answer again, but not yet long enough for an "up" vote."""
@@ -147,13 +147,15 @@ def update_freeze(
     Only regions that began to fail at once start a freeze. During a freeze, every region that appears to be failing counts.
     `moved_away`: regions that runs have moved away from; they count only if they have been healthy since.
     """
-    state = note_returned(state, judgement, policy, moved_away)
+    state = note_recovered_regions(state, judgement, policy, moved_away)
     if state.warm_cause is not None:
         return state if state.calm_since_mono is None else structs.replace(state, calm_since_mono=None)
     if state.freeze is None and all(verdict.kind.serves for verdict in judgement.verdicts):
         return state
     known = frozenset(moved_away) - state.returned
-    found = _recovering(state, judgement, policy, up_votes, now) | wrong_regions(judgement, policy, up_votes)
+    found = _recovering_regions(state, judgement, policy, up_votes, now) | failing_regions(
+        judgement, policy, up_votes
+    )
     wrong = {region: item for region, item in found.items() if region not in known}
     at_once = frozenset(wrong)
     limit = policy.correlated_limit

@@ -10,8 +10,15 @@ from dataclasses import dataclass, field, replace
 from msgspec import structs
 
 from failover.health import warmup
-from failover.health.series import NEVER, Series, extend, forgive
-from failover.health.state import Boots, HealthState, JudgedCluster, SignalKey, SubjectLayout, origin_of
+from failover.health.series import NEVER, Series, discard_failures, extend
+from failover.health.state import (
+    HealthState,
+    JudgedCluster,
+    SignalKey,
+    SubjectLayout,
+    VantageBoots,
+    origin_of,
+)
 from failover.model.ids import ClusterName, RegionName, Subject, VantageName
 from failover.model.observation import Observation, Received, Signal, VantageReport
 from failover.model.policy import ClusterEntry, Policy
@@ -42,7 +49,7 @@ class Inputs:
     moved_away: frozenset[RegionName] = frozenset()
 
 
-def keep_time(state: HealthState, policy: Policy, now: Now) -> HealthState:
+def detect_jump_or_stall(state: HealthState, policy: Policy, now: Now) -> HealthState:
     """Notices a jump of the wall clock and a pause of this process. Both begin a new warm-up.
 
     After a long pause all votes are stale through our own fault; without the warm-up the fleet would look down (I5, I6).
@@ -61,10 +68,10 @@ def after_clock_jump(judgement: Judgement, state: HealthState, policy: Policy, n
     """Returns the judgement marked as warming up, if the wall clock has jumped since the judgement was made."""
     if abs((origin_of(now) - state.origin).total_seconds()) <= CLOCK_JUMP_S:
         return judgement
-    return replace(judgement, warm_up=warmup.describe(keep_time(state, policy, now), policy, now))
+    return replace(judgement, warm_up=warmup.describe(detect_jump_or_stall(state, policy, now), policy, now))
 
 
-def adopt(state: HealthState, inputs: Inputs, now: Now) -> HealthState:
+def adopt_policy(state: HealthState, inputs: Inputs, now: Now) -> HealthState:
     """Adopts a changed policy and drops the series of removed vantages and changed probes.
 
     A new or differently probed cluster has no data yet. A warm-up keeps that from looking like an outage.
@@ -132,13 +139,17 @@ def note_reports(state: HealthState, reports: Iterable[VantageReport]) -> Health
     series = state.series
     if turned:
         series = {
-            key: {name: forgive(item) if name in turned else item for name, item in by_vantage.items()}
+            key: {
+                name: discard_failures(item) if name in turned else item for name, item in by_vantage.items()
+            }
             for key, by_vantage in series.items()
         }
     return structs.replace(state, suspects=suspects, series=series)
 
 
-def take_in(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, frozenset[SignalKey]]:
+def add_observations(
+    state: HealthState, inputs: Inputs, now: Now
+) -> tuple[HealthState, frozenset[SignalKey]]:
     """Adds all observations that count; returns the state and the signals that changed."""
     if not inputs.received or state.layout is None:
         return state, frozenset()
@@ -152,7 +163,7 @@ def take_in(state: HealthState, inputs: Inputs, now: Now) -> tuple[HealthState, 
             continue
         measured = min(received.measured_mono, received.received_mono, now.mono)
         before = boots.get(name)
-        after = boots[name] = _boot(before, observation, measured)
+        after = boots[name] = _track_boot(before, observation, measured)
         if after.current != observation.boot_id:
             continue
         if after is not before:
@@ -184,11 +195,11 @@ def _layout(inputs: Inputs) -> SubjectLayout:
         policy=inputs.policy,
         definitions=inputs.definitions,
         vantages=frozenset(vantage.name for vantage in inputs.policy.fleet.vantages),
-        clusters=tuple(_watched(entry, inputs.policy, own) for entry in inputs.policy.fleet.clusters),
+        clusters=tuple(_judged_cluster(entry, inputs.policy, own) for entry in inputs.policy.fleet.clusters),
     )
 
 
-def _watched(entry: ClusterEntry, policy: Policy, own: set[tuple[str, str]]) -> JudgedCluster:
+def _judged_cluster(entry: ClusterEntry, policy: Policy, own: set[tuple[str, str]]) -> JudgedCluster:
     applications = [item.name for item in policy.applications if (entry.name, item.name) in own]
     subjects = (
         Subject(cluster=entry.name),
@@ -220,7 +231,7 @@ def _in_order(received: tuple[Received, ...]) -> list[Received]:
     return sorted(finite, key=place)
 
 
-def _boot(boots: Boots | None, observation: Observation, measured_mono: float) -> Boots:
+def _track_boot(boots: VantageBoots | None, observation: Observation, measured_mono: float) -> VantageBoots:
     """Tracks a vantage's current boot (process start): the boot with the newest measurement.
 
     An earlier boot becomes current again if its sequence keeps rising. The later boot was then a second process, or forged, and
@@ -228,20 +239,24 @@ def _boot(boots: Boots | None, observation: Observation, measured_mono: float) -
     """
     boot_id, sequence = observation.boot_id, observation.sequence
     if boots is None:
-        return Boots(current=boot_id, sequence=sequence, newest_mono=measured_mono, earlier={})
+        return VantageBoots(current=boot_id, sequence=sequence, newest_mono=measured_mono, earlier={})
     if boot_id == boots.current:
         if sequence <= boots.sequence:
             return boots
         newest_mono = max(boots.newest_mono, measured_mono)
-        return Boots(current=boot_id, sequence=sequence, newest_mono=newest_mono, earlier=boots.earlier)
+        return VantageBoots(
+            current=boot_id, sequence=sequence, newest_mono=newest_mono, earlier=boots.earlier
+        )
     if sequence <= boots.earlier.get(boot_id, -1):
         return boots
     earlier = {name: last for name, last in boots.earlier.items() if name != boot_id}
     if measured_mono <= boots.newest_mono:
-        return structs.replace(boots, earlier=_latest({**earlier, boot_id: sequence}))
+        return structs.replace(boots, earlier=_most_recent_boots({**earlier, boot_id: sequence}))
     earlier[boots.current] = boots.sequence
-    return Boots(current=boot_id, sequence=sequence, newest_mono=measured_mono, earlier=_latest(earlier))
+    return VantageBoots(
+        current=boot_id, sequence=sequence, newest_mono=measured_mono, earlier=_most_recent_boots(earlier)
+    )
 
 
-def _latest(earlier: dict[str, int]) -> dict[str, int]:
+def _most_recent_boots(earlier: dict[str, int]) -> dict[str, int]:
     return dict(list(earlier.items())[-BOOTS_REMEMBERED:])

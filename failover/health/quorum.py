@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 
 from failover.health.series import NEVER, Series
-from failover.health.votes import Seat, vote_of
+from failover.health.votes import VantageVoter, vote_of
 from failover.model.ids import VantageName
 from failover.model.observation import Outcome, Signal
 from failover.model.timing import Timing
@@ -26,7 +26,7 @@ SAMPLES_MIN = 12
 """With fewer probes an error share means nothing."""
 
 
-class Sight(Struct, frozen=True):
+class VantageSignalView(Struct, frozen=True):
     """What one vantage sees of a signal; cached until its series changes or `until` is reached.
 
     `counts`: its probes may be counted at all. `fresh`: its latest probe is recent. `failing`: that probe is a failure that counts.
@@ -34,7 +34,7 @@ class Sight(Struct, frozen=True):
     of the current streak, too few for a "down" vote.
     """
 
-    seat: Seat
+    seat: VantageVoter
     series: Series | None
     view: VoteView
     counts: bool
@@ -69,13 +69,13 @@ class Tally(Struct, frozen=True):
     fresh_until: float
     missed_percent: float
     lingering_percent: float
-    sights: tuple[Sight, ...]
+    sights: tuple[VantageSignalView, ...]
     read: bool = False
 
 
 def tally(
     signal: Signal,
-    seats: Sequence[Seat],
+    seats: Sequence[VantageVoter],
     series: Mapping[VantageName, Series],
     *,
     quorum: int,
@@ -85,18 +85,18 @@ def tally(
 ) -> Tally:
     """Counts one signal of one subject over all configured vantages. `before`: the previous count over the same seats."""
     up, down, unknown = Vote.UP, Vote.DOWN, Vote.UNKNOWN
-    known: Sequence[Sight | None] = before.sights if before is not None else (None,) * len(seats)
-    sights: list[Sight] = []
-    outside: list[Sight] = []
-    downs: list[Sight] = []
-    failing: list[Sight] = []
+    known: Sequence[VantageSignalView | None] = before.sights if before is not None else (None,) * len(seats)
+    sights: list[VantageSignalView] = []
+    outside: list[VantageSignalView] = []
+    downs: list[VantageSignalView] = []
+    failing: list[VantageSignalView] = []
     views: list[VoteView] = []
     ups = outside_ups = voting_outside = missed = 0
     last_success, fresh_until = NEVER, FOREVER
     for seat, last in zip(seats, known, strict=True):
         found = series.get(seat.vantage)
         if last is None or last.series is not found or now_mono >= last.until:
-            last = _sight(signal, seat, found, timing, now_mono)
+            last = _vantage_view(signal, seat, found, timing, now_mono)
         sight = last
         sights.append(sight)
         views.append(sight.view)
@@ -121,11 +121,11 @@ def tally(
     state = state_of(len(downs), ups, outside_ups, quorum)
     # Failures without a success between them may be a starting outage. One success in between makes them an error share.
     missed_percent = _missed_percent(sights) if missed else 0.0
-    witnesses = sum(map(_missed, sights)) if missed_percent else 0
+    witnesses = sum(map(_has_missed_probes, sights)) if missed_percent else 0
     first_failure = _first_failure(failing, last_success) if failing else None
     return Tally(
         view=SignalView(signal=signal, state=state, votes=tuple(views), quorum=quorum, configured=len(seats)),
-        confirm_floor=_confirm_floor(failing, downs, outside, state, quorum, timing),
+        confirm_floor=_earliest_confirm_start(failing, downs, outside, state, quorum, timing),
         first_failure=first_failure,
         first_failure_took_s=_time_to_fail_s(failing, first_failure) if failing else 0.0,
         last_success=None if last_success == NEVER else last_success,
@@ -150,12 +150,14 @@ def state_of(downs: int, ups: int, outside_ups: int, quorum: int) -> SignalState
     return SignalState.UNKNOWN
 
 
-def _sight(signal: Signal, seat: Seat, found: Series | None, timing: Timing, now_mono: float) -> Sight:
+def _vantage_view(
+    signal: Signal, seat: VantageVoter, found: Series | None, timing: Timing, now_mono: float
+) -> VantageSignalView:
     view = vote_of(seat, found, signal, now_mono, timing)
     data_plane = signal is Signal.DATA_PLANE
     inside = data_plane and not seat.outside
     if found is None or found.latest is None or seat.cordoned or inside:
-        return Sight(seat=seat, series=found, view=view, counts=False, fresh=False, until=FOREVER)
+        return VantageSignalView(seat=seat, series=found, view=view, counts=False, fresh=False, until=FOREVER)
     limit = timing.evidence_max_age_s
     fresh = now_mono - found.measured_mono <= limit
     ends = [found.measured_mono + limit, found.heard_mono + limit]
@@ -175,7 +177,7 @@ def _sight(signal: Signal, seat: Seat, found: Series | None, timing: Timing, now
     for end in ends:
         if now_mono <= end < until:
             until = end
-    return Sight(
+    return VantageSignalView(
         seat=seat,
         series=found,
         view=view,
@@ -189,8 +191,12 @@ def _sight(signal: Signal, seat: Seat, found: Series | None, timing: Timing, now
     )
 
 
-def _down_floor(
-    downs: Sequence[Sight], outside: Sequence[Sight], state: SignalState, quorum: int, timing: Timing
+def _quorum_down_since(
+    downs: Sequence[VantageSignalView],
+    outside: Sequence[VantageSignalView],
+    state: SignalState,
+    quorum: int,
+    timing: Timing,
 ) -> float | None:
     """When the quorum-th vote turned down or the last outside success expired, whichever came later."""
     if state is not SignalState.DOWN:
@@ -198,17 +204,17 @@ def _down_floor(
     success_ended = _last_success_ended(outside, timing)
     if success_ended is None:
         return None
-    turned = sorted(_turned_down(sight) for sight in downs)
+    turned = sorted(_down_since(sight) for sight in downs)
     up_ended = [
         sight.series.up_ended for sight in outside if sight.series and sight.series.up_ended is not None
     ]
     return max(turned[quorum - 1], success_ended, *up_ended)
 
 
-def _confirm_floor(
-    failing: Sequence[Sight],
-    downs: Sequence[Sight],
-    outside: Sequence[Sight],
+def _earliest_confirm_start(
+    failing: Sequence[VantageSignalView],
+    downs: Sequence[VantageSignalView],
+    outside: Sequence[VantageSignalView],
     state: SignalState,
     quorum: int,
     timing: Timing,
@@ -223,7 +229,7 @@ def _confirm_floor(
     witnesses = sum([sight.seat.outside for sight in failing])
     if starts_with_failures(timing, outside=witnesses, quorum=quorum):
         return _last_success_ended(outside, timing)
-    return _down_floor(downs, outside, state, quorum, timing)
+    return _quorum_down_since(downs, outside, state, quorum, timing)
 
 
 def starts_with_failures(timing: Timing, *, outside: int, quorum: int) -> bool:
@@ -234,7 +240,7 @@ def starts_with_failures(timing: Timing, *, outside: int, quorum: int) -> bool:
     return quorum >= LARGE_QUORUM and outside > quorum and timing.confirm_s >= timing.fall * timing.interval_s
 
 
-def _last_success_ended(outside: Sequence[Sight], timing: Timing) -> float | None:
+def _last_success_ended(outside: Sequence[VantageSignalView], timing: Timing) -> float | None:
     """When the last outside vantage began to fail; None while one of them has a success."""
     ended = NEVER
     for sight in outside:
@@ -247,12 +253,12 @@ def _last_success_ended(outside: Sequence[Sight], timing: Timing) -> float | Non
     return ended
 
 
-def _turned_down(sight: Sight) -> float:
+def _down_since(sight: VantageSignalView) -> float:
     assert sight.series is not None
     return NEVER if sight.series.down_since is None else sight.series.down_since
 
 
-def _first_failure(failing: Sequence[Sight], last_success: float) -> float | None:
+def _first_failure(failing: Sequence[VantageSignalView], last_success: float) -> float | None:
     """The first failure after which no outside vantage had a success: the start of the outage.
 
     Failures before the last success are ignored, or a vantage with a path broken for days would date the outage.
@@ -268,13 +274,13 @@ def _first_failure(failing: Sequence[Sight], last_success: float) -> float | Non
     return last_success if firsts else None
 
 
-def _time_to_fail_s(failing: Sequence[Sight], first_failure: float | None) -> float:
+def _time_to_fail_s(failing: Sequence[VantageSignalView], first_failure: float | None) -> float:
     """How long the probe lasted that failed first. In a silent region that is its timeout."""
     each = (sight.series for sight in failing if sight.series is not None)
     return next((one.first_failure_took_s for one in each if one.first_failure == first_failure), 0.0)
 
 
-def _evidence(sight: Sight, signal: Signal) -> Evidence:
+def _evidence(sight: VantageSignalView, signal: Signal) -> Evidence:
     found = sight.series
     assert found is not None
     assert found.latest is not None
@@ -287,11 +293,11 @@ def _evidence(sight: Sight, signal: Signal) -> Evidence:
     )
 
 
-def _missed(sight: Sight) -> bool:
+def _has_missed_probes(sight: VantageSignalView) -> bool:
     return sight.missed + sight.going_on > 0
 
 
-def _missed_percent(sights: Sequence[Sight]) -> float:
+def _missed_percent(sights: Sequence[VantageSignalView]) -> float:
     missed = sum(sight.missed + sight.going_on for sight in sights)
     samples = sum(sight.samples for sight in sights)
     return 0.0 if samples < SAMPLES_MIN else min(100.0, 100.0 * missed / samples)

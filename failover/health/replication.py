@@ -14,7 +14,7 @@ from failover.model.databases import Database, Driver
 from failover.model.ids import ClusterName
 from failover.model.replication import (
     DatabaseState,
-    Look,
+    MemberReport,
     MemberRole,
     MemberState,
     Replication,
@@ -29,19 +29,19 @@ less precise, but never later.
 """
 SEGMENT_UNIT, QUIET_TAIL, SWITCH_LATE_S = 1 << 20, 1024, 10.0
 """Segments of the log are a multiple of SEGMENT_UNIT bytes. An idle server adds fewer than QUIET_TAIL bytes to a new one."""
-CLOCKS_APART_S = 30.0
+CLOCK_SKEW_MAX_S = 30.0
 """Allowed clock skew: another controller may have recorded a promotion with its own clock."""
 
 
 def after_failure(seen: Replication, cluster: ClusterName, error: str, *, our_fault: bool) -> Replication:
     """Records a failed query of a database member, and keeps the member's last answer."""
-    return _with(seen, replace(seen.member(cluster), error=error, our_fault=our_fault))
+    return _with_member(seen, replace(seen.member(cluster), error=error, our_fault=our_fault))
 
 
 def after_answer(
     seen: Replication,
     cluster: ClusterName,
-    look: Look,
+    look: MemberReport,
     *,
     asked_mono: float,
     when_asked: Replication,
@@ -69,24 +69,24 @@ def after_answer(
     blocked = asked_mono if before.blocked_mono is None else before.blocked_mono
     member = replace(member, blocked_mono=blocked if look.commit_obstacle else None)
     if look.role is MemberRole.COPY:
-        seen = _with(seen, _as_copy(before, replace(member, quiet_mono=asked_mono)))
+        seen = _with_member(seen, _update_standby(before, replace(member, quiet_mono=asked_mono)))
     elif look.role is MemberRole.WRITER:
         member = replace(member, follows=False, baseline=None, diverged="", safe=None, written=look.position)
-        seen = _with(seen, member)
-        if cluster not in deposed and _takes_over(seen, cluster, deposed):
-            seen = _sampled(seen, member, asked_mono, when_asked)
+        seen = _with_member(seen, member)
+        if cluster not in deposed and _is_sample_source(seen, cluster, deposed):
+            seen = _add_writer_sample(seen, member, asked_mono, when_asked)
     else:
-        seen = _with(seen, member)
-    members = tuple(_judged(one, seen, deposed) for one in seen.members)
-    return replace(seen, members=members, samples=_needed(seen.samples, members))
+        seen = _with_member(seen, member)
+    members = tuple(_assess_standby(one, seen, deposed) for one in seen.members)
+    return replace(seen, members=members, samples=_prune_samples(seen.samples, members))
 
 
-def _with(seen: Replication, member: MemberState) -> Replication:
+def _with_member(seen: Replication, member: MemberState) -> Replication:
     others = (one for one in seen.members if one.cluster != member.cluster)
     return replace(seen, members=tuple(sorted((*others, member), key=lambda one: one.cluster)))
 
 
-def _as_copy(before: MemberState, member: MemberState) -> MemberState:
+def _update_standby(before: MemberState, member: MemberState) -> MemberState:
     """Updates a standby database. If its position went backwards, it was restored or cloned again, and must prove again that it
     replicates.
     """
@@ -106,7 +106,7 @@ def _as_copy(before: MemberState, member: MemberState) -> MemberState:
     )
 
 
-def _takes_over(seen: Replication, cluster: ClusterName, deposed: Collection[ClusterName]) -> bool:
+def _is_sample_source(seen: Replication, cluster: ClusterName, deposed: Collection[ClusterName]) -> bool:
     """Whether samples are now taken from this writer. If there are two writers, the first remains the source."""
     if seen.writer is None or seen.writer == cluster or seen.writer in deposed:
         return True
@@ -114,19 +114,19 @@ def _takes_over(seen: Replication, cluster: ClusterName, deposed: Collection[Clu
     return bool(other.error) or other.look.role is not MemberRole.WRITER
 
 
-def _sampled(
+def _add_writer_sample(
     seen: Replication, writer: MemberState, asked_mono: float, when_asked: Replication
 ) -> Replication:
     look, position = writer.look, writer.look.position
     went_back = position is not None and bool(seen.samples) and position < seen.samples[-1].position
     if seen.writer not in (None, writer.cluster):
-        seen = replace(seen, members=tuple(_safe_beside(one, writer) for one in seen.members))
+        seen = replace(seen, members=tuple(_cap_recovery_point(one, writer) for one in seen.members))
     if (seen.writer, seen.history) != (writer.cluster, look.history) or went_back:
         members = tuple(replace(one, follows=False, baseline=None) for one in seen.members)
         seen = replace(
             seen, members=members, writer=writer.cluster, history=look.history, samples=(), still=None
         )
-    seen = _with(seen, replace(seen.member(writer.cluster), quiet_mono=None))
+    seen = _with_member(seen, replace(seen.member(writer.cluster), quiet_mono=None))
     seen = replace(seen, wrote_mono=asked_mono, system=look.system)
     if position is None:
         return seen
@@ -137,7 +137,9 @@ def _sampled(
             sentence = (
                 f"the standby database has replayed further than the writer in {writer.cluster} has written"
             )
-            seen = _with(seen, replace(member, diverged=sentence, follows=False, baseline=member.furthest))
+            seen = _with_member(
+                seen, replace(member, diverged=sentence, follows=False, baseline=member.furthest)
+            )
     still = (
         seen.still
         if seen.still and seen.still.position == position
@@ -165,7 +167,7 @@ def _without_quiet_tail(seen: Replication, still: Sample, now_mono: float, timeo
     )
 
 
-def _safe_beside(member: MemberState, writer: MemberState) -> MemberState:
+def _cap_recovery_point(member: MemberState, writer: MemberState) -> MemberState:
     """Limits a member's recovery point to when the new writer was last seen as a standby. Both writers may have accepted writes
     after that, and the old writer's samples do not cover the new one's.
     """
@@ -174,7 +176,7 @@ def _safe_beside(member: MemberState, writer: MemberState) -> MemberState:
     return replace(member, safe=replace(member.safe, mono=min(member.safe.mono, writer.quiet_mono)))
 
 
-def _judged(member: MemberState, seen: Replication, deposed: Collection[ClusterName]) -> MemberState:
+def _assess_standby(member: MemberState, seen: Replication, deposed: Collection[ClusterName]) -> MemberState:
     look = member.look
     if look.role is not MemberRole.COPY or member.error or member.cluster == seen.writer:
         return member
@@ -187,7 +189,7 @@ def _judged(member: MemberState, seen: Replication, deposed: Collection[ClusterN
     if look.position is None:
         return replace(member, follows=look.streaming and look.estimate is not None)
     # The last records of another writer, also of one that is being stopped, would pass for progress.
-    rival = look.source is not None and not _passes_on(seen.member(look.source))
+    rival = look.source is not None and not _relays_log(seen.member(look.source))
     if (rival or look.source in deposed) and look.source != seen.writer and seen.writer not in deposed:
         return replace(member, follows=False, baseline=None)
     advanced = member.baseline is not None and look.position > member.baseline
@@ -202,12 +204,12 @@ def _judged(member: MemberState, seen: Replication, deposed: Collection[ClusterN
     return replace(member, safe=reached[-1]) if reached else member
 
 
-def _passes_on(source: MemberState) -> bool:
+def _relays_log(source: MemberState) -> bool:
     """Whether this member relays the writer's log to the standbys that replicate from it."""
     return source.follows and source.look.role is MemberRole.COPY
 
 
-def _needed(samples: tuple[Sample, ...], members: tuple[MemberState, ...]) -> tuple[Sample, ...]:
+def _prune_samples(samples: tuple[Sample, ...], members: tuple[MemberState, ...]) -> tuple[Sample, ...]:
     """Drops the samples that every standby has passed, and thins out the rest above `SAMPLES_MAX`."""
     copies = [one for one in members if one.look.role is not MemberRole.WRITER]
     oldest = min((one.safe.mono if one.safe else float("-inf") for one in copies), default=float("-inf"))
@@ -258,7 +260,7 @@ def _writer(database: Database, seen: Replication, record: WriterRecord, now: No
         known = (name for name in (seen.writer, record.writer) if name in writing)
         return next(known, writing[0]) if len(writing) > 1 else writing[0]
     if seen.writer is not None and seen.wrote_mono is not None and record.deposal(seen.writer) is None:
-        margin = timedelta(seconds=CLOCKS_APART_S if record.pending else 0.0)
+        margin = timedelta(seconds=CLOCK_SKEW_MAX_S if record.pending else 0.0)
         if record.at is None or now.wall_of(seen.wrote_mono) > record.at + margin:
             return seen.writer
     if recorded := (record.writer if record.pending else record.demoted or record.writer):

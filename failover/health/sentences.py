@@ -6,62 +6,68 @@ from failover.health.votes import HIDDEN
 from failover.model.ids import Subject
 from failover.model.verdict import SignalState, SignalView, VerdictKind, Vote
 
-STAYS = "traffic stays, and no replicas are moved to or from this cluster"
+TRAFFIC_STAYS_NOTE = "traffic stays, and no replicas are moved to or from this cluster"
 
 
-def sentence_for(
+def describe_verdict(
     subject: Subject, kind: VerdictKind, data: Tally, control: Tally, proof: Confirmation, now_mono: float
 ) -> str:
     """One sentence about one subject, for `status`, `explain` and events."""
     ups = f"{data.up_votes} of {data.view.configured} vantages reach {subject}"
     if kind is VerdictKind.HEALTHY:
-        return f"{ups} and {_read(control.view)}" if control.read else f"{ups} and its control plane is up"
+        return (
+            f"{ups} and {_describe_controller_read(control.view)}"
+            if control.read
+            else f"{ups} and its control plane is up"
+        )
     if kind.no_longer_serves:
-        return _failing(subject, kind, data, proof, now_mono)
+        return _describe_outage(subject, kind, data, proof, now_mono)
     if kind is VerdictKind.PATH_PROBLEM:
-        return _split(subject, data.view)
+        return _describe_split_vote(subject, data.view)
     if kind is VerdictKind.UNKNOWN:
-        return _unknown(subject, data.view)
+        return _describe_unknown(subject, data.view)
     if kind is VerdictKind.CONTROL_PLANE_DOWN:
         downs = f"{_count(control.view, Vote.DOWN)} of {control.view.configured} vantages"
-        return f"{ups}, but its control plane is down (seen by {downs}): {STAYS}"
+        return f"{ups}, but its control plane is down (seen by {downs}): {TRAFFIC_STAYS_NOTE}"
     if kind is VerdictKind.CONTROL_PLANE_UNKNOWN:
         if control.view.state is SignalState.SPLIT:
-            return f"{ups}, but vantages disagree about its control plane: {STAYS}"
-        if _hidden(control.view) and not control.read:
+            return f"{ups}, but vantages disagree about its control plane: {TRAFFIC_STAYS_NOTE}"
+        if _count_hidden(control.view) and not control.read:
             unread = (
-                f"{_hidden(control.view)} of {control.view.configured} cannot probe its "
+                f"{_count_hidden(control.view)} of {control.view.configured} cannot probe its "
                 "API server (no network access or permission)"
             )
-            return f"{ups}, but {unread}, and the controller has not read that API server recently: {STAYS}"
-        return f"{ups}, but too few vantages can check its control plane: {STAYS}"
+            return f"{ups}, but {unread}, and the controller has not read that API server recently: {TRAFFIC_STAYS_NOTE}"
+        return f"{ups}, but too few vantages can check its control plane: {TRAFFIC_STAYS_NOTE}"
     missed = f"{round(data.lingering_percent, 1):g} %"
     return f"{ups}, but {missed} of recent probes failed or were too slow: traffic stays"
 
 
-def _read(control: SignalView) -> str:
+def _describe_controller_read(control: SignalView) -> str:
     return (
-        f"the controller reads its API server, which {_hidden(control)} of "
+        f"the controller reads its API server, which {_count_hidden(control)} of "
         f"{control.configured} vantages cannot probe (no network access or permission)"
     )
 
 
-def _hidden(control: SignalView) -> int:
+def _count_hidden(control: SignalView) -> int:
     return sum(item.reason == HIDDEN for item in control.votes)
 
 
-def _failing(subject: Subject, kind: VerdictKind, data: Tally, proof: Confirmation, now_mono: float) -> str:
+def _describe_outage(
+    subject: Subject, kind: VerdictKind, data: Tally, proof: Confirmation, now_mono: float
+) -> str:
     lasting = "" if data.first_failure is None else f" for {duration(now_mono - data.first_failure)}"
     also = ""
     if kind is VerdictKind.DOWN:
         also = "; its control plane is down too"
     elif kind is VerdictKind.ISOLATED:
         also = "; it still sends heartbeats"
-    downs = f"{_vantages(data.view, Vote.DOWN)} have had no good answer from {subject}{lasting} ({_outcomes(data.view)})"
-    return f"{downs}{also}; {_confirming(proof)}"
+    downs = f"{_format_vote_count(data.view, Vote.DOWN)} have had no good answer from {subject}{lasting} ({_outcomes(data.view)})"
+    return f"{downs}{also}; {_describe_confirmation(proof)}"
 
 
-def _confirming(proof: Confirmation) -> str:
+def _describe_confirmation(proof: Confirmation) -> str:
     if proof.confirmed:
         return "confirmed"
     if proof.confirming_s is None:
@@ -75,15 +81,15 @@ def _confirming(proof: Confirmation) -> str:
     return f"will be confirmed in {left}{extra}"
 
 
-def _split(subject: Subject, data: SignalView) -> str:
+def _describe_split_vote(subject: Subject, data: SignalView) -> str:
     ups = ", ".join(vote.vantage for vote in data.votes if vote.vote is Vote.UP)
     return (
-        f"{_vantages(data, Vote.DOWN)} get no good answer from {subject} ({_outcomes(data)}), but {ups} can "
+        f"{_format_vote_count(data, Vote.DOWN)} get no good answer from {subject} ({_outcomes(data)}), but {ups} can "
         "reach it: this is a network path problem, so automation moves no traffic"
     )
 
 
-def _unknown(subject: Subject, data: SignalView) -> str:
+def _describe_unknown(subject: Subject, data: SignalView) -> str:
     votes = [item.vote for item in data.votes]
     ups, downs = votes.count(Vote.UP), votes.count(Vote.DOWN)
     why = [item.reason for item in data.votes if item.reason and item.vote is Vote.UNKNOWN]
@@ -95,7 +101,7 @@ def _unknown(subject: Subject, data: SignalView) -> str:
     )
 
 
-def _vantages(view: SignalView, vote: Vote) -> str:
+def _format_vote_count(view: SignalView, vote: Vote) -> str:
     return f"{_count(view, vote)} of {view.configured} vantages"
 
 

@@ -107,13 +107,13 @@ def extend(
     outcome = observation.outcome
     succeeded = outcome is Outcome.OK
     counts = succeeded or (not excused and outcome.counts_as_failure)
-    if counts and _broken_off(series, measured_mono, timing):
-        series = _anew(series, timing)
+    if counts and _has_long_gap(series, measured_mono, timing):
+        series = _reset_streaks(series, timing)
     seen, counted = (series.seen, series.counted) if series.warm_up_id == warm_up_id else (0, 0)
     since_cause = measured_mono >= warm_since_mono
     changes: dict[str, Any] = {}
     if counts:
-        streak = _success if succeeded else _failure
+        streak = _changes_on_success if succeeded else _changes_on_failure
         changes = streak(series, measured_mono, timing)
         began = measured_mono if series.began == NEVER else series.began
         changes["latest"], changes["measured_mono"], changes["began"] = observation, measured_mono, began
@@ -121,10 +121,12 @@ def extend(
             changes["first_failure_took_s"] = max(0.0, observation.started_age_s - observation.age_s)
         missed = not succeeded or observation.partly or _is_slow(observation, timing)
         if missed or series.bad:
-            changes["bad"] = _bad(series, measured_mono, timing, missed=missed)
+            changes["bad"] = _missed_probe_times(series, measured_mono, timing, missed=missed)
         if series.failing is not None or not succeeded:
             known = series.failing if series.warm_up_id == warm_up_id else None
-            changes["failing"] = _failing(series, known, observation, measured_mono, began, timing)
+            changes["failing"] = _update_failing_share(
+                series, known, observation, measured_mono, began, timing
+            )
     return structs.replace(
         series,
         boot_id=observation.boot_id,
@@ -137,7 +139,7 @@ def extend(
     )
 
 
-def _failing(
+def _update_failing_share(
     series: Series,
     known: FailingShare | None,
     observation: Observation,
@@ -163,7 +165,9 @@ def _is_slow(observation: Observation, timing: Timing) -> bool:
     return limit_ms is not None and observation.latency_ms > limit_ms
 
 
-def _bad(series: Series, measured_mono: float, timing: Timing, *, missed: bool) -> tuple[float, ...]:
+def _missed_probe_times(
+    series: Series, measured_mono: float, timing: Timing, *, missed: bool
+) -> tuple[float, ...]:
     """The probes within the objective's window that missed it, by failing or by being slow. `missed`: this one did."""
     oldest = measured_mono - timing.objective.window_s
     bad = tuple([at for at in series.bad if at > oldest])
@@ -174,12 +178,12 @@ def _bad(series: Series, measured_mono: float, timing: Timing, *, missed: bool) 
     return bad[: len(bad) - outage]
 
 
-def forgive(series: Series) -> Series:
+def discard_failures(series: Series) -> Series:
     """Drops the current failures: the vantage has found that it is itself at fault (I5)."""
     return structs.replace(series, failures=0, first_failure=None, down_since=None, bad=(), failing=None)
 
 
-def _broken_off(series: Series, measured_mono: float, timing: Timing) -> bool:
+def _has_long_gap(series: Series, measured_mono: float, timing: Timing) -> bool:
     """Is the gap between this probe and the previous one too long?"""
     limit = timing.evidence_max_age_s
     return (
@@ -188,7 +192,7 @@ def _broken_off(series: Series, measured_mono: float, timing: Timing) -> bool:
     )
 
 
-def _anew(series: Series, timing: Timing) -> Series:
+def _reset_streaks(series: Series, timing: Timing) -> Series:
     return structs.replace(
         series,
         failures=0,
@@ -202,7 +206,7 @@ def _anew(series: Series, timing: Timing) -> Series:
     )
 
 
-def _success(series: Series, measured_mono: float, timing: Timing) -> dict[str, Any]:
+def _changes_on_success(series: Series, measured_mono: float, timing: Timing) -> dict[str, Any]:
     successes = series.successes + 1
     last = series.last_success
     return {
@@ -216,7 +220,7 @@ def _success(series: Series, measured_mono: float, timing: Timing) -> dict[str, 
     }
 
 
-def _failure(series: Series, measured_mono: float, timing: Timing) -> dict[str, Any]:
+def _changes_on_failure(series: Series, measured_mono: float, timing: Timing) -> dict[str, Any]:
     failures = series.failures + 1
     down = failures >= timing.fall
     changes: dict[str, Any] = {

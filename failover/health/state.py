@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from failover.health.quorum import Tally
 from failover.health.series import Series
-from failover.health.votes import Seat
+from failover.health.votes import VantageVoter
 from failover.model.ids import ClusterName, RegionName, Subject, VantageName
 from failover.model.policy import Policy
 from failover.model.time import Now
@@ -22,7 +22,7 @@ SignalKey = tuple[str, str, str]
 """Cluster, application ("" for the cluster itself), signal: as `ProbeDefinition.key`."""
 
 
-class Boots(Struct, frozen=True):
+class VantageBoots(Struct, frozen=True):
     """The current boot of a vantage with its newest observation. `earlier`: the last sequence number of each earlier boot."""
 
     current: str
@@ -32,7 +32,7 @@ class Boots(Struct, frozen=True):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class History:
+class VerdictHistory:
     """One subject's verdicts over time. `turns`: when it changed between serving and not serving.
 
     `serving`: None until the first clear verdict. `hold_until`: end of the hold-down. `escalations`: hold-downs so far, less one
@@ -73,7 +73,7 @@ class SubjectLayout:
     vantages: frozenset[VantageName]
 
 
-class Judged(Struct, frozen=True):
+class CachedVerdict(Struct, frozen=True):
     """A cached verdict and its vote counts. Valid until `valid_until`, unless new observations arrive."""
 
     verdict: Verdict
@@ -103,19 +103,19 @@ class HealthState(Struct, frozen=True):
     warm_up_id: int = 1
     layout: SubjectLayout | None = None
     series: Mapping[SignalKey, Mapping[VantageName, Series]] = {}
-    boots: Mapping[VantageName, Boots] = {}
+    boots: Mapping[VantageName, VantageBoots] = {}
     suspects: Mapping[VantageName, str] = {}
     cordoned: frozenset[VantageName] = frozenset()
     heartbeats: Mapping[ClusterName, float] = {}
     seen: Mapping[VantageName, float] = {}
     confirm_clocks: Mapping[SignalKey, float] = {}
-    histories: Mapping[Subject, History] = {}
+    histories: Mapping[Subject, VerdictHistory] = {}
     freeze: Freeze | None = None
     calm_since_mono: float | None = None
     returned: frozenset[RegionName] = frozenset()
     alert_since: Mapping[tuple[str, str], float] = {}
-    judged: Mapping[Subject, Judged] = {}
-    seats: Mapping[RegionName, tuple[Seat, ...]] = {}
+    judged: Mapping[Subject, CachedVerdict] = {}
+    seats: Mapping[RegionName, tuple[VantageVoter, ...]] = {}
     intermittent: tuple[IntermittentFailure, ...] = ()
     looked_mono: float = float("-inf")
     hidden: Mapping[ClusterName, frozenset[VantageName]] = {}

@@ -10,13 +10,13 @@ from failover.model.policy import Fleet
 from failover.model.timing import Timing
 from failover.model.verdict import Vote, VoteView
 
-INSIDE = "the vantage is in the same region, so its data-plane probes do not count"
+SAME_REGION_REASON = "the vantage is in the same region, so its data-plane probes do not count"
 CORDONED = "the vantage is cordoned"
 HIDDEN = "it cannot or may not ask this API server"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Seat:
+class VantageVoter:
     """One configured vantage as a voter on one region.
 
     `outside`: it is not in that region. `abstains`: why it does not vote, "" if it votes; it still counts towards the quorum.
@@ -29,25 +29,25 @@ class Seat:
     cordoned: bool = False
 
 
-def seats_for(
+def voters_for(
     fleet: Fleet,
     region: RegionName,
     suspects: Mapping[VantageName, str],
     cordoned: Collection[VantageName],
-) -> tuple[Seat, ...]:
+) -> tuple[VantageVoter, ...]:
     """Every configured vantage, in the policy's order."""
     return tuple(
-        Seat(
+        VantageVoter(
             vantage=vantage.name,
             outside=vantage.region != region,
-            abstains=_abstains(vantage.name, suspects, cordoned),
+            abstains=_abstention_reason(vantage.name, suspects, cordoned),
             cordoned=vantage.name in cordoned,
         )
         for vantage in fleet.vantages
     )
 
 
-def _abstains(
+def _abstention_reason(
     name: VantageName, suspects: Mapping[VantageName, str], cordoned: Collection[VantageName]
 ) -> str:
     if name in cordoned:
@@ -55,9 +55,11 @@ def _abstains(
     return f"the vantage failed its self-check: {suspects[name]}" if name in suspects else ""
 
 
-def vote_of(seat: Seat, series: Series | None, signal: Signal, now_mono: float, timing: Timing) -> VoteView:
+def vote_of(
+    seat: VantageVoter, series: Series | None, signal: Signal, now_mono: float, timing: Timing
+) -> VoteView:
     """The vote of one vantage, with the observation behind it. An unknown vote says why."""
-    reason = INSIDE if not seat.outside and signal is Signal.DATA_PLANE else seat.abstains
+    reason = SAME_REGION_REASON if not seat.outside and signal is Signal.DATA_PLANE else seat.abstains
     if series is None or series.latest is None:
         if not reason:
             reason = (
@@ -68,7 +70,7 @@ def vote_of(seat: Seat, series: Series | None, signal: Signal, now_mono: float, 
         return VoteView(vantage=seat.vantage, vote=Vote.UNKNOWN, reason=reason)
     vote = Vote.UNKNOWN if reason else series.vote(now_mono, timing)
     if not reason and vote is Vote.UNKNOWN:
-        reason = _undecided(series, now_mono, timing)
+        reason = _why_undecided(series, now_mono, timing)
     return VoteView(
         vantage=seat.vantage,
         vote=vote,
@@ -80,7 +82,7 @@ def vote_of(seat: Seat, series: Series | None, signal: Signal, now_mono: float, 
     )
 
 
-def _undecided(series: Series, now_mono: float, timing: Timing) -> str:
+def _why_undecided(series: Series, now_mono: float, timing: Timing) -> str:
     if not series.fresh(now_mono, timing):
         if (
             series.heard_mono > series.measured_mono

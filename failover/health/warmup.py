@@ -34,7 +34,10 @@ def finish(state: HealthState, policy: Policy, now: Now) -> HealthState:
         return state
     timing = policy.fleet.timing
     least_s = timing.rise * timing.interval_s * (1 - timing.jitter)
-    if now.mono - state.warm_since_mono < least_s or _ready(state, policy, now) < policy.fleet.quorum:
+    if (
+        now.mono - state.warm_since_mono < least_s
+        or _count_ready_vantages(state, policy, now) < policy.fleet.quorum
+    ):
         return state
     return structs.replace(state, warm_cause=None)
 
@@ -46,12 +49,12 @@ def describe(state: HealthState, policy: Policy, now: Now) -> WarmUp | None:
     return WarmUp(
         since=state.wall(state.warm_since_mono),
         cause=state.warm_cause,
-        vantages_ready=_ready(state, policy, now),
+        vantages_ready=_count_ready_vantages(state, policy, now),
         quorum=policy.fleet.quorum,
     )
 
 
-def _ready(state: HealthState, policy: Policy, now: Now) -> int:
+def _count_ready_vantages(state: HealthState, policy: Policy, now: Now) -> int:
     timing = policy.fleet.timing
     judged = [by_vantage for key, by_vantage in state.series.items() if key[2] in JUDGED_SIGNALS]
     ready = 0

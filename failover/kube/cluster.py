@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 import msgspec
 
-from failover.kube.apply.checks import check_object_rights
+from failover.kube.apply.checks import check_object_permissions
 from failover.kube.apply.client import ObjectClient
 from failover.kube.apply.readiness import StatusReader, read_readiness
 from failover.kube.apply.removal import ObjectRemover
@@ -20,7 +20,7 @@ from failover.kube.connection.transport import Connection, Transport
 from failover.kube.direct import DirectRequests
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE, FENCE_PATH, epoch_of
 from failover.kube.fence_copies import read_copy, write_copy
-from failover.kube.permissions.rights import FenceProof, check_rights, prove_fence
+from failover.kube.permissions.permission_checks import FenceProof, check_permissions, prove_fence
 from failover.kube.reading.follower import Follower
 from failover.kube.reading.inventory import assemble
 from failover.kube.reading.neighbours import workloads_beside
@@ -31,7 +31,7 @@ from failover.kube.reading.watching import WorkloadWatches
 from failover.kube.workloads.claims import Claims
 from failover.kube.workloads.cron_jobs import CronJobs
 from failover.kube.workloads.objects import object_path, path_of_autoscaler, selector_text, workload_state
-from failover.kube.workloads.scale_bodies import after_scale, from_number_to_number, scaled_event
+from failover.kube.workloads.scale_bodies import conditional_scale_patch, scaled_event, state_after_scale
 from failover.kube.workloads.scaled_objects import pause_patch
 from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
@@ -47,7 +47,7 @@ from failover.model.errors import (
 )
 from failover.model.fence_copies import CopyKey
 from failover.model.ids import ApplicationName, ClusterName, Epoch
-from failover.model.inventory import RESTARTED_FOR, ClusterInventory, RightProblem, WorkloadState
+from failover.model.inventory import RESTARTED_FOR, ClusterInventory, PermissionProblem, WorkloadState
 from failover.model.malformed import why_malformed
 from failover.model.objects import (
     Listing,
@@ -66,10 +66,10 @@ from failover.supervision import Report
 
 MERGE = "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
-TIME = "%Y-%m-%dT%H:%M:%SZ"
-NEW_S = 60.0
+TIME_FORMAT = "%Y-%m-%dT%H:%M:%SZ"
+NEWLY_CREATED_S = 60.0
 """How long a workload counts as newly created."""
-SCALES_MAX = 4
+SCALE_ATTEMPTS_MAX = 4
 """Maximum attempts of a scale request whose conflicts come only from status updates."""
 NOT_ENDED = quote("status.phase!=Succeeded,status.phase!=Failed")
 
@@ -96,7 +96,7 @@ class KubeCluster:
         self._clock = clock
         self._transport = Transport(config, clock)
         self._reader = Reader(self._transport)
-        self.direct = DirectRequests(self._transport, clock, self._identify)
+        self.direct = DirectRequests(self._transport, clock, self._verify_cluster_uid)
         self._send = self.direct.send
         self.follower: Follower | None = None
         self._pools: NodePools | None = None
@@ -156,9 +156,9 @@ class KubeCluster:
         else:
             tables, now = await self.follower.tables(uid, workloads, not_before), self._clock.now()
         seen, self._pools = assemble(
-            self.name, uid, workloads, tables, await self._reader.read_rest(workloads), now
+            self.name, uid, workloads, tables, await self._reader.read_other_parts(workloads), now
         )
-        return replace(seen, workloads=await self._complete(seen.workloads))
+        return replace(seen, workloads=await self._add_claims_and_cache(seen.workloads))
 
     async def workloads_beside(
         self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()
@@ -168,9 +168,9 @@ class KubeCluster:
 
     async def read_workloads(self, workloads: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
         """Reads only the given workloads, without a full inventory."""
-        return await self._complete(await self._reader.workloads(workloads))
+        return await self._add_claims_and_cache(await self._reader.workloads(workloads))
 
-    async def _complete(self, states: Sequence[WorkloadState]) -> tuple[WorkloadState, ...]:
+    async def _add_claims_and_cache(self, states: Sequence[WorkloadState]) -> tuple[WorkloadState, ...]:
         """Adds volume claim information to the states, and caches them for the results of scale requests."""
         states = await self._claims.judge(states)
         self._seen.update({state.ref: state for state in states})
@@ -216,7 +216,9 @@ class KubeCluster:
             template = msgspec.convert(json.loads(body)["spec"]["template"], PodTemplate)
         except (KeyError, TypeError, msgspec.MsgspecError):
             return state  # the dry run names the mistake
-        return replace(state, scheduling=self._pools.for_new(template, state.ref.namespace, wanted.requests))
+        return replace(
+            state, scheduling=self._pools.for_new_workload(template, state.ref.namespace, wanted.requests)
+        )
 
     async def read_applied_secret(self, owned: OwnedObject, api_version: str) -> str | None:
         """The body of a Secret as last applied; None if the Secret has changed since."""
@@ -241,17 +243,17 @@ class KubeCluster:
 
     async def check_rights(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
-    ) -> tuple[RightProblem, ...]:
+    ) -> tuple[PermissionProblem, ...]:
         """Every permission that a failover needs and this cluster does not grant."""
-        found = await check_rights(
+        found = await check_permissions(
             self._transport, self._reader, self._clock, self.name, workloads, fence=fence
         )
         if not manifests or any(not problem.warning for problem in found):
             return found
         try:
-            more = await check_object_rights(self._transport, self.name, manifests, fence=fence)
+            more = await check_object_permissions(self._transport, self.name, manifests, fence=fence)
         except TargetError as error:
-            more = [RightProblem(target=self.name, sentence=str(error).removeprefix(f"{self.name}: "))]
+            more = [PermissionProblem(target=self.name, sentence=str(error).removeprefix(f"{self.name}: "))]
         return (*found, *more)
 
     # -- writing -------------------------------------------------------------------------------------------------------
@@ -260,27 +262,27 @@ class KubeCluster:
         """Set replicas, or minReplicas of an autoscaler, to an absolute number. Raises Conflict if somebody has written that number
         since, or changed the autoscaler.
         """
-        await self._identify(permit, change.cluster_uid)
+        await self._verify_cluster_uid(permit, change.cluster_uid)
         if change.field is ScaleField.AUTOSCALER_MIN:
             self._scaled_uids.pop(change.workload, None)
             return await self._scale_autoscaler(permit, change)
         await self._pause_keda_at_zero(permit, change)
         path = f"{object_path(change.workload)}/scale?fieldManager={permit.field_manager}"
-        if uid := self._created_lately(change.workload):
+        if uid := self._uid_if_just_created(change.workload):
             # Refused if another number stands there. The request below then finds out whose it is.
             with suppress(Rejected, Conflict):
-                patch = from_number_to_number(change, uid)
+                patch = conditional_scale_patch(change, uid)
                 answer = await self._send(permit, "PATCH", path, patch, content_type=JSON_PATCH)
-                return self._scaled(permit, change, answer)
-        version, left = change.resource_version, SCALES_MAX
+                return self._record_scale_result(permit, change, answer)
+        version, left = change.resource_version, SCALE_ATTEMPTS_MAX
         while True:
             body = {"metadata": {"resourceVersion": version}, "spec": {"replicas": change.after}}
             try:
                 answer = await self._send(permit, "PATCH", path, body, content_type=MERGE)
-                return self._scaled(permit, change, answer)
+                return self._record_scale_result(permit, change, answer)
             except Conflict:
                 left -= 1
-                version = await self._moved_by_status(change) if left else ""
+                version = await self._version_if_not_rescaled(change) if left else ""
                 if not version:
                     raise
 
@@ -297,24 +299,29 @@ class KubeCluster:
 
     async def restart(self, permit: Permit, change: RestartChange) -> None:
         """Replace the pods as `kubectl rollout restart` does. A Rollout's template stays, since a change of it begins a canary."""
-        await self._identify(permit, change.cluster_uid)
+        await self._verify_cluster_uid(permit, change.cluster_uid)
         metadata: dict[str, Any] = {"resourceVersion": change.resource_version}
         marked = {"annotations": {RESTARTED_FOR: change.mark}}
         body = {"metadata": metadata, "spec": {"template": {"metadata": marked}}}
         if change.workload.is_rollout:
-            body = {"metadata": metadata | marked, "spec": {"restartAt": f"{self._clock.now().wall:{TIME}}"}}
+            body = {
+                "metadata": metadata | marked,
+                "spec": {"restartAt": f"{self._clock.now().wall:{TIME_FORMAT}}"},
+            }
         path = f"{object_path(change.workload)}?fieldManager={permit.field_manager}"
         await self._send(permit, "PATCH", path, body, content_type=MERGE)
 
     async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
-        await self._identify(permit, change.cluster_uid)
+        await self._verify_cluster_uid(permit, change.cluster_uid)
         return await self._cron_jobs.set(permit, change)
 
-    def _scaled(self, permit: Permit, change: ScaleChange, answer: dict[str, Any]) -> WorkloadState:
+    def _record_scale_result(
+        self, permit: Permit, change: ScaleChange, answer: dict[str, Any]
+    ) -> WorkloadState:
         self._scaled_uids[change.workload] = _uid_of(answer)
-        return after_scale(change, answer, self._seen.get(change.workload), permit.field_manager)
+        return state_after_scale(change, answer, self._seen.get(change.workload), permit.field_manager)
 
-    def _created_lately(self, workload: WorkloadRef) -> str:
+    def _uid_if_just_created(self, workload: WorkloadRef) -> str:
         """The UID of a workload that this process has just created and now scales for the first time; otherwise "".
 
         The replica count and UID then suffice as preconditions, because the fence rejects former leaders. Single writers are
@@ -322,10 +329,10 @@ class KubeCluster:
         """
         uid, at = self._created.pop(workload, ("", 0.0))
         seen = self._seen.get(workload)
-        late = self._clock.now().mono - at > NEW_S
+        late = self._clock.now().mono - at > NEWLY_CREATED_S
         return "" if late or not self.fenced or seen is None or seen.single_writer else uid
 
-    async def _moved_by_status(self, change: ScaleChange) -> str:
+    async def _version_if_not_rescaled(self, change: ScaleChange) -> str:
         """The version of a workload if its replicas were not written since it was read; "" otherwise.
 
         Controllers write the status of a new workload several times a second.
@@ -354,7 +361,7 @@ class KubeCluster:
         )
         try:
             item = await self._transport.get(object_path(change.workload))
-            (state,) = await self._complete([workload_state(change.workload, item, [answer])])
+            (state,) = await self._add_claims_and_cache([workload_state(change.workload, item, [answer])])
             return state
         except (TargetError, KeyError, ValueError, TypeError, AttributeError) as error:
             sentence = f"{self.name}: the autoscaler change was sent, but its result cannot be read: {error}"
@@ -362,7 +369,7 @@ class KubeCluster:
 
     async def apply_object(self, permit: Permit, change: ObjectChange, body: str) -> ObjectState:
         """Create or change one object by server-side apply."""
-        await self._identify(permit, change.cluster_uid)
+        await self._verify_cluster_uid(permit, change.cluster_uid)
         applied = await self._objects.apply(permit, change, body)
         if not change.uid and (workload := change.object.workload) is not None:
             self._created[workload] = (applied.uid, self._clock.now().mono)
@@ -370,14 +377,14 @@ class KubeCluster:
 
     async def remove_object(self, permit: Permit, change: ObjectChange) -> str:
         """Deletes one object, or stops managing it."""
-        await self._identify(permit, change.cluster_uid)
+        await self._verify_cluster_uid(permit, change.cluster_uid)
         if (workload := change.object.workload) is not None:
             self._created.pop(workload, None)
         return await self._remover.remove(permit, change)
 
     async def raise_fence(self, permit: Permit, change: RaiseFence) -> None:
         """Write our epoch into the fence ConfigMap, upwards only. Raises FencedOff if it holds a higher one."""
-        await self._identify(permit, change.cluster_uid)
+        await self._verify_cluster_uid(permit, change.cluster_uid)
         for _ in CopyKey:  # each copy shares the ConfigMap, and must not delay a run
             with suppress(Conflict):
                 return await self._raise_fence(permit, change)
@@ -444,10 +451,10 @@ class KubeCluster:
         """A Kubernetes Event on the changed object. `kubectl describe` finds it by the object's UID."""
         ref = change.workload
         uid = self._scaled_uids.get(ref) or _uid_of(await self._transport.get(object_path(ref)))
-        body = scaled_event(ref, uid, message, f"{self._clock.now().wall:{TIME}}")
+        body = scaled_event(ref, uid, message, f"{self._clock.now().wall:{TIME_FORMAT}}")
         await self._send(permit, "POST", f"/api/v1/namespaces/{quote(ref.namespace)}/events", body)
 
-    async def _identify(self, permit: Permit, expected: str) -> None:
+    async def _verify_cluster_uid(self, permit: Permit, expected: str) -> None:
         """Before the first write of an epoch, check that the kubeconfig still reaches the same cluster."""
         known = self._identified.get(permit.epoch)
         if known is None:

@@ -80,7 +80,7 @@ def access_warnings(
                 sentence=f"{problems[name]}; the previously loaded kubeconfig stays in use",
                 remedy="Fix the kubeconfig file; the controller reloads it automatically.",
             )
-        yield from _first_to_end(name, cluster, at)
+        yield from _most_urgent_expiry(name, cluster, at)
     for (server, _), names in places.items():
         for name in names[1:]:
             yield AccessWarning(
@@ -91,14 +91,14 @@ def access_warnings(
             )
 
 
-def _first_to_end(name: ClusterName, cluster: "KubeCluster", at: datetime) -> Iterator[AccessWarning]:
+def _most_urgent_expiry(name: ClusterName, cluster: "KubeCluster", at: datetime) -> Iterator[AccessWarning]:
     """The most urgent expiry warning among the cluster's CA and the credentials in its kubeconfig."""
     from failover.kube.connection.certificates import authority_lifetime
     from failover.kube.connection.credentials import lifetimes
 
     config, found = cluster.config, []
     for one in filter(None, (*lifetimes(config), authority_lifetime(config.ca_pem))):
-        level = one.ending_at(at.timestamp())
+        level = one.expiry_stage_at(at.timestamp())
         # The kubelet replaces a token file when a fifth of its life is left, so only a later age shows a fault.
         if level is ExpiryStage.PAGES or (level and not (config.token_file and one.what == "token")):
             found.append((level, one))

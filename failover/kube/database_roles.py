@@ -11,7 +11,7 @@ from failover.model.policy import Policy
 GROUP, KIND, PLURAL = "postgresql.cnpg.io", "Cluster", "clusters"
 STATUS_PORT = 8000
 FENCED_INSTANCES = "cnpg.io/fencedInstances"
-FENCED_BY_US = "failover/fenced"
+FENCED_BY_FAILOVER = "failover/fenced"
 """Distinguishes failover's fence from the one that the operator sets and lifts during a demotion."""
 ROLE_FIELDS = ("enabled", "self", "primary", "source", "promotionToken")
 """The fields of `spec.replica` that determine the role."""
@@ -30,7 +30,7 @@ def members_at(policy: Policy, cluster: ClusterName) -> frozenset[ObjectRef]:
     return frozenset(ref_of(one.member(cluster)) for one in databases if cluster in one.clusters)
 
 
-def is_copy(name: str, replica: Mapping[str, Any] | None) -> bool:
+def is_standby_database(name: str, replica: Mapping[str, Any] | None) -> bool:
     """Whether the Cluster of this name is a standby database, interpreting `spec.replica` as the operator does."""
     if replica is None:
         return False
@@ -48,13 +48,13 @@ def with_live_role(sent: dict[str, Any], live: Mapping[str, Any]) -> dict[str, A
     if not live or not isinstance(spec, dict) or not isinstance(spec.get("replica") or {}, dict):
         return sent
     wanted, present = spec.get("replica"), (live.get("spec") or {}).get("replica")
-    if (present or {}).get("primary") or is_copy(metadata["name"], wanted) != is_copy(
+    if (present or {}).get("primary") or is_standby_database(metadata["name"], wanted) != is_standby_database(
         metadata["name"], present
     ):
         spec = {key: value for key, value in spec.items() if key != "replica"}
         if present is not None:
             spec["replica"] = _with_values_of(present, wanted or {}, ROLE_FIELDS)
-    fence = (FENCED_INSTANCES, FENCED_BY_US)
+    fence = (FENCED_INSTANCES, FENCED_BY_FAILOVER)
     notes = _with_values_of(
         live["metadata"].get("annotations") or {}, metadata.get("annotations") or {}, fence
     )

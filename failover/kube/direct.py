@@ -9,13 +9,13 @@ import aiohttp
 from failover.kube.connection.responses import error_of_exception, error_of_response
 from failover.kube.connection.transport import READ_TIMEOUT_S, ApiResponse, Transport
 from failover.kube.permissions.access import GrantedPermissions
-from failover.kube.permissions.rights import MERGE, missing_rights
+from failover.kube.permissions.permission_checks import MERGE, missing_permission_problems
 from failover.model.errors import Conflict
 from failover.model.ids import ClusterName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.permit import Permit
 from failover.model.ports import Clock
-from failover.model.rbac import Right
+from failover.model.rbac import RbacPermission
 
 
 def proxy_name(scheme: str, pod: str, port: int) -> str:
@@ -55,34 +55,36 @@ class DirectRequests:
     ) -> dict[str, Any]:
         """Sends a write. Raises Conflict if the permit expires before the request is sent (I22)."""
         return await self._transport.send(
-            method, path, body, content_type=content_type, before_send=lambda: self._check(permit)
+            method, path, body, content_type=content_type, before_send=lambda: self._check_permit(permit)
         )
 
-    async def ask_pod(self, path: str, *, timeout_s: float = READ_TIMEOUT_S) -> ApiResponse:
+    async def read_from_pod(self, path: str, *, timeout_s: float = READ_TIMEOUT_S) -> ApiResponse:
         """GET of a `proxy_path`: the pod's answer, or the API server's in its place, whatever the status.
 
         Raises LocalFault for 401 and 403, and another TargetError if no answer comes.
         """
-        return await self._to_pod("GET", path, None, timeout_s, None)
+        return await self._request_pod("GET", path, None, timeout_s, None)
 
-    async def tell_pod(
+    async def write_to_pod(
         self, permit: Permit, cluster_uid: str, method: str, path: str, body: Any
     ) -> ApiResponse:
         """A write to a `proxy_path`, with a JSON body. Also raises OutcomeUnknown. No admission policy sees it."""
         await self._identify(permit, cluster_uid)
-        return await self._to_pod(method, path, json.dumps(body).encode(), READ_TIMEOUT_S, permit)
+        return await self._request_pod(method, path, json.dumps(body).encode(), READ_TIMEOUT_S, permit)
 
     async def try_pod(self, method: str, path: str, body: Any) -> ApiResponse:
-        """A request that the pod is known to refuse after it has checked the caller. Raises as `ask_pod`."""
-        return await self._to_pod(method, path, json.dumps(body).encode(), READ_TIMEOUT_S, None)
+        """A request that the pod is known to refuse after it has checked the caller. Raises as `read_from_pod`."""
+        return await self._request_pod(method, path, json.dumps(body).encode(), READ_TIMEOUT_S, None)
 
-    async def missing(self, rights: Iterable[Right]) -> list[RightProblem]:
+    async def missing(self, permissions: Iterable[RbacPermission]) -> list[PermissionProblem]:
         """Reports which of these permissions are missing, with the remedy. Raises TargetError."""
         name = ClusterName(self._transport.target)
         remedy = f"run `failover join` for this cluster again, or apply the output of `failover rbac --cluster {name}` there"
-        return missing_rights(name, await GrantedPermissions(self._transport).lacking(rights), remedy)
+        return missing_permission_problems(
+            name, await GrantedPermissions(self._transport).lacking(permissions), remedy
+        )
 
-    async def _to_pod(
+    async def _request_pod(
         self, method: str, path: str, body: bytes | None, timeout_s: float, permit: Permit | None
     ) -> ApiResponse:
         name, connection = self._transport.target, self._transport.connection
@@ -94,7 +96,7 @@ class DirectRequests:
                 content_type="application/json" if body else "",
                 timeout_s=timeout_s,
                 may_hang=True,
-                before_send=None if permit is None else lambda: self._check(permit),
+                before_send=None if permit is None else lambda: self._check_permit(permit),
             )
         except (TimeoutError, aiohttp.ClientError, OSError, EOFError) as error:
             raise error_of_exception(name, error, write=permit is not None) from None
@@ -105,8 +107,8 @@ class DirectRequests:
             )
         return answer
 
-    def _check(self, permit: Permit) -> None:
-        if not permit.still_good(self._clock.now().mono):
+    def _check_permit(self, permit: Permit) -> None:
+        if not permit.is_valid_at(self._clock.now().mono):
             name = self._transport.target
             sentence = f"{name}: the controller's short-lived write permit expired before the request was sent; nothing was changed"
             raise Conflict(sentence, target=name)

@@ -10,19 +10,25 @@ from pathlib import Path
 from typing import Any
 
 from failover.execution.runs.fold import fold
-from failover.lab.answers import joined, moving, report_answer, the_answer
 from failover.lab.commands import LabCommand, write_page
-from failover.lab.database.truth import check_printed_time, report_of, true_loss, truth_of, who_writes
+from failover.lab.database.truth import (
+    check_recovery_point,
+    describe_lost_writes,
+    describe_writers,
+    report_of,
+    truth_of,
+)
 from failover.lab.faults import switch
+from failover.lab.outage_runs import combined_report, group_by_outage, runs_to_report, without_prescaling
 from failover.lab.processes import LabError, LabProcesses
 from failover.lab.scenario import Scenario
 from failover.lab.truth import (
     AnswerWatch,
+    check_failed_back,
     check_fenced_off,
-    check_home,
     check_moved,
     check_placed,
-    check_unnamed,
+    check_removed_from_dns,
     fence_epoch,
 )
 from failover.model.codec import from_plain, to_plain
@@ -152,7 +158,9 @@ class Director:
             if self._reader is not None:
                 self._reader.close()
 
-    def _until(self, what: Callable[[dict[str, Any]], bool], within: float, sentence: str) -> dict[str, Any]:
+    def _poll_until(
+        self, what: Callable[[dict[str, Any]], bool], within: float, sentence: str
+    ) -> dict[str, Any]:
         deadline = time.monotonic() + within
         while time.monotonic() < deadline:
             status = self._read_status()
@@ -176,7 +184,7 @@ class Director:
             vantages = all(item["state"] == "ok" for item in status["vantages"])
             return seen == count and ready and vantages and status["warm_up"] is None
 
-        self._until(healthy, HEALTHY_WITHIN_S, "every cluster HEALTHY, every vantage reporting")
+        self._poll_until(healthy, HEALTHY_WITHIN_S, "every cluster HEALTHY, every vantage reporting")
         self.say(f"{count} clusters are healthy, seen from {len(self.lab.lab.vantages)} vantages")
 
     def _fault(self, argument: dict[str, Any]) -> None:
@@ -200,12 +208,12 @@ class Director:
         def reached(status: dict[str, Any]) -> bool:
             del status
             entries = self._entries()
-            runs = moving(fold(entries).values())
+            runs = without_prescaling(fold(entries).values())
             if len(runs) < count or runs[-1].state.value != wanted:
                 return False
-            return not records or report_answer(the_answer(runs), entries).records.changed >= records
+            return not records or combined_report(runs_to_report(runs), entries).records.changed >= records
 
-        self._until(reached, within, f"a run that is {wanted}")
+        self._poll_until(reached, within, f"a run that is {wanted}")
 
     def _wait_verdict(self, argument: dict[str, Any]) -> None:
         def reached(status: dict[str, Any]) -> bool:
@@ -214,10 +222,10 @@ class Director:
                 for item in status["clusters"]
             )
 
-        self._until(reached, float(argument["within"]), f"{argument['cluster']} {argument['verdict']}")
+        self._poll_until(reached, float(argument["within"]), f"{argument['cluster']} {argument['verdict']}")
 
     def _wait_frozen(self, argument: dict[str, Any]) -> None:
-        self._until(
+        self._poll_until(
             lambda status: status["freeze"] is not None, float(argument["within"]), "automation frozen"
         )
         self.say("all automation is frozen")
@@ -237,7 +245,7 @@ class Director:
 
     def _wait_unnamed(self, argument: dict[str, Any]) -> None:
         deadline = time.monotonic() + float(argument["within"])
-        while wrong := check_unnamed(self.lab, str(argument["domain"])):
+        while wrong := check_removed_from_dns(self.lab, str(argument["domain"])):
             if time.monotonic() > deadline:
                 raise LabError(
                     f"timed out after {argument['within']:g} s waiting for the addresses to be removed from DNS: {'; '.join(wrong)}"
@@ -252,9 +260,11 @@ class Director:
                 one["safe_until"] and one["follows"] for row in status["databases"] for one in row["members"]
             )
 
-        self._until(follows, float(argument["within"]), "a standby database that replicates from the writer")
+        self._poll_until(
+            follows, float(argument["within"]), "a standby database that replicates from the writer"
+        )
         self.say(
-            f"a standby database is replicating; actual database state: {who_writes(truth_of(self.lab))}"
+            f"a standby database is replicating; actual database state: {describe_writers(truth_of(self.lab))}"
         )
 
     def _wait_finding(self, argument: dict[str, Any]) -> None:
@@ -262,18 +272,20 @@ class Director:
             found = (one for row in status["databases"] for one in row["findings"])
             return [one["sentence"] for one in found if one["code"] == argument["code"]]
 
-        status = self._until(lambda one: bool(sentences(one)), float(argument["within"]), argument["code"])
+        status = self._poll_until(
+            lambda one: bool(sentences(one)), float(argument["within"]), argument["code"]
+        )
         self.say(f"status says: {sentences(status)[0]}")
 
     def _wait_writers(self, argument: dict[str, Any]) -> None:
         wanted = list(argument["are"])
-        self._until(
+        self._poll_until(
             lambda _: truth_of(self.lab)["writers"] == wanted,
             float(argument["within"]),
             f"the writers {wanted}",
         )
         truth = truth_of(self.lab)
-        self.say(f"actual database state: {who_writes(truth)}; {true_loss(truth)}")
+        self.say(f"actual database state: {describe_writers(truth)}; {describe_lost_writes(truth)}")
 
     def _sleep(self, argument: float) -> None:
         deadline = time.monotonic() + float(argument)
@@ -326,7 +338,7 @@ class Director:
                 return "older-vantage:" not in str(error) and "unmeasured:" not in str(error)
             return True
 
-        self._until(are_done, HEALTHY_WITHIN_S, "a request by DNS name from every vantage")
+        self._poll_until(are_done, HEALTHY_WITHIN_S, "a request by DNS name from every vantage")
 
     def _start_command(self, argument: list[str]) -> None:
         if argument[:2] == ["drill", "run"]:
@@ -362,17 +374,17 @@ class Director:
         return list(self._journal)
 
     def _runs(self) -> list[Run]:
-        return moving(fold(self._entries()).values())
+        return without_prescaling(fold(self._entries()).values())
 
     def _build_report(self) -> dict[str, Any]:
         """Build the report."""
         self._read_status()
         entries = self._entries()
-        runs = moving(fold(entries).values())
-        made = to_plain(report_answer(the_answer(runs), entries)) if runs else EMPTY_REPORT
+        runs = without_prescaling(fold(entries).values())
+        made = to_plain(combined_report(runs_to_report(runs), entries)) if runs else EMPTY_REPORT
         violations = [*self._watch.violations, *self._failed_expectations(runs)]
         database = report_of(self.lab, runs) if self.lab.lab.database else None
-        violations += check_printed_time(database) if database else []
+        violations += check_recovery_point(database) if database else []
         phases = dict(made["phases"])
         victims = [one.name for one in self.lab.lab.in_domain(self.scenario.victim)]
         verdict = next((self._worst[name] for name in victims if name in self._worst), "HEALTHY")
@@ -433,14 +445,14 @@ class Director:
             wrong.append(
                 f"the verdict was {[self._worst.get(name, 'HEALTHY') for name in victims]}, expected {expect['verdict']}"
             )
-        if "runs" in expect and (count := len(joined(runs))) != expect["runs"]:
+        if "runs" in expect and (count := len(group_by_outage(runs))) != expect["runs"]:
             wrong.append(f"{count} runs were opened, expected {expect['runs']}")
         if "state" in expect and [run.state.value for run in runs if run.state.value != expect["state"]]:
             wrong.append(f"the runs ended as {[run.state.value for run in runs]}, expected {expect['state']}")
         if "moved" in expect:
             wrong += check_moved(self.lab, list(expect["moved"]))
         if expect.get("home"):
-            wrong += check_home(self.lab)
+            wrong += check_failed_back(self.lab)
         wrong += check_placed(self.lab, expect.get("placed", {}))
         if "frozen" in expect and bool(status.get("freeze")) != expect["frozen"]:
             wrong.append("automation is not frozen" if expect["frozen"] else "automation is frozen")
@@ -489,7 +501,7 @@ def _epochs(entries: list[JournalEntry]) -> list[int]:
     return [int(entry.epoch) for entry in entries]
 
 
-_ORDER = (
+_VERDICTS_BY_SEVERITY = (
     "HEALTHY",
     "DEGRADED",
     "UNKNOWN",
@@ -504,7 +516,9 @@ _ORDER = (
 
 def _worse(one: str | None, other: str) -> str:
     """The more severe of two verdicts."""
-    return other if one is None or _ORDER.index(other) > _ORDER.index(one) else one
+    return (
+        other if one is None or _VERDICTS_BY_SEVERITY.index(other) > _VERDICTS_BY_SEVERITY.index(one) else one
+    )
 
 
 def _step_target(step: str) -> str:

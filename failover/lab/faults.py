@@ -40,7 +40,7 @@ def region(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) ->
         elif name == f"region-{target}":
             lab.spawn_region(target)
         elif site is not None:
-            (lab.spawn_member if name == f"etcd-{target}" else lab.spawn_site_controller)(site)
+            (lab.spawn_etcd_member if name == f"etcd-{target}" else lab.spawn_site_controller)(site)
         else:
             lab.spawn_vantage(target)
 

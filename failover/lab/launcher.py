@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 PROGRAMS = {
-    "names": "failover.lab.names",
+    "names": "failover.lab.dns_process",
     "region": "failover.lab.region",
     "database": "failover.lab.database.process",
     "etcd": "failover.lab.etcd",
@@ -31,7 +31,7 @@ PROGRAMS = {
     "failover": "failover.cli.main",
 }
 """The programs of a lab, each the `main` of a module, which finds its arguments in `sys.argv`."""
-IMPORTED = (
+PRELOADED_MODULES = (
     "failover.cli.commands.registry",
     "failover.cli.controller_process",
     "failover.web.vantage",
@@ -143,10 +143,10 @@ def _exit_code(children: dict[int, int | None], pid: int) -> int | None:
 
 def _fork(program: str, arguments: Sequence[str], log: str) -> int:
     pid = os.fork()
-    return pid or _become(program, arguments, log)
+    return pid or _run_in_child(program, arguments, log)
 
 
-def _become(program: str, arguments: Sequence[str], log: str) -> NoReturn:
+def _run_in_child(program: str, arguments: Sequence[str], log: str) -> NoReturn:
     """Run a program in this process, which has just been forked."""
     try:
         os.setsid()
@@ -183,7 +183,7 @@ def _code_for(end: BaseException | None) -> int:
 def main() -> None:
     """Import what the programs need, then start them on request."""
     gc.disable()  # imports leave hardly any garbage
-    for name in (*PROGRAMS.values(), *IMPORTED):
+    for name in (*PROGRAMS.values(), *PRELOADED_MODULES):
         importlib.import_module(name)
     gc.freeze()
     gc.enable()

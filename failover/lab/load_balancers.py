@@ -11,7 +11,7 @@ from failover.lab.kubeapi.objects import Object, ObjectStore
 
 SERVICES, PODS = KINDS["", "services"], KINDS["", "pods"]
 STEP_S = 0.3
-LAST = 250
+LAST_HOST_NUMBER = 250
 """The last address of a cluster's network."""
 
 
@@ -33,7 +33,7 @@ class LabLoadBalancers:
 
     async def _run(self) -> None:
         while True:
-            wanted = set() if self._main.faults.down else set(self._answering())
+            wanted = set() if self._main.faults.down else set(self._serving_addresses())
             for place in self._open.keys() - wanted:
                 await self._open.pop(place).stop()
             for place in sorted(wanted - self._open.keys()):
@@ -47,7 +47,7 @@ class LabLoadBalancers:
                 endpoint.faults = self._main.faults
             await asyncio.sleep(STEP_S)
 
-    def _answering(self) -> Iterator[tuple[str, int]]:
+    def _serving_addresses(self) -> Iterator[tuple[str, int]]:
         """Address and port of each LoadBalancer Service with a ready pod. Also assigns missing addresses."""
         for item in list(self._store.select(SERVICES, None)):
             spec = item.get("spec") or {}
@@ -63,7 +63,9 @@ class LabLoadBalancers:
     def _give_address(self, item: Object) -> str:
         taken = {_address_of(one) for one in self._store.select(SERVICES, None)}
         address = next(
-            found for number in range(1, LAST) if (found := f"{self._network}.{number}") not in taken
+            found
+            for number in range(1, LAST_HOST_NUMBER)
+            if (found := f"{self._network}.{number}") not in taken
         )
         self._store.replace(
             SERVICES, {**item, "status": {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"}]}}}

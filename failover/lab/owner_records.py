@@ -57,7 +57,7 @@ def _alias(lab: Lab, name: str, cluster: LabCluster, weight: int) -> dict[str, A
 
 def _annotated(lab: Lab, application: LabApplication, provider: str) -> list[dict[str, Any]]:
     """Plain A records with the extras that the provider allows: metadata at Azure; comments, tags and proxying at Cloudflare."""
-    name, clusters = f"{application.name}.{ZONE}", lab.first_clusters(application)
+    name, clusters = f"{application.name}.{ZONE}", lab.initial_clusters(application)
     if provider == "azure":
         records = [{"ipv4Address": address} for address in sorted(one.address for one in clusters)]
         properties = {"TTL": ttl_s(lab), "metadata": {"team": application.name}, "ARecords": records}

@@ -11,7 +11,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from failover.lab.database.truth import clock, true_loss, truth_of, who_writes
+from failover.lab.database.truth import clock, describe_lost_writes, describe_writers, truth_of
 from failover.lab.director import Director
 from failover.lab.fault_requests import ANSWER_FILE, LAB_FILE, REQUEST_FILE
 from failover.lab.faults import switch
@@ -90,10 +90,10 @@ def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) ->
     )
     line(f"  record sets: {records['changed']} changed, {records['verified']} verified")
     if database := found.get("database"):
-        line(f"  database: {who_writes(database)}")
+        line(f"  database: {describe_writers(database)}")
         if database["safe_until"]:
             line(f"  reported recovery point: writes after {clock(database['safe_until'])} may be lost")
-        line(f"  actual data loss: {true_loss(database)}")
+        line(f"  actual data loss: {describe_lost_writes(database)}")
     for run in found["runs"]:
         line(f"  run {run['id']}: {run['run_kind']} of {run['domain']}: {run['state']}")
     if page := found.get("drill_report"):
@@ -136,7 +136,7 @@ def up(
             etcd=etcd,
             vantages=vantages,
             distance_s=distance_s,
-            **dns_of(dns, weights=weights, steer=steer),
+            **dns_lab_options(dns, weights=weights, steer=steer),
         ),
         directory.resolve(),
     )
@@ -169,13 +169,13 @@ def up(
                 "to connect as a remote user instead, as from a laptop, use the lab's client file: "
                 f"export FAILOVER_CONFIG={lab.folder}/{LAB_ADMIN}.config"
             )
-        _until_stopped(lab, talk)
+        _serve_fault_requests(lab, talk)
     finally:
         (lab.folder / LAB_FILE).unlink(missing_ok=True)
         lab.stop()
 
 
-def dns_of(dns: Sequence[str], *, weights: bool, steer: bool = False) -> dict[str, Any]:
+def dns_lab_options(dns: Sequence[str], *, weights: bool, steer: bool = False) -> dict[str, Any]:
     """Arguments of `make_lab` for these providers. Weighted records at Route 53 are prepared for health checks."""
     chosen = list(dns) or ["rfc2136"]
     for name in chosen:
@@ -203,7 +203,7 @@ def dns_of(dns: Sequence[str], *, weights: bool, steer: bool = False) -> dict[st
     return {"dns": chosen, "weights": weights, "prepare": weights and "route53" in chosen, "steer": steer}
 
 
-def _until_stopped(lab: LabProcesses, talk: WriteLine) -> None:
+def _serve_fault_requests(lab: LabProcesses, talk: WriteLine) -> None:
     """Handle requests of `lab fault` until SIGINT or SIGTERM. Only this process can signal the lab's processes."""
     ended = False
 
@@ -216,7 +216,7 @@ def _until_stopped(lab: LabProcesses, talk: WriteLine) -> None:
     asked, told, next_look = lab.folder / REQUEST_FILE, "", 0.0
     while not ended:
         if lab.lab.database and time.monotonic() >= next_look:
-            told, next_look = _tell_truth(lab, told, talk), time.monotonic() + 1.0
+            told, next_look = _print_database_state(lab, told, talk), time.monotonic() + 1.0
         if asked.exists():
             text = asked.read_text()
             asked.unlink(missing_ok=True)
@@ -224,13 +224,13 @@ def _until_stopped(lab: LabProcesses, talk: WriteLine) -> None:
         time.sleep(0.05)
 
 
-def _tell_truth(lab: LabProcesses, told: str, talk: WriteLine) -> str:
+def _print_database_state(lab: LabProcesses, told: str, talk: WriteLine) -> str:
     """Prints the database's true state when its writers have changed. Returns the text that names the current writers."""
     with suppress(LabError):  # Ctrl-C may have ended its process already
         truth = truth_of(lab)
-        if who_writes(truth) != told:
-            talk(f"actual database state: {who_writes(truth)}; {true_loss(truth)}")
-        return who_writes(truth)
+        if describe_writers(truth) != told:
+            talk(f"actual database state: {describe_writers(truth)}; {describe_lost_writes(truth)}")
+        return describe_writers(truth)
     return told
 
 

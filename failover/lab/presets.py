@@ -7,19 +7,19 @@ from failover.lab.free_ports import free_ports
 from failover.lab.scenario import ScenarioError
 from failover.lab.topology import Lab, LabApplication, LabCluster, LabVantage
 
-THREE = (
+THREE_REGIONS = (
     ("alpha", "north", "north-a", "north-1"),
     ("alpha", "south", "south-a", "south-1"),
     ("beta", "west", "west-a", "west-1"),
 )
-FIVE = (
+FIVE_CLUSTERS = (
     ("alpha", "north", "north-a", "north-a1"),
     ("alpha", "north", "north-b", "north-b1"),
     ("alpha", "south", "south-a", "south-a1"),
     ("alpha", "south", "south-a", "south-a2"),
     ("beta", "west", "west-a", "west-a1"),
 )
-PRESETS = {"three-regions": THREE, "five-clusters": FIVE}
+PRESETS = {"three-regions": THREE_REGIONS, "five-clusters": FIVE_CLUSTERS}
 REPLICAS_PER_CLUSTER = 2
 
 

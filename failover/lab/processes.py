@@ -98,7 +98,7 @@ class LabProcesses:
         for one in lab.clusters:  # a new lab in an old folder starts from scratch
             (folder / f"{one.name}.ledger").unlink(missing_ok=True)
         for region in lab.regions:
-            self._tell(f"region-{region}", self._region(region, token))
+            self._tell(f"region-{region}", self._region_config(region, token))
         self._tell("names", self._names(secret))
         if lab.database:
             self._tell("database", {"name": DATABASE, "members": lab.members})
@@ -114,7 +114,7 @@ class LabProcesses:
         file.write_text(
             client_file_text(
                 "lab",
-                self._controllers(),
+                self._controller_urls(),
                 token,
                 ca=self.certificates.authority.read_text(),
                 lab=str(self.folder),
@@ -160,11 +160,11 @@ class LabProcesses:
         path.touch(mode=0o600)
         path.write_text(yaml.safe_dump(value, sort_keys=False))
 
-    def _region(self, region: str, token: str) -> dict[str, Any]:
+    def _region_config(self, region: str, token: str) -> dict[str, Any]:
         assert self.certificates is not None
         clusters = [one for one in self.lab.clusters if one.region == region]
         first = {
-            app.name: [one.name for one in self.lab.first_clusters(app)] for app in self.lab.applications
+            app.name: [one.name for one in self.lab.initial_clusters(app)] for app in self.lab.applications
         }
         return {
             "certificate": str(self.certificates.certificate),
@@ -205,7 +205,7 @@ class LabProcesses:
             {
                 "name": f"{app.name}.{ZONE}.",
                 "ttl": ttl_s(self.lab),
-                "values": sorted(one.address for one in self.lab.first_clusters(app)),
+                "values": sorted(one.address for one in self.lab.initial_clusters(app)),
             }
             for app in self.lab.applications
         ]
@@ -266,13 +266,13 @@ class LabProcesses:
             "failover",
             [
                 *("vantage", "--name", name),
-                *(word for url in self._controllers() for word in ("--controller", url)),
+                *(word for url in self._controller_urls() for word in ("--controller", url)),
                 *("--token-file", str(self.tokens[name]), "--ca-file", str(self.certificates.authority)),
                 *("--source-address", vantage.source),
             ],
         )
 
-    def _controllers(self) -> list[str]:
+    def _controller_urls(self) -> list[str]:
         ports = [self.lab.listen_port, *([self.lab.standby_port] if self.lab.standby_port else [])]
         return [f"https://127.0.0.1:{port}" for port in [one.listen for one in self.lab.sites] or ports]
 
@@ -283,13 +283,13 @@ class LabProcesses:
                 f"peers-{site.region}", "relay", [f"{site.peer_relay}:{site.peer}:{self.lab.distance_s / 2}"]
             )
             self._spawn(f"path-{site.region}", "relay", routes_of(site, self.lab.sites, self.lab.distance_s))
-            self.spawn_member(site)
+            self.spawn_etcd_member(site)
         for site in self.lab.sites if controllers else ():
             self.spawn_site_controller(site)
             if site is self.lab.sites[0]:
                 self._await_ready(f"controller-{site.region}", "is the leader with epoch")
 
-    def spawn_member(self, site: LabSite) -> None:
+    def spawn_etcd_member(self, site: LabSite) -> None:
         """Start or restart a region's member of etcd."""
         if (program := find_etcd()) is None:
             raise LabError("there is no etcd on the PATH: install it, or build it with `make kube-servers`")
@@ -308,10 +308,12 @@ class LabProcesses:
             own.name,
         )
         self._spawn(
-            f"controller-{site.region}", "failover", self._run_line(options, site.listen, own.source, policy)
+            f"controller-{site.region}",
+            "failover",
+            self._controller_arguments(options, site.listen, own.source, policy),
         )
 
-    def _run_line(
+    def _controller_arguments(
         self, options: Sequence[str], port: int, source: str, policy: Sequence[str] = ()
     ) -> list[str]:
         assert self.certificates is not None
@@ -335,7 +337,7 @@ class LabProcesses:
             return
         own = next(one for one in self.lab.vantages if one.controller)
         port = self.lab.standby_port if name == "standby" else self.lab.listen_port
-        line = self._run_line(("--state", str(self.state)), port, own.source, policy)
+        line = self._controller_arguments(("--state", str(self.state)), port, own.source, policy)
         self._spawn(name, "sleeper" if sleeps else "failover", [str(self.asleep), *line] if sleeps else line)
 
     def start_dashboard(self) -> str:

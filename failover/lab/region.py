@@ -16,7 +16,7 @@ from failover.lab.certificates import server_context
 from failover.lab.control import listen
 from failover.lab.database.operator import Operator
 from failover.lab.endpoints import Endpoint
-from failover.lab.kubeapi.access import EVERYTHING, TokenTable
+from failover.lab.kubeapi.access import ALLOW_ALL_RULES, TokenTable
 from failover.lab.kubeapi.kinds import KINDS
 from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.ledger import Ledger
@@ -46,7 +46,7 @@ class LabRegion:
             if not Ledger(Path(one["ledger"])).restore(store):
                 create_objects(store, one, config["workloads"])
             kubelets = Kubelets(store=store, ready_s=float(config["ready_s"]))
-            access = TokenTable({config["token"]: ("failover-lab", EVERYTHING)})
+            access = TokenTable({config["token"]: ("failover-lab", ALLOW_ALL_RULES)})
             server = ApiServer(store, access, kubelets, host="127.0.0.1", port=one["api_port"], tls=tls)
             self.servers[one["name"]] = server
             if one["name"] in config.get("members", ()):

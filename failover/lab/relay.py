@@ -6,7 +6,9 @@ from contextlib import suppress
 from functools import partial
 
 
-async def _pass_on(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay_s: float) -> None:
+async def _forward_with_delay(
+    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay_s: float
+) -> None:
     loop, pieces = asyncio.get_running_loop(), asyncio.Queue[tuple[float, bytes]]()
 
     async def read() -> None:
@@ -26,7 +28,7 @@ async def _pass_on(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, d
     await asyncio.gather(read(), write())
 
 
-async def _connected(
+async def _relay_connection(
     port: int, delay_s: float, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 ) -> None:
     try:
@@ -34,7 +36,9 @@ async def _connected(
     except OSError:
         writer.close()
         return
-    await asyncio.gather(_pass_on(reader, far_writer, delay_s), _pass_on(far_reader, writer, delay_s))
+    await asyncio.gather(
+        _forward_with_delay(reader, far_writer, delay_s), _forward_with_delay(far_reader, writer, delay_s)
+    )
 
 
 async def _serve(routes: list[str]) -> None:
@@ -42,7 +46,7 @@ async def _serve(routes: list[str]) -> None:
     for port, target, delay_s in (route.split(":") for route in routes):
         servers.append(
             await asyncio.start_server(
-                partial(_connected, int(target), float(delay_s)), "127.0.0.1", int(port)
+                partial(_relay_connection, int(target), float(delay_s)), "127.0.0.1", int(port)
             )
         )
     await asyncio.gather(*(one.serve_forever() for one in servers))

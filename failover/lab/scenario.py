@@ -82,12 +82,12 @@ def load_scenario(name: str) -> Scenario:
     """Load a shipped scenario by name, or any other by path. Raises ScenarioError."""
     from failover.policy.text import (  # the package takes long to load, and `lab fault` needs none of it
         NotText,
-        decoded,
+        decode_text,
     )
 
     path = Path(name) if name.endswith((".yaml", ".yml")) else FOLDER / f"{name}.yaml"
     try:
-        data = yaml.safe_load(decoded(path.read_bytes()))
+        data = yaml.safe_load(decode_text(path.read_bytes()))
     except NotText as error:
         raise ScenarioError(f"{path}:{error.line}:{error.column}: the file {error}") from None
     except OSError:
@@ -125,9 +125,9 @@ def parse_scenario(name: str, data: Any) -> Scenario:
 
 def known_scenarios() -> list[tuple[str, str]]:
     """(name, first line of the story) of every shipped scenario."""
-    return list(_known())
+    return list(_shipped_scenarios())
 
 
-def _known() -> Iterator[tuple[str, str]]:
+def _shipped_scenarios() -> Iterator[tuple[str, str]]:
     for path in sorted(FOLDER.glob("*.yaml")):
         yield path.stem, str(yaml.safe_load(path.read_text(encoding="utf-8")).get("story", "")).split("\n")[0]

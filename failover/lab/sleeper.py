@@ -37,8 +37,8 @@ class PausingPermit(Permit):
 
     then: Callable[[], None]
 
-    def still_good(self, now_mono: float) -> bool:
-        good = Permit.still_good(self, now_mono)
+    def is_valid_at(self, now_mono: float) -> bool:
+        good = Permit.is_valid_at(self, now_mono)
         if good:
             self.then()
         return good

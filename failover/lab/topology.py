@@ -130,7 +130,7 @@ class Lab:
     def is_beside(self, application: LabApplication) -> bool:
         return self.database and application is self.applications[0]
 
-    def first_clusters(self, application: LabApplication) -> tuple[LabCluster, ...]:
+    def initial_clusters(self, application: LabApplication) -> tuple[LabCluster, ...]:
         """The clusters in which an application begins."""
         return self.in_domain(self.regions[0]) if self.is_beside(application) else self.clusters
 
@@ -367,7 +367,7 @@ def _application(lab: Lab, one: LabApplication) -> dict[str, Any]:
                 **one.workload,
             }
         ],
-        "dns": [_name(lab, one)],
+        "dns": [_dns_name_entry(lab, one)],
         **(
             {"databases": [{"name": DATABASE, "beside": True, "restart": True}]} if lab.is_beside(one) else {}
         ),
@@ -378,7 +378,7 @@ def _application(lab: Lab, one: LabApplication) -> dict[str, Any]:
     return spec
 
 
-def _name(lab: Lab, one: LabApplication) -> dict[str, Any]:
+def _dns_name_entry(lab: Lab, one: LabApplication) -> dict[str, Any]:
     """The policy entry of an application's DNS name."""
     name, zones = f"{one.name}.{ZONE}", list(lab.zone_names())
     if lab.steer:

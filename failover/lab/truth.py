@@ -138,7 +138,7 @@ class AnswerWatch:
             self.violations.append(sentence)
 
 
-def check_unnamed(lab: LabProcesses, domain: str) -> list[str]:
+def check_removed_from_dns(lab: LabProcesses, domain: str) -> list[str]:
     """Problems if a name server does not answer, or still returns an address of the domain."""
     gone = {one.address for one in lab.lab.in_domain(domain)}
     wrong = []
@@ -224,7 +224,7 @@ def check_fenced_off(lab: LabProcesses) -> list[str]:
     return wrong
 
 
-def check_as_written(lab: LabProcesses) -> list[str]:
+def check_owner_records(lab: LabProcesses) -> list[str]:
     """Problems if the record sets that an owner wrote are not exactly as written."""
     wrong: list[str] = []
     names = {f"{app.name}.{ZONE}." for app in lab.lab.applications}
@@ -251,9 +251,9 @@ def check_as_written(lab: LabProcesses) -> list[str]:
     return wrong
 
 
-def check_home(lab: LabProcesses) -> list[str]:
+def check_failed_back(lab: LabProcesses) -> list[str]:
     """Return the problems that show that the fleet is not back in its initial state."""
-    wrong = check_moved(lab, []) + check_as_written(lab)
+    wrong = check_moved(lab, []) + check_owner_records(lab)
     share = {name: count // len(lab.lab.clusters) for name, count in expected_workloads(lab).items()}
     for one in lab.lab.clusters:
         states = workloads(lab, one.name) or {}

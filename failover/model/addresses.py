@@ -2,7 +2,7 @@
 
 import ipaddress
 
-DOCUMENTATION = tuple(
+DOCUMENTATION_NETWORKS = tuple(
     ipaddress.ip_network(text)
     for text in ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32")
 )

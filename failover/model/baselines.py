@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
 
+from failover.model.baseline_records import FormerLimits
 from failover.model.codec import later
 from failover.model.fence_copies import decoded_copy
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.policy import WorkloadRef
-from failover.model.resting import FormerLimits
 
 COPY_BYTES_MAX = 128 * 1024
 """The size limit for the workloads of one copy. Kubernetes allows 1 MiB, but every inventory reads this ConfigMap for its epoch."""
@@ -16,7 +16,7 @@ COPY_BYTES_MAX = 128 * 1024
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterBaseline:
-    """One workload in one cluster. `set_to`: the replicas that failover left there. The other fields are those of `RestingReplicas`."""
+    """One workload in one cluster. `set_to`: the replicas that failover left there. The other fields are those of `BaselineReplicas`."""
 
     replicas: int
     set_to: int
@@ -55,7 +55,7 @@ class BaselineCopy:
     left_out: int = later(0)
 
 
-def copy_in(text: str) -> BaselineCopy | None:
+def parse_baseline_copy(text: str) -> BaselineCopy | None:
     """Parse a baseline copy. Return None if the text is empty, damaged or edited."""
     if (copy := decoded_copy(BaselineCopy, text)) is None:
         return None

@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import ClassVar, TypeAlias
 
 from failover.model.codec import later
-from failover.model.database_steps import DatabaseAction, Way
+from failover.model.database_steps import DatabaseAction, PromotionMethod
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, Epoch, IntentId, RunId, StepId
 from failover.model.objects import ObjectAction, ObjectRef
 from failover.model.policy import WorkloadRef
@@ -138,7 +138,7 @@ class DatabaseChange:
     cluster_uid: str
     action: DatabaseAction
     other: ClusterName | None
-    way: Way
+    way: PromotionMethod
     version: str
     token: str = ""
     position: int | None = None

@@ -115,7 +115,7 @@ def digest(value: Any) -> str:
 def from_plain(target: type[T] | Any, data: Any, path: str = "$") -> T:
     """A value of type `target` from plain JSON data. Raises DecodeError with the path of the fault."""
     try:
-        return _quick(cast(Any, target))(data)  # type: ignore[no-any-return]
+        return _fast_decoder(cast(Any, target))(data)  # type: ignore[no-any-return]
     except (ValueError, TypeError, KeyError, AttributeError):
         return _decode(target, data, path)  # type: ignore[no-any-return]
 
@@ -123,27 +123,28 @@ def from_plain(target: type[T] | Any, data: Any, path: str = "$") -> T:
 def from_newer(target: type[T] | Any, data: Any) -> T:
     """Like `from_plain`, but skips the fields that this release does not know."""
     try:
-        found: T = _quick(cast(Any, target))(data)
+        found: T = _fast_decoder(cast(Any, target))(data)
     except (ValueError, TypeError, KeyError, AttributeError):
-        found = from_plain(target, _known(target, data))
+        found = from_plain(target, _without_unknown_fields(target, data))
     return found
 
 
-def keeping_unknown(target: Any, stored: str | None, value: Any) -> str:
+def encode_keeping_unknown(target: Any, stored: str | None, value: Any) -> str:
     """Return the JSON of `value`, plus the fields of `stored` that this release does not know. Only unchanged list items keep such
     fields.
     """
     old = json.loads(stored) if stored else None
-    if old is None or (known := _known(target, old)) == old:
+    if old is None or (known := _without_unknown_fields(target, old)) == old:
         return canonical_json(value)
-    return canonical_json(_merged(old, known, to_plain(value)))
+    return canonical_json(_merge_unknown_fields(old, known, to_plain(value)))
 
 
-def _merged(old: Any, known: Any, new: Any) -> Any:
+def _merge_unknown_fields(old: Any, known: Any, new: Any) -> Any:
     if isinstance(old, dict) and isinstance(new, dict):
         unknown = {key: item for key, item in old.items() if key not in known}
         return unknown | {
-            key: _merged(old[key], known[key], item) if key in known else item for key, item in new.items()
+            key: _merge_unknown_fields(old[key], known[key], item) if key in known else item
+            for key, item in new.items()
         }
     if isinstance(old, list) and isinstance(new, list):
         whole = {canonical_json(part): item for part, item in zip(known, old, strict=True)}
@@ -151,27 +152,27 @@ def _merged(old: Any, known: Any, new: Any) -> Any:
     return new
 
 
-def _known(target: Any, data: Any) -> Any:
+def _without_unknown_fields(target: Any, data: Any) -> Any:
     """The data without unknown fields. What does not fit the type otherwise stays as it is."""
     origin, arguments = get_origin(target), get_args(target)
     if origin in (Union, types.UnionType):
         options = [one for one in arguments if one is not type(None)]
         tag = data.get("kind") if isinstance(data, dict) else None
         fitting = [one for one in options if len(options) == 1 or getattr(one, "kind", 0) == tag]
-        return _known(fitting[0], data) if fitting else data
+        return _without_unknown_fields(fitting[0], data) if fitting else data
     if isinstance(data, list) and origin in (tuple, list, frozenset):
         each = arguments if origin is tuple and Ellipsis not in arguments else arguments[:1] * len(data)
-        return list(map(_known, each, data)) if len(each) == len(data) else data
+        return list(map(_without_unknown_fields, each, data)) if len(each) == len(data) else data
     if isinstance(data, dict) and origin is not None and issubclass(origin, Mapping):
-        return {key: _known(arguments[1], item) for key, item in data.items()}
+        return {key: _without_unknown_fields(arguments[1], item) for key, item in data.items()}
     if isinstance(data, dict) and isinstance(target, type) and is_dataclass(target):
         hints = _hints(target)
-        return {key: _known(hints[key], item) for key, item in data.items() if key in hints}
+        return {key: _without_unknown_fields(hints[key], item) for key, item in data.items() if key in hints}
     return data
 
 
 @cache
-def _quick(target: Any) -> Callable[[Any], Any]:
+def _fast_decoder(target: Any) -> Callable[[Any], Any]:
     """A decoder for data that fits. For other data it raises, and `_decode` finds the path of the fault."""
     while hasattr(target, "__supertype__"):
         target = target.__supertype__
@@ -179,36 +180,36 @@ def _quick(target: Any) -> Callable[[Any], Any]:
     if target in SCALARS:
         return lambda data: data if type(data) is target else _decode(target, data, "")
     if origin in (Union, types.UnionType):
-        return _quick_union(arguments)
+        return _fast_union_decoder(arguments)
     if origin is tuple and arguments[1:] == (Ellipsis,):
-        item = _quick(arguments[0])
+        item = _fast_decoder(arguments[0])
         return lambda data: tuple(map(item, data)) if type(data) is list else _decode(target, data, "")
     if origin in (dict, Mapping):
-        item = _quick(arguments[1])
+        item = _fast_decoder(arguments[1])
         return lambda data: {key: item(one) for key, one in data.items()}
     if isinstance(target, type) and is_dataclass(target):
-        return _quick_dataclass(target)
+        return _fast_dataclass_decoder(target)
     if isinstance(target, type) and issubclass(target, Enum):
         return {one.value: one for one in target}.__getitem__
     return lambda data: _decode(target, data, "")
 
 
-def _quick_union(options: tuple[Any, ...]) -> Callable[[Any], Any]:
+def _fast_union_decoder(options: tuple[Any, ...]) -> Callable[[Any], Any]:
     rest = [one for one in options if one is not type(None)]
     if len(rest) == 1:
-        only = _quick(rest[0])
+        only = _fast_decoder(rest[0])
         return lambda data: None if data is None else only(data)
-    kinds = {str(one.kind): _quick(one) for one in reversed(rest) if hasattr(one, "kind")}
+    kinds = {str(one.kind): _fast_decoder(one) for one in reversed(rest) if hasattr(one, "kind")}
     return lambda data: kinds[data["kind"]](data) if type(data) is dict else _decode_union(options, data, "")
 
 
-def _quick_dataclass(target: type) -> Callable[[Any], Any]:
+def _fast_dataclass_decoder(target: type) -> Callable[[Any], Any]:
     parts: dict[str, Callable[[Any], Any]] = {}  # filled at the first use: a type may contain itself
     tag = "kind" if (shape := _shape(target)) and shape[2] else None
 
     def decode(data: Any) -> Any:
         if not parts:
-            parts.update({one.name: _quick(_hints(target)[one.name]) for one in fields(target)})
+            parts.update({one.name: _fast_decoder(_hints(target)[one.name]) for one in fields(target)})
         return target(**{name: parts[name](item) for name, item in data.items() if name != tag})
 
     return decode

@@ -4,7 +4,7 @@ import os
 import ssl
 
 
-def why_it_broke(error: BaseException) -> str:
+def why_connection_failed(error: BaseException) -> str:
     """The system's reason for a failed connection, with host and port, instead of the HTTP library's."""
     system = getattr(error, "os_error", None) or getattr(error, "certificate_error", None) or error
     host, port = getattr(error, "host", None), getattr(error, "port", None)

@@ -41,7 +41,7 @@ class CronJobState:
 
 def state_word(ref: ObjectRef, *, suspended: bool) -> str:
     """`suspended` or `due`, and KEDA's own words for its objects."""
-    return (("due", "suspended"), ("active", "paused"))[ref.is_of_keda][suspended]
+    return (("due", "suspended"), ("active", "paused"))[ref.is_keda_object][suspended]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -24,7 +24,7 @@ class DatabaseAction(StrEnum):
     """Make a deposed writer a standby database. This erases the writes that the new writer never received."""
 
 
-class Way(StrEnum):
+class PromotionMethod(StrEnum):
     """How a database member becomes the writer."""
 
     PLANNED = "planned"
@@ -38,10 +38,10 @@ class Way(StrEnum):
 
     @property
     def lossy(self) -> bool:
-        return self in (Way.FENCED, Way.UNFENCED)
+        return self in (PromotionMethod.FENCED, PromotionMethod.UNFENCED)
 
 
-class Until(StrEnum):
+class AwaitedMemberState(StrEnum):
     """The state of a database member that a step waits for."""
 
     CAUGHT_UP = "caught-up"
@@ -71,7 +71,7 @@ class DatabaseStep:
     cluster: ClusterName
     action: DatabaseAction
     other: ClusterName | None = None
-    way: Way = Way.PLANNED
+    way: PromotionMethod = PromotionMethod.PLANNED
     deposes: tuple[ClusterName, ...] = ()
     needs: tuple[StepId, ...] = ()
     reason: str = ""
@@ -87,7 +87,7 @@ class WaitDatabaseStep:
     phase: Phase
     database: DatabaseName
     cluster: ClusterName
-    until: Until
+    until: AwaitedMemberState
     deadline_s: float
     needs: tuple[StepId, ...] = ()
     reason: str = ""
@@ -134,7 +134,7 @@ class DatabaseMove:
     database: DatabaseName
     source: ClusterName | None
     target: ClusterName | None
-    way: Way | None = None
+    way: PromotionMethod | None = None
     safe_until: datetime | None = None
     applications: tuple[ApplicationName, ...] = ()
     beside: tuple[ApplicationName, ...] = ()

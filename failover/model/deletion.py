@@ -10,7 +10,9 @@ from failover.model.objects import ObjectRef, OwnedObject
 from failover.model.plan import RunKind
 
 CLAIM = "PersistentVolumeClaim"
-ORDER_MAY_STAND = "the order may have been stored all the same, and is then carried out once the store works"
+ORDER_MAY_BE_STORED = (
+    "the order may have been stored all the same, and is then carried out once the store works"
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,7 +60,7 @@ def holds_data(ref: ObjectRef) -> bool:
     return not ref.group and ref.kind in (CLAIM, "PersistentVolume")
 
 
-def outlasts_others(ref: ObjectRef) -> bool:
+def is_namespace_or_crd(ref: ObjectRef) -> bool:
     """Whether the object is a Namespace or a CRD. These are kept while they contain somebody else's objects."""
     return (ref.group, ref.kind) in (("", "Namespace"), ("apiextensions.k8s.io", "CustomResourceDefinition"))
 
@@ -73,7 +75,7 @@ def runs_pods(ref: ObjectRef) -> bool:
     return ref.workload is not None or (ref.group, ref.kind) == ("apps", "DaemonSet")
 
 
-def may_own_claims_in(refs: Sequence[ObjectRef]) -> list[ObjectRef]:
+def claim_namespaces(refs: Sequence[ObjectRef]) -> list[ObjectRef]:
     """The namespaces in which these objects may own volume claims: their own, or all for a custom resource that has none."""
     if any(is_custom(ref) and not ref.namespace for ref in refs):
         return [namespace_named("")]

@@ -22,10 +22,14 @@ def canonical_value(record_type: RecordType, value: str) -> str:
         return value
 
 
-MEMORY_LABEL = "_failover-resting"
+BASELINE_TXT_LABEL = "_failover-resting"
 
 
-def memory_name(name: str, record_type: str) -> str:
+def baseline_txt_name(name: str, record_type: str) -> str:
     """Return the name of the TXT record that stores a record set's baseline weights and health checks."""
-    label = MEMORY_LABEL if record_type == RecordType.STEERED else f"{MEMORY_LABEL}-{record_type.lower()}"
+    label = (
+        BASELINE_TXT_LABEL
+        if record_type == RecordType.STEERED
+        else f"{BASELINE_TXT_LABEL}-{record_type.lower()}"
+    )
     return f"{label}.{absolute_name(name).replace('*.', '_wildcard.')}"

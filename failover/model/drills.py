@@ -16,7 +16,7 @@ DRILLS = "drills"
 STOP_AT = 0.5
 
 
-class How(StrEnum):
+class DrillMethod(StrEnum):
     PLAN = "plan"
     APPLICATION = "application"
     REGION = "region"
@@ -48,7 +48,7 @@ class Drill:
     timezone: str = "UTC"
     suspended: bool = False
     domains: tuple[str, ...]
-    how: How
+    how: DrillMethod
     applications: tuple[ApplicationName, ...] = ()
     databases: tuple[DatabaseName, ...] = ()
     hold_s: float = 600.0
@@ -120,7 +120,7 @@ class Span:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NotProven:
+class UnprovenApplication:
     """An application that takes part in a drill, although no request can show that it serves its clients."""
 
     application: ApplicationName
@@ -146,7 +146,7 @@ class DrillBegan:
     moves: tuple[ApplicationName, ...] = ()
     stays: tuple[str, ...] = ()
     lags: tuple[Lag, ...] = ()
-    not_proven: tuple[NotProven, ...] = later(())
+    not_proven: tuple[UnprovenApplication, ...] = later(())
 
     def can_prove(self, application: str) -> bool:
         return all(one.application != application for one in self.not_proven)

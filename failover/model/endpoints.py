@@ -14,7 +14,7 @@ def has_endpoint(fleet: Fleet, cluster: ClusterName) -> bool:
     return cluster not in fleet.region_of or is_reachable(fleet.cluster(cluster))
 
 
-def no_endpoint(cluster: ClusterName) -> str:
+def no_endpoint_warning(cluster: ClusterName) -> str:
     """The warning for a cluster without an endpoint."""
     return (
         f"{cluster} has no endpoint, so no probe can tell whether it serves "

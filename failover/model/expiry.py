@@ -14,18 +14,18 @@ class ExpiryStage(IntEnum):
     PAGES = 2
 
 
-def ending(left: timedelta, life: timedelta = timedelta.max) -> ExpiryStage:
+def expiry_stage(left: timedelta, life: timedelta = timedelta.max) -> ExpiryStage:
     """Return how urgent an expiry is. For example, a 90-day certificate warns with 22.5 days left, and pages with 9 days left."""
     if left <= min(PAGES_BEFORE, life * PAGES_IN_LAST):
         return ExpiryStage.PAGES
     return ExpiryStage.WARNS if left <= min(WARNS_BEFORE, life * WARNS_IN_LAST) else ExpiryStage.FAR
 
 
-def expiry(until: str, today: date) -> tuple[str, ...]:
+def expiry_warnings(until: str, today: date) -> tuple[str, ...]:
     """A warning about DNS credentials, or () if there is none. `until`: their ISO date in the policy, "" for never."""
     if not until:
         return ()
     day = date.fromisoformat(until)
     if day < today:
         return (f"the credentials expired on {day}",)
-    return (f"the credentials expire on {day}",) if ending(day - today) else ()
+    return (f"the credentials expire on {day}",) if expiry_stage(day - today) else ()

@@ -26,7 +26,7 @@ class CopyKey(StrEnum):
         return self is CopyKey.BASELINES
 
 
-def text_of_copy(copy: object) -> str:
+def encode_copy(copy: object) -> str:
     """JSON with a checksum, by which a reader notices an edit."""
     plain = to_plain(copy)
     return canonical_json(plain | {"checksum": digest(plain)[:16]})

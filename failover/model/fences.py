@@ -15,11 +15,11 @@ def fence_text(fence: FenceRecord | None) -> str:
     return fence.plan if fence.owner == UNREADABLE_OWNER else fence.text
 
 
-def foreign_fence(found: FenceRecord, ours: FenceRecord) -> str:
+def why_fenced_off(found: FenceRecord, managed: FenceRecord) -> str:
     """Return why the fence forbids changes by this controller, or "" if changes are allowed."""
     if found.owner == UNREADABLE_OWNER:
         return f"the fence record cannot be read: {found.plan}"
-    mine = FenceRecord.parse(ours.text)  # as the zone would give it back
+    mine = FenceRecord.parse(managed.text)  # as the zone would give it back
     if found.owner != mine.owner:
         return f"the fence record belongs to {found.owner}, not to {mine.owner}"
     if found.epoch > mine.epoch:

@@ -11,14 +11,14 @@ from failover.model.codec import later
 ZONE, CLUSTER, NOTIFIER, CERTIFICATE = "zone", "cluster", "notifier", "certificate"
 DATABASE = "database"
 PROOF = "proof"
-"""The `Lack.kind` for a controller that does not finish its checks."""
+"""The `UnusableTarget.kind` for a controller that does not finish its checks."""
 
 UsedTarget = tuple[str, str]
 """A kind, and a name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Lack:
+class UnusableTarget:
     """One thing that a controller cannot use. `kind` is a string, so that a later release can add kinds.
 
     `plain`: the problem is visible without a permission test, as with a failed read. The leader reports such problems through
@@ -37,7 +37,7 @@ class Lack:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LivingController:
+class LiveControllerState:
     """A running controller. `region`: "" if the policy names none. `checked`: `lacks` is complete. `barred`: why the controller
     cannot lead at all.
     """
@@ -46,13 +46,13 @@ class LivingController:
     region: str
     acting: bool
     checked: bool
-    lacks: tuple[Lack, ...] = ()
+    lacks: tuple[UnusableTarget, ...] = ()
     barred: str = ""
     reads_kept: bool = True
     """Whether the controller's release can read a drill's journal entries about keep-alive connections."""
 
 
-def zone_gaps(lacks: Iterable[Lack]) -> frozenset[tuple[str, str]]:
+def zone_gaps(lacks: Iterable[UnusableTarget]) -> frozenset[tuple[str, str]]:
     """Return (zone, "read" or "change") for each DNS operation that a controller cannot do.
 
     The leader steps down for a controller whose gaps are a proper subset of its own.

@@ -11,7 +11,7 @@ from failover.model.delivery import Delivery
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.policy import WorkloadRef
-from failover.model.resources import NOTHING, ONE_POD, Resources, first_fit, minus, places_on, total
+from failover.model.resources import NOTHING, ONE_POD, Resources, first_fit, minus, replicas_that_fit, total
 from failover.model.scheduling import ANYWHERE, Scheduling
 
 __all__ = [
@@ -19,12 +19,12 @@ __all__ = [
     "ClusterInventory",
     "Demand",
     "NodeState",
+    "PermissionProblem",
     "Resources",
-    "RightProblem",
     "WaitCause",
     "WaitingReplicas",
     "WorkloadState",
-    "places_on",
+    "replicas_that_fit",
 ]
 
 
@@ -228,14 +228,14 @@ class NodeState:
         return self.free if self.whole is None else self.whole
 
 
-MISSING_RIGHT = "failover lacks the right to "
-"""Begins every sentence of `missing_right`."""
+MISSING_PERMISSION = "failover lacks the right to "
+"""Begins every sentence of `missing_permission`."""
 
 
-def missing_right(right: str, application: str = "") -> str:
+def missing_permission(right: str, application: str = "") -> str:
     """Return a sentence that names a missing permission and how to grant it. Pass `application` only if it has manifests."""
     deploy = f"`failover deploy {application} --grant` or " if application else ""
-    return f"{MISSING_RIGHT}{right}; {deploy}`failover join` grants it"
+    return f"{MISSING_PERMISSION}{right}; {deploy}`failover join` grants it"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -313,7 +313,7 @@ class ClusterInventory:
         nodes = list(self.nodes)
         for before in self.workloads:
             after = newer.get(before.ref, before)
-            _fill(nodes, after, after.counted - before.counted)
+            _subtract_requests(nodes, after, after.counted - before.counted)
         return replace(
             self,
             nodes=tuple(nodes),
@@ -321,7 +321,7 @@ class ClusterInventory:
         )
 
 
-def _fill(nodes: list[NodeState], state: WorkloadState, replicas: int) -> None:
+def _subtract_requests(nodes: list[NodeState], state: WorkloadState, replicas: int) -> None:
     """Subtract these replicas' requests from any nodes that admit them and have enough free capacity."""
     open_to = (
         [index for index, node in enumerate(nodes) if node.admits(state.scheduling)] if replicas > 0 else []
@@ -341,7 +341,7 @@ class Demand:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class RightProblem:
+class PermissionProblem:
     """A permission or setting that a failover needs and a cluster or zone lacks (`validate --live`).
 
     `snippet`: lines of configuration that would mend it.

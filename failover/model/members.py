@@ -60,7 +60,7 @@ class Member:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Resting:
+class BaselineWeight:
     """The baseline weight of a value, which the zone stores while failover has set another weight.
 
     `overwritten`: somebody has since changed the routing record, and `weight` is the weight that they set.

@@ -21,7 +21,7 @@ GOVERNING_KINDS = ("PriorityClass", "RuntimeClass", "LimitRange", "ResourceQuota
 """Kinds that govern pods, and must exist before the first pod starts."""
 REGISTRATION_KINDS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration", "APIService")
 """Kinds that make the API server call a workload."""
-UNANSWERED = "failed calling webhook"
+WEBHOOK_CALL_FAILED = "failed calling webhook"
 """The API server's error text for a webhook that did not answer."""
 
 STAGES = (
@@ -101,7 +101,7 @@ class ObjectRef:
         return (self.group, self.kind) == ("batch", "CronJob")
 
     @property
-    def is_of_keda(self) -> bool:
+    def is_keda_object(self) -> bool:
         return self.group == "keda.sh" and self.kind in ("ScaledJob", "ScaledObject")
 
     @property
@@ -343,7 +343,7 @@ class Readiness:
     needs_patience: bool = later(False)
 
     @property
-    def holds_up(self) -> bool:
+    def blocks_deploy(self) -> bool:
         """Whether this state blocks a deploy."""
         return self.progress not in (Progress.READY, Progress.APPLIED, Progress.WAITING)
 
@@ -420,7 +420,7 @@ class OwnedObject:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Occupant:
+class ContainedObject:
     """An object that would be deleted along with its namespace or its CRD."""
 
     ref: ObjectRef
@@ -435,7 +435,7 @@ class Occupant:
 class Listing:
     """The objects in a namespace or of a CRD, except those that Kubernetes creates by itself and failover's own RBAC objects."""
 
-    objects: tuple[Occupant, ...] = ()
+    objects: tuple[ContainedObject, ...] = ()
     unknown: tuple[str, ...] = ()
     """Why it may be incomplete, such as `failover may not list secrets`."""
     owners: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -478,7 +478,7 @@ class ClusterObjects:
     removal: RemovalFacts = field(default_factory=RemovalFacts)
 
 
-class ObjectStanding(StrEnum):
+class ObjectSyncStatus(StrEnum):
     """How an object in a cluster compares with its manifest."""
 
     MISSING = "missing"

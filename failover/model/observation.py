@@ -256,7 +256,7 @@ class VantageReport:
     checks: tuple[Observation, ...] = later(())
     """Inferred checks. An earlier release skips this field too."""
 
-    def carrying(self, observations: Sequence[Observation]) -> "VantageReport":
+    def with_observations(self, observations: Sequence[Observation]) -> "VantageReport":
         """Return the report with these observations, sorted into `observations`, `checks`, `by_name` and `kept`."""
         return replace(
             self,

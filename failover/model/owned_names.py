@@ -11,7 +11,7 @@ from failover.model.zones import DNSName
 LISTED_MAX = 5
 
 
-def not_adopted(application: ApplicationName, zone: ZoneName, names: Sequence[str]) -> Refusal:
+def not_adopted_refusal(application: ApplicationName, zone: ZoneName, names: Sequence[str]) -> Refusal:
     """Build the refusal for record sets that exist in a zone with `adopt: false`. `names`: each as `name type`."""
     listed = ", ".join(names[:LISTED_MAX])
     if len(names) > LISTED_MAX:
@@ -50,7 +50,7 @@ def why_unwritable(name: DNSName, held: RecordSet | None, cname: RecordSet | Non
     return f"{name.label} cannot be {'steered' if name.steered else 'changed'}: {why}"
 
 
-def moved_by_others(application: str) -> str:
+def no_dns_warning(application: str) -> str:
     """The warning for an application without DNS names."""
     return (
         f"{application} has no `dns` in the policy, so only its replicas move: if the "

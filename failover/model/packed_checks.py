@@ -18,15 +18,19 @@ class PackedChecks:
 def pack(checks: Iterable[ProbeDefinition]) -> tuple[PackedChecks, ...]:
     found: dict[ProbeDefinition, list[tuple[ApplicationName, str]]] = {}
     for one in checks:
-        hosts = found.setdefault(_for(one, None, ""), [])
+        hosts = found.setdefault(_check_for_host(one, None, ""), [])
         hosts.append((ApplicationName(one.subject.application or ""), one.host))
     return tuple(PackedChecks(shared=shared, hosts=tuple(hosts)) for shared, hosts in found.items())
 
 
 def unpack(packed: Iterable[PackedChecks]) -> tuple[ProbeDefinition, ...]:
-    return tuple(_for(one.shared, application, host) for one in packed for application, host in one.hosts)
+    return tuple(
+        _check_for_host(one.shared, application, host) for one in packed for application, host in one.hosts
+    )
 
 
-def _for(check: ProbeDefinition, application: ApplicationName | None, host: str) -> ProbeDefinition:
+def _check_for_host(
+    check: ProbeDefinition, application: ApplicationName | None, host: str
+) -> ProbeDefinition:
     subject = Subject(cluster=check.subject.cluster, application=application)
     return replace(check, subject=subject, host=host, server_name=host)

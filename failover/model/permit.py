@@ -12,7 +12,7 @@ class Permit:
     """Allows one intent of one epoch until `expires_mono`.
 
     A permit expires a margin before the lease ends or, for a removal, when the data that it relies on become stale. Adapters
-    call `still_good(now_mono)` after their last await before each send (I22).
+    call `is_valid_at(now_mono)` after their last await before each send (I22).
     """
 
     intent: IntentId
@@ -21,7 +21,7 @@ class Permit:
     rules: tuple[str, ...]
     expires_mono: float
 
-    def still_good(self, now_mono: float) -> bool:
+    def is_valid_at(self, now_mono: float) -> bool:
         return now_mono < self.expires_mono
 
     @property

@@ -6,14 +6,14 @@ from enum import StrEnum
 from functools import cached_property
 
 from failover.model.assumption import Assumption
+from failover.model.baseline_records import BaselineReplicas
 from failover.model.codec import canonical_json, digest, later
 from failover.model.database_steps import DatabaseMove
 from failover.model.ids import ApplicationName, ClusterName, Domain, RunId, StepId, ZoneName
-from failover.model.objects import ObjectAction, ObjectRef, ObjectStanding, Readiness
+from failover.model.objects import ObjectAction, ObjectRef, ObjectSyncStatus, Readiness
 from failover.model.policy import Mode, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, RecordSet
-from failover.model.resting import RestingReplicas
 from failover.model.steps import (
     Phase,
     ScaleStep,
@@ -145,7 +145,7 @@ class ObjectRow:
 
     cluster: ClusterName
     object: ObjectRef
-    standing: ObjectStanding
+    standing: ObjectSyncStatus
     applied: bool = False
     digest: str = ""
     detail: str = ""
@@ -230,7 +230,7 @@ class Plan:
     """It deploys the version before the last."""
     reached: tuple[ClusterName, ...] = later(())
     """Clusters that were UNKNOWN because too few vantages voted, while every vantage that voted reached them."""
-    resting: tuple[RestingReplicas, ...] | None = later(None)
+    resting: tuple[BaselineReplicas, ...] | None = later(None)
     """The baseline replicas of the workloads that the plan changes; None in plans of older releases."""
     connection_drain_s: float | None = later(None)
     """The value of `--connection-drain`; None if each application's `connectionDrain` holds."""
@@ -393,7 +393,7 @@ def _database_in_hash(move: DatabaseMove | None) -> dict[str, object]:
     return {"database": (move.source, move.target, move.way)} if move else {}
 
 
-def counts_on(plan: Plan, application: ApplicationName) -> frozenset[ClusterName]:
+def clusters_relied_on(plan: Plan, application: ApplicationName) -> frozenset[ClusterName]:
     """Clusters that served when the plan was made, and that carry replicas of the application after it."""
     return frozenset(
         row.cluster

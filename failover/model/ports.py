@@ -19,7 +19,7 @@ from failover.model.changes import (
 from failover.model.cron_jobs import CronJobState
 from failover.model.fence_copies import CopyKey
 from failover.model.ids import ApplicationName, ClusterName, Epoch, ZoneName
-from failover.model.inventory import ClusterInventory, RightProblem, WorkloadState
+from failover.model.inventory import ClusterInventory, PermissionProblem, WorkloadState
 from failover.model.journal import Entry, JournalEntry
 from failover.model.members import Fallback
 from failover.model.notifier import Message, Notifier
@@ -36,7 +36,7 @@ from failover.model.observation import ProbeDefinition, ProbeResult
 from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.records import Quota, RecordSet, ServerAnswer, ZoneCapabilities, ZoneChange, ZoneState
-from failover.model.replication import Look
+from failover.model.replication import MemberReport
 from failover.model.store_member import StoreMember
 from failover.model.telemetry import TelemetryEvent
 from failover.model.time import Now
@@ -237,7 +237,7 @@ class Cluster(Protocol):
 
     async def check_rights(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
-    ) -> tuple[RightProblem, ...]:
+    ) -> tuple[PermissionProblem, ...]:
         """Return the permissions that a failover needs and this cluster denies, by SelfSubjectAccessReview and dry runs.
 
         `manifests`: objects that are created and changed there.
@@ -283,7 +283,7 @@ class DNSZone(Protocol):
         """
         ...
 
-    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
+    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[PermissionProblem, ...]:
         """Check that the zone is served, the key works and updates are allowed. Returns the problems, and changes nothing."""
         ...
 
@@ -305,7 +305,7 @@ class DatabaseDriver(Protocol):
     retry.
     """
 
-    async def look(self, cluster: ClusterName) -> Look:
+    async def look(self, cluster: ClusterName) -> MemberReport:
         """Read a member's state. Raises LocalFault for bad credentials or permissions, and another TargetError if the member does
         not answer.
         """
@@ -323,7 +323,7 @@ class DatabaseDriver(Protocol):
         """Make the member the writer, and lift its fence. Only `change.way.lossy` allows that to lose a write."""
         ...
 
-    async def check(self) -> tuple[RightProblem, ...]:
+    async def check(self) -> tuple[PermissionProblem, ...]:
         """Return the permissions that a move lacks, and the tools that would revert a role change. Changes nothing."""
         ...
 

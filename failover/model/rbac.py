@@ -10,18 +10,18 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Any
 
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.objects import Manifest, ObjectRef
 
 GROUP = "rbac.authorization.k8s.io"
 ROLES = ("Role", "ClusterRole")
 BINDINGS = ("RoleBinding", "ClusterRoleBinding")
-Right = tuple[str, str, str, str, str, str]
+RbacPermission = tuple[str, str, str, str, str, str]
 """Verb, API group, resource, subresource, namespace, name. For a non-resource URL such as `/metrics`, the path is the resource."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class MissingRights(RightProblem):
+class MissingPermissions(PermissionProblem):
     """A cluster has answered, and denies these permissions. `rights`: the permissions in words."""
 
     rights: str
@@ -37,7 +37,7 @@ class RbacRule:
     names: tuple[str, ...] = ()
     paths: tuple[str, ...] = ()
 
-    def allows(self, right: Right) -> bool:
+    def allows(self, right: RbacPermission) -> bool:
         """Whether the rule grants a permission, ignoring the namespace."""
         verb, group, resource, subresource, _, name = right
         if verb not in self.verbs and "*" not in self.verbs:
@@ -53,7 +53,7 @@ class RbacRule:
             and (not self.names or name in self.names)
         )
 
-    def rights(self, namespace: str) -> Iterator[Right]:
+    def rights(self, namespace: str) -> Iterator[RbacPermission]:
         """Yield each permission that the rule grants in a namespace; "" for the whole cluster."""
         for group, text, name, verb in product(self.groups, self.resources, self.names or ("",), self.verbs):
             resource, _, subresource = text.partition("/")
@@ -80,12 +80,12 @@ def rules_of(documents: object) -> tuple[RbacRule, ...]:
     found = []
     for item in documents if isinstance(documents, list) else ():
         lists = {name: item.get(key) or [] for name, key in _KEYS.items()} if isinstance(item, dict) else {}
-        if lists and all(map(_is_words, lists.values())):
+        if lists and all(map(_is_string_list, lists.values())):
             found.append(RbacRule(**{name: tuple(word or "" for word in one) for name, one in lists.items()}))
     return tuple(rule for rule in found if _is_valid(rule))
 
 
-def _is_words(value: object) -> bool:
+def _is_string_list(value: object) -> bool:
     """Whether the value is a list of strings. Nulls are allowed, because Kubernetes reads them as empty strings."""
     return isinstance(value, list) and all(word is None or isinstance(word, str) for word in value)
 
@@ -106,7 +106,7 @@ class DelegatedRules:
 
     source: ObjectRef
     rules: tuple[RbacRule, ...]
-    instead: Right
+    instead: RbacPermission
     opaque: bool = False
 
 
@@ -118,13 +118,13 @@ def is_role_or_binding(ref: ObjectRef) -> bool:
 def delegations(objects: Iterable[Manifest]) -> list[DelegatedRules]:
     """One delegation for each role and binding among an application's objects."""
     bodies = [(item.ref, json.loads(item.body or "{}")) for item in objects if is_role_or_binding(item.ref)]
-    roles = [_of_role(ref, body) for ref, body in bodies if ref.kind in ROLES]
+    roles = [_role_delegation(ref, body) for ref, body in bodies if ref.kind in ROLES]
     known = {one.source: one.rules for one in roles if not one.opaque}
-    bindings = (_of_binding(ref, body, known) for ref, body in bodies if ref.kind in BINDINGS)
+    bindings = (_binding_delegation(ref, body, known) for ref, body in bodies if ref.kind in BINDINGS)
     return [*roles, *(one for one in bindings if one is not None)]
 
 
-def handed_on(applications: Iterable[Iterable[Manifest]]) -> dict[str, list[RbacRule]]:
+def delegated_rules(applications: Iterable[Iterable[Manifest]]) -> dict[str, list[RbacRule]]:
     """The rules that the roles and bindings of applications make failover hold, by namespace; "" for the whole cluster."""
     found: dict[str, dict[RbacRule, None]] = {}
     for one in (one for each in applications for one in delegations(each)):
@@ -133,15 +133,15 @@ def handed_on(applications: Iterable[Iterable[Manifest]]) -> dict[str, list[Rbac
     return {namespace: list(rules) for namespace, rules in found.items()}
 
 
-def _of_role(ref: ObjectRef, body: dict[str, Any]) -> DelegatedRules:
+def _role_delegation(ref: ObjectRef, body: dict[str, Any]) -> DelegatedRules:
     escalate = ("escalate", GROUP, f"{ref.kind.lower()}s", "", ref.namespace, ref.name)
     if ref.kind == "ClusterRole" and body.get("aggregationRule"):
-        return _opaque(ref, escalate)
+        return _opaque_delegation(ref, escalate)
     rules = tuple(rule for rule in rules_of(body.get("rules")) if not (rule.paths and ref.namespace))
     return DelegatedRules(source=ref, rules=rules, instead=escalate)
 
 
-def _of_binding(
+def _binding_delegation(
     ref: ObjectRef, body: dict[str, Any], known: dict[ObjectRef, tuple[RbacRule, ...]]
 ) -> DelegatedRules | None:
     """None for a binding that names no role."""
@@ -152,12 +152,12 @@ def _of_binding(
     role = ObjectRef(group=GROUP, kind=kind, namespace=ref.namespace if kind == "Role" else "", name=name)
     bind = ("bind", GROUP, f"{kind.lower()}s", "", ref.namespace, name)
     if role not in known:
-        return _opaque(ref, bind)
+        return _opaque_delegation(ref, bind)
     rules = tuple(rule for rule in known[role] if not (rule.paths and ref.namespace))
     return DelegatedRules(source=ref, rules=rules, instead=bind)
 
 
-def _opaque(ref: ObjectRef, right: Right) -> DelegatedRules:
+def _opaque_delegation(ref: ObjectRef, right: RbacPermission) -> DelegatedRules:
     verb, group, resource, _, _, name = right
     rule = RbacRule(verbs=(verb,), groups=(group,), resources=(resource,), names=(name,))
     return DelegatedRules(source=ref, rules=(rule,), instead=right, opaque=True)
@@ -172,7 +172,7 @@ _WORKLOADS = (
     *(("apps", plural) for plural in ("deployments", "statefulsets", "daemonsets", "replicasets")),
     *(("batch", plural) for plural in ("jobs", "cronjobs")),
 )
-_IN_NAMESPACES: dict[str, tuple[tuple[str, str, str, str], ...]] = {
+_NAMESPACE_ESCALATIONS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
     "do everything": (("*", "*", "*", ""),),
     "read every Secret": tuple((verb, "", "secrets", "") for verb in ("get", "list", "watch")),
     "make tokens of service accounts": (("create", "", "serviceaccounts", "token"),),
@@ -188,8 +188,8 @@ _IN_NAMESPACES: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         (verb, GROUP, plural, "") for verb in ("escalate", "bind") for plural in ("clusterroles", "roles")
     ),
 }
-_IN_THE_CLUSTER = {
-    **_IN_NAMESPACES,
+_CLUSTER_ESCALATIONS = {
+    **_NAMESPACE_ESCALATIONS,
     "run commands through every kubelet": tuple((verb, "", "nodes", "proxy") for verb in ("get", "create")),
     "rewrite every object by a webhook": tuple(
         (verb, "admissionregistration.k8s.io", "mutatingwebhookconfigurations", "")
@@ -204,12 +204,12 @@ def admin_warnings(objects: Iterable[Manifest]) -> list[str]:
     found = (
         f"{one.source} gives failover permissions that amount to cluster-admin: it may {power}"
         for one in delegations(objects)
-        if one.source.namespace in ("", "kube-system") and (power := _power(one))
+        if one.source.namespace in ("", "kube-system") and (power := _describe_escalation(one))
     )
     return list(dict.fromkeys(found))
 
 
-def _power(one: DelegatedRules) -> str:
+def _describe_escalation(one: DelegatedRules) -> str:
     """Describe the most powerful action that the rules allow; "" if they are harmless, or for a binding whose role is checked
     separately.
     """
@@ -221,7 +221,7 @@ def _power(one: DelegatedRules) -> str:
         return f"bind the role {name} to anybody{where}" if name in ADMIN_ROLES else ""
     if verb == "bind":
         return ""
-    for words, rights in (_IN_NAMESPACES if where else _IN_THE_CLUSTER).items():
-        if any(rule.allows((*right, "", "")) for rule in one.rules for right in rights):
+    for words, permissions in (_NAMESPACE_ESCALATIONS if where else _CLUSTER_ESCALATIONS).items():
+        if any(rule.allows((*right, "", "")) for rule in one.rules for right in permissions):
             return f"{words}{where}"
     return ""

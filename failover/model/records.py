@@ -9,7 +9,7 @@ from typing import TypeAlias
 
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, Epoch, ZoneName
-from failover.model.members import Member, Resting, Routing, Weight
+from failover.model.members import BaselineWeight, Member, Routing, Weight
 
 OwnedName: TypeAlias = tuple[ZoneName, ApplicationName, str, str]
 """A record set that one application owns in one zone: the zone, the application, its absolute name and its type."""
@@ -33,7 +33,7 @@ WIRE_TYPES = (RecordType.A, RecordType.AAAA, RecordType.CNAME)
 """The types that DNS itself knows."""
 
 
-WHOLE = 100
+FULL_WEIGHT = 100
 """Weight of a value that failover publishes; a staged return starts lower."""
 
 
@@ -55,7 +55,7 @@ class RecordSet:
     ttl: int
     values: tuple[str, ...]
     weights: tuple[Weight, ...] = later(())
-    resting: tuple[Resting, ...] = later(())
+    resting: tuple[BaselineWeight, ...] = later(())
     """The baseline weights of the values whose weight failover has changed, sorted."""
     routing: Routing | None = later(None)
     members: tuple[Member, ...] = later(())
@@ -113,7 +113,7 @@ class RecordSet:
     def has_owners_weights(self) -> bool:
         """Whether it is steered, or has weights or identifiers that somebody chose: then values are switched off, not removed."""
         chosen = bool(self.weights) and (
-            self.named or any(self.resting_weight(one) != WHOLE for one in self.values)
+            self.named or any(self.baseline_weight(one) != FULL_WEIGHT for one in self.values)
         )
         return self.steered or chosen
 
@@ -121,7 +121,7 @@ class RecordSet:
         """The present weight of a value in a weighted set; 0 if it is not there."""
         return self.weights[self.values.index(value)] if value in self.values else 0
 
-    def resting_weight(self, value: str) -> Weight:
+    def baseline_weight(self, value: str) -> Weight:
         """The weight that the owner gave a value."""
         return next((one.weight for one in self.resting if one.value == value), self.weight_of(value))
 
@@ -130,9 +130,9 @@ class RecordSet:
         if self.routing in (Routing.FAILOVER, Routing.LATENCY):
             return any(one.secondary for one in self.members if one.value == value)
         if self.routing is Routing.SWITCHED:
-            first = self._first_in_rank(tuple(filter(self.resting_weight, self.values)))
+            first = self._first_in_rank(tuple(filter(self.baseline_weight, self.values)))
             return value in self.values and value not in first
-        return bool(self.weights) and value in self.values and not self.resting_weight(value)
+        return bool(self.weights) and value in self.values and not self.baseline_weight(value)
 
     def shares(self, replicas: Mapping[str, int] | None = None) -> dict[str, Fraction]:
         """The share of clients that each answered value gets. Under latency routing, that of its `replicas`, or an equal one."""
@@ -255,7 +255,7 @@ def _unweighted(member: Member) -> Member:
     return replace(member, records=tuple(replace(one, weight=0) for one in member.records))
 
 
-def changes_members(change: RecordChange) -> str:
+def why_exceeds_steering(change: RecordChange) -> str:
     """Return how a change of a steered DNS name goes beyond turning the clusters' routing records off or on; "" if it does not
     (I14).
     """
@@ -393,7 +393,7 @@ class Quota:
         return max(0, self.limit - self.used)
 
 
-def _switch(provider: str, required: tuple[str, ...], *optional: str) -> ZoneCapabilities:
+def _switch_capabilities(provider: str, required: tuple[str, ...], *optional: str) -> ZoneCapabilities:
     return ZoneCapabilities(
         provider=provider,
         record_types=(),
@@ -410,12 +410,12 @@ def _switch(provider: str, required: tuple[str, ...], *optional: str) -> ZoneCap
 
 
 SWITCHES = {
-    "cloudflare-lb": _switch("cloudflare-lb", ("zoneId", "account"), "endpoint"),
-    "traffic-manager": _switch(
+    "cloudflare-lb": _switch_capabilities("cloudflare-lb", ("zoneId", "account"), "endpoint"),
+    "traffic-manager": _switch_capabilities(
         "traffic-manager", ("subscription", "resourceGroup", "trafficManagerProfile"), "endpoint"
     ),
-    "arc": _switch("arc", ("controlPanel", "clusterEndpoints"), "profile"),
-    "global-accelerator": _switch("global-accelerator", ("listener",), "profile", "endpoint"),
+    "arc": _switch_capabilities("arc", ("controlPanel", "clusterEndpoints"), "profile"),
+    "global-accelerator": _switch_capabilities("global-accelerator", ("listener",), "profile", "endpoint"),
 }
 
 CAPABILITIES = {

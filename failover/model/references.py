@@ -21,7 +21,7 @@ _NAMES = {
     "serviceAccountName": "ServiceAccount",
 }
 """Fields that hold nothing but a name."""
-_PULLS, _SERVICE = "imagePullSecrets", "service"
+_PULL_SECRETS, _SERVICE = "imagePullSecrets", "service"
 """Fields of a pod, and of an Ingress, that hold names in their own way."""
 _GROUPS = ("apps", "batch", "networking.k8s.io", "argoproj.io")
 """API groups whose objects name others in these fields."""
@@ -36,7 +36,7 @@ def configuration_of(pod: Any) -> Iterator[tuple[str, str]]:
                 yield _CONFIGURATION[key], name
 
 
-def needs_of(ref: ObjectRef, body: str) -> frozenset[ObjectRef]:
+def referenced_objects(ref: ObjectRef, body: str) -> frozenset[ObjectRef]:
     """Return the objects that must exist in the same namespace for `ref` to work."""
     if ref.group not in _GROUPS:
         return frozenset()
@@ -45,7 +45,7 @@ def needs_of(ref: ObjectRef, body: str) -> frozenset[ObjectRef]:
     for key, value in _fields(spec):
         if key in _NAMES and isinstance(value, str):
             found.add((_NAMES[key], value))
-        elif key == _PULLS and isinstance(value, list):
+        elif key == _PULL_SECRETS and isinstance(value, list):
             found |= {
                 ("Secret", str(one["name"])) for one in value if isinstance(one, dict) and "name" in one
             }

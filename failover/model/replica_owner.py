@@ -17,7 +17,7 @@ from enum import StrEnum
 
 from failover.model.inventory import Autoscaler, WorkloadState
 
-OUR_MANAGER = "failover"
+FAILOVER_MANAGER = "failover"
 """Begins the names of failover's field managers: `failover` applies objects, and `failover-e7` scales them in epoch 7."""
 AUTOSCALERS = ("kube-controller-manager", "keda")
 """The field managers of the HorizontalPodAutoscaler controller and of KEDA begin with these words."""
@@ -120,7 +120,7 @@ def owner_of(
         # An autoscaler overwrites every other number, but leaves a workload at 0 alone.
         (seen.autoscaled and seen.number > 0, Owner.AUTOSCALER),
         # Further owners have only applied the same number afterwards.
-        (owned_by(OUR_MANAGER), Owner.OURS),
+        (owned_by(FAILOVER_MANAGER), Owner.OURS),
         (not seen.managers and (as_written or as_sent), Owner.OURS),
         (as_recorded and not as_written, Owner.UNCHANGED),
         # The autoscaler has been deleted since, or KEDA has stopped an idle workload.
@@ -135,7 +135,7 @@ def owner_of(
     return next((owner for applies, owner in table if applies), Owner.PERSON)
 
 
-def is_set_by_us(state: WorkloadState) -> bool:
+def is_set_by_failover(state: WorkloadState) -> bool:
     """Whether the field managers alone show that failover set the replicas, or created the workload."""
     seen = SeenNumber(number=state.wanted, managers=state.managers, exists=state.exists)
     return owner_of(seen) is Owner.OURS

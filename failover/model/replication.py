@@ -1,7 +1,7 @@
 """The state of a database: what its members report, how far each standby has replicated, and the journal's record of the writer.
 
 A `Look` is one status response from a member, and a "copy" is a standby database. A `Sample` pairs the writer's log position
-with a time, which gives a standby its recovery point. A `Deposed` member is an old primary that was replaced without being
+with a time, which gives a standby its recovery point. A `DeposedWriter` member is an old primary that was replaced without being
 demoted.
 """
 
@@ -13,8 +13,8 @@ from failover.model.codec import later
 from failover.model.ids import ClusterName, DatabaseName, RunId
 from failover.model.time import Now
 
-LOOK_EVERY_S = 2.0
-LOOK_TIMEOUT_S = 3.0
+MEMBER_POLL_EVERY_S = 2.0
+MEMBER_POLL_TIMEOUT_S = 3.0
 FRESH_S = 10.0
 """A database member's answer counts as current for this many seconds."""
 ELECTION_S = 120.0
@@ -42,7 +42,7 @@ class Handover:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Look:
+class MemberReport:
     """One status response from a database member. Positions count bytes of the write-ahead log."""
 
     configured: MemberRole = MemberRole.UNKNOWN
@@ -112,7 +112,7 @@ class MemberState:
     """
 
     cluster: ClusterName
-    look: Look = Look()
+    look: MemberReport = MemberReport()
     asked_mono: float | None = None
     error: str = ""
     our_fault: bool = False
@@ -181,7 +181,7 @@ class Replication:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Deposed:
+class DeposedWriter:
     """A former writer that was not demoted. `fork`, `safe_until`: the log position and recovery point of the standby database that
     replaced it.
     """
@@ -206,14 +206,14 @@ class WriterRecord:
     lossy: bool = False
     homes: tuple[ClusterName, ...] = ()
     """The former writers that await failback, oldest first."""
-    deposed: tuple[Deposed, ...] = ()
+    deposed: tuple[DeposedWriter, ...] = ()
     demoted: ClusterName | None = None
     """The writer that a planned move has begun to demote, until its successor writes."""
     handover: Handover | None = None
-    forked: Deposed | None = None
+    forked: DeposedWriter | None = None
     """The last deposed writer, kept after it rejoins, because a standby database may have followed it beyond the fork."""
 
-    def deposal(self, cluster: ClusterName) -> Deposed | None:
+    def deposal(self, cluster: ClusterName) -> DeposedWriter | None:
         return next((one for one in self.deposed if one.cluster == cluster), None)
 
 
@@ -300,7 +300,7 @@ class DatabaseState:
         databases.
         """
 
-        def is_held(deposed: Deposed) -> bool:
+        def is_held(deposed: DeposedWriter) -> bool:
             member = self.member(deposed.cluster)
             since = member.asked_mono is not None and now.wall_of(member.asked_mono) > deposed.at
             copy = member.look.configured is MemberRole.COPY and member.look.role is not MemberRole.WRITER

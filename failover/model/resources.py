@@ -49,7 +49,7 @@ ONE_POD = Resources()
 NOTHING = Resources(pods=0)
 
 
-def places_on(free: Resources, requests: Resources) -> int:
+def replicas_that_fit(free: Resources, requests: Resources) -> int:
     """Replicas of `requests` that one node's free resources hold."""
     limits = [free.pods // max(1, requests.pods)]
     if requests.cpu_m > 0:
@@ -69,10 +69,10 @@ def first_fit(
 
     `apart`: at most one replica per node.
     """
-    for index, room in enumerate(free):
+    for index, capacity in enumerate(free):
         if replicas <= 0:
             return
-        if number := min(replicas, places_on(room, requests), 1 if apart else replicas):
+        if number := min(replicas, replicas_that_fit(capacity, requests), 1 if apart else replicas):
             yield index, number
             replicas -= number
 

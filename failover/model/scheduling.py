@@ -4,11 +4,11 @@ from dataclasses import dataclass
 
 from failover.model.codec import later
 
-__all__ = ["ANYWHERE", "QuotaRoom", "Scheduling"]
+__all__ = ["ANYWHERE", "QuotaAllowance", "Scheduling"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class QuotaRoom:
+class QuotaAllowance:
     """A ResourceQuota, and how many more replicas it allows while no other workload of the namespace uses it up."""
 
     name: str
@@ -27,7 +27,7 @@ class Scheduling:
     pool: int | None = None
     apart: int | None = None
     because: str = ""
-    quotas: tuple[QuotaRoom, ...] = ()
+    quotas: tuple[QuotaAllowance, ...] = ()
     nodes: frozenset[str] | None = later(None)
     """In place of `pool`, for a workload that does not exist yet: the names of the nodes that its rules allow."""
     at_most: int | None = later(None)

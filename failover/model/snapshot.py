@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 
+from failover.model.baseline_records import RestingRecords
 from failover.model.ids import (
     ApplicationName,
     ClusterName,
@@ -19,7 +20,6 @@ from failover.model.plan import Plan
 from failover.model.policy import WorkloadRef
 from failover.model.records import OwnedName, RecordSet, ZoneState
 from failover.model.replication import DatabaseState
-from failover.model.resting import RestingRecords
 from failover.model.time import Now
 from failover.model.verdict import Judgement
 
@@ -92,7 +92,7 @@ class OtherVersion:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Needed:
+class NeededObject:
     """An object that is to be removed, although the object `user` of another application needs it."""
 
     cluster: ClusterName
@@ -154,7 +154,7 @@ class Snapshot:
     """Versions that were deployed last, and whose rollout has not succeeded."""
     objects: tuple[ClusterObjects, ...] = ()
     """The objects last read from clusters that lack some, or that a deploy concerns."""
-    needed: tuple[Needed, ...] = ()
+    needed: tuple[NeededObject, ...] = ()
     """Objects to be removed that other applications still need."""
     jobs: tuple[tuple[ClusterName, OwnedObject], ...] = ()
     """For a deploy: the ledger's Jobs, also of clusters that have left the placement."""

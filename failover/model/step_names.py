@@ -22,10 +22,10 @@ from failover.model.steps import (
     WaitObjectStep,
     WaitReadyStep,
 )
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
-NAMED = 2
-OF_DATABASES = {
+NAMES_SHOWN = 2
+DATABASE_ACTION_NAMES = {
     DatabaseAction.FENCE: "the fencing",
     DatabaseAction.DEMOTE: "the demotion",
     DatabaseAction.PROMOTE: "the promotion",
@@ -42,26 +42,26 @@ def step_name(step: Step) -> str:
             return f"the change of {step.workload} in {step.cluster} to {step.after} {what}"
         case ChangeRecordsStep():
             names = dict.fromkeys(change.after.name.rstrip(".") for change in step.changes)
-            return f"the change of {some(names, NAMED)} in zone {step.zone}"
+            return f"the change of {join_abbreviated(names, NAMES_SHOWN)} in zone {step.zone}"
         case ObjectStep():
             what = "change" if step.action is ObjectAction.APPLY else "removal"
             what = "handover" if step.action is ObjectAction.RELEASE else what
             return f"the {what} of {step.object} in {step.cluster}"
         case DatabaseStep():
-            return f"{OF_DATABASES[step.action]} of database {step.database} in {step.cluster}"
+            return f"{DATABASE_ACTION_NAMES[step.action]} of database {step.database} in {step.cluster}"
         case RestartStep():
             return f"the restart of {step.workload} in {step.cluster}"
         case CronJobStep():
             return f"the {'suspension' if step.suspend else 'resumption'} of {step.object} in {step.cluster}"
         case DryRunStep():
             return f"the dry run of the objects of {step.application} in {step.cluster}"
-    return f"the wait for {_awaited(step)}"
+    return f"the wait for {_describe_awaited(step)}"
 
 
-def _awaited(step: Step) -> str:
+def _describe_awaited(step: Step) -> str:
     match step:
         case WaitReadyStep():
-            where = f" in {some(step.clusters, NAMED)}" if step.clusters else ""
+            where = f" in {join_abbreviated(step.clusters, NAMES_SHOWN)}" if step.clusters else ""
             return f"the {'rollout' if step.rollout else 'replicas'} of {step.application}{where}"
         case ProveGoneStep():
             return f"{step.workload} to stop in {step.cluster}"
@@ -74,7 +74,7 @@ def _awaited(step: Step) -> str:
     return f"the clients of {step.application}"
 
 
-def name_in(plan: Plan, step_id: StepId) -> str:
+def step_name_by_id(plan: Plan, step_id: StepId) -> str:
     """The name of a plan's step. A journal entry may also be about a fence, which no plan lists."""
     step = plan.by_id.get(step_id)
     if step is not None:

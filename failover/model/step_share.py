@@ -9,7 +9,7 @@ from failover.model.plan import ApplicationPlan
 from failover.model.policy import WorkloadRef
 
 
-def running(parts: Iterable[ApplicationPlan], workload: WorkloadRef) -> int:
+def running_replicas(parts: Iterable[ApplicationPlan], workload: WorkloadRef) -> int:
     """Return the workload's fleet-wide replicas before the plan, or after the plan if none run yet.
 
     For a workload that is only shed or restored, the count covers just the affected clusters.
@@ -24,13 +24,13 @@ def running(parts: Iterable[ApplicationPlan], workload: WorkloadRef) -> int:
     return sum(row.before for row in rows) or sum(row.after for row in rows) or sum(shed.values())
 
 
-def movable(replicas: int, share: float) -> int:
+def movable_replicas(replicas: int, share: float) -> int:
     """The share of these replicas, rounded down, but at least 1: a small share must not pin small workloads."""
-    exact = _as_written(share)
+    exact = _exact_fraction(share)
     return max(1, replicas * exact.numerator // exact.denominator)
 
 
 @lru_cache(maxsize=16)
-def _as_written(share: float) -> Fraction:
+def _exact_fraction(share: float) -> Fraction:
     """Return the policy's decimal share as an exact fraction. With floats, 0.29 of 100 replicas would be less than 29."""
     return Fraction(str(share))

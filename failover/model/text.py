@@ -14,7 +14,7 @@ def one_line(text: object, longest: int | None = None) -> str:
     return found if longest is None or len(found) <= longest else f"{found[: longest - 1]}…"
 
 
-def some(texts: Iterable[str], named: int = 5) -> str:
+def join_abbreviated(texts: Iterable[str], named: int = 5) -> str:
     """Join the first `named` texts and count the rest, for example `a, b, and 3 more`."""
     found = list(texts)
     more = len(found) - named

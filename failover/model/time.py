@@ -20,7 +20,7 @@ class Now:
         return self.wall - timedelta(seconds=self.mono - mono)
 
 
-def doubling_s(attempt: int, first_s: float, most_s: float) -> float:
+def exponential_backoff_s(attempt: int, first_s: float, most_s: float) -> float:
     """The pause after an attempt: `first_s` after the first, twice as long after each further one, at most `most_s`."""
     return min(first_s * 2.0 ** min(max(0, attempt - 1), 62), most_s)
 

@@ -5,7 +5,7 @@ from typing import Any
 from failover.model.errors import LocalFault, Unavailable
 from failover.model.notifier import Message, MessageEvent
 from failover.paging.messages import headline, plain_text
-from failover.paging.requests import defused
+from failover.paging.requests import escape_mentions_and_links
 
 
 def open_service(url: str) -> Any:
@@ -22,12 +22,12 @@ def open_service(url: str) -> Any:
 
 def send_by_apprise(url: str, message: Message) -> None:
     """Send one message. apprise does not report why a service failed, so every failure counts as temporary."""
-    body = defused(plain_text(message))
+    body = escape_mentions_and_links(plain_text(message))
     for own in filter(None, (message.runbook, message.link)):
-        body = body.replace(f": {defused(own)}", f": {own}")
+        body = body.replace(f": {escape_mentions_and_links(own)}", f": {own}")
     kind = {"page": "failure", "warn": "warning"}.get(message.severity, "info")
     accepted = open_service(url).notify(
-        title=defused(headline(message)),
+        title=escape_mentions_and_links(headline(message)),
         body=body,
         body_format="text",
         notify_type="success" if message.event is MessageEvent.RESOLVED else kind,

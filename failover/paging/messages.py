@@ -1,6 +1,6 @@
 """Builds the messages for alerts, heartbeats and tests, and renders a message as plain text.
 
-A `Topic` is an alert, and a `Thread` is one occurrence of it, from firing to resolution.
+A `PagingAlert` is an alert, and a `Thread` is one occurrence of it, from firing to resolution.
 """
 
 import re
@@ -10,8 +10,8 @@ from datetime import datetime
 from failover.model.notifier import Message, MessageEvent, Notifier
 from failover.model.policy import Fleet
 from failover.model.text import short_duration
+from failover.paging.alerts import PagingAlert
 from failover.paging.outbox import Thread
-from failover.paging.topics import Topic
 
 REPEAT_S = 60.0
 """How often an open alert is resent to Alertmanager, which forgets alerts that are not repeated."""
@@ -20,18 +20,18 @@ _AGE = re.compile(r" \d+ (?:s|min|h|d) ago\b")
 """Matches the age in a title such as "was evacuated 4 s ago", which is outdated by the time of the resolution."""
 
 
-def linking(fleet: Fleet, dashboard_url: str) -> Fleet:
+def with_dashboard_url(fleet: Fleet, dashboard_url: str) -> Fleet:
     """Return the fleet with the sending controller's `dashboard_url`, unless the policy sets one."""
     return replace(fleet, dashboard_url=dashboard_url) if dashboard_url and not fleet.dashboard_url else fleet
 
 
 def message_of(
-    thread: Thread, event: MessageEvent, notifier: str, fleet: Fleet, latest: Topic | None = None
+    thread: Thread, event: MessageEvent, notifier: str, fleet: Fleet, latest: PagingAlert | None = None
 ) -> Message:
     """Build a thread's message for one notifier. `latest`: the current state of the thread's alert."""
-    topic = latest if latest is not None and thread.ended is None else thread.topic
+    alert = latest if latest is not None and thread.ended is None else thread.topic
     since = datetime.fromisoformat(thread.topic.since) if thread.topic.since else thread.began
-    details, commands, delivery = topic.details, topic.commands, thread.at(notifier)
+    details, commands, delivery = alert.details, alert.commands, thread.at(notifier)
     if thread.ended is not None:
         lasted = short_duration(max(0.0, (thread.ended - since).total_seconds()))
         over = f"This alert ended at {clock(thread.ended)}, after {lasted}."
@@ -46,21 +46,21 @@ def message_of(
             *details,
             f"This alert was sent here because it could not be delivered to notifier {delivery.instead_of}.",
         )
-    runbook = f"runbooks/{topic.runbook}.md"
+    runbook = f"runbooks/{alert.runbook}.md"
     return Message(
-        key=f"failover/{fleet.name}/{topic.key}",
+        key=f"failover/{fleet.name}/{alert.key}",
         event=event,
         fleet=fleet.name,
-        code=topic.code,
-        subject=topic.subject,
-        severity=topic.severity,
-        title=topic.title if thread.ended is None else _AGE.sub("", topic.title),
+        code=alert.code,
+        subject=alert.subject,
+        severity=alert.severity,
+        title=alert.title if thread.ended is None else _AGE.sub("", alert.title),
         began=thread.began,
         since=since,
         ended=thread.ended,
         details=details,
         commands=commands,
-        applications=topic.applications,
+        applications=alert.applications,
         runbook=f"{fleet.dashboard_url}/{runbook}" if fleet.dashboard_url else runbook,
         link=fleet.dashboard_url,
     )
@@ -81,9 +81,9 @@ def heartbeat_of(notifier: Notifier, fleet: Fleet, now: datetime) -> Message:
     )
 
 
-def trial_thread(actor: str, now: datetime) -> Thread:
+def notify_test_thread(actor: str, now: datetime) -> Thread:
     """The thread of `failover notify test`. Each test has a key of its own."""
-    topic = Topic(
+    alert = PagingAlert(
         key=f"test/{now:%Y%m%d-%H%M%S-%f}",
         code="test",
         severity="page",
@@ -92,7 +92,7 @@ def trial_thread(actor: str, now: datetime) -> Thread:
         commands=("failover status",),
         runbook="notifier-fails",
     )
-    return Thread(topic=topic, began=now)
+    return Thread(topic=alert, began=now)
 
 
 def clock(at: datetime) -> str:

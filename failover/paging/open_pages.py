@@ -13,19 +13,19 @@ from failover.model.fence_copies import decoded_copy
 from failover.model.ids import ClusterName
 from failover.model.policy import Fleet
 from failover.model.text import one_line
+from failover.paging.alerts import INCIDENT, RESOLVE_AFTER_MAX_S, PagingAlert
 from failover.paging.outbox import Outbox, PageDelivery, Thread, fingerprint, with_finished
-from failover.paging.topics import CALM_MAX_S, INCIDENT, Topic
 from failover.status.condition import Severity
 
 PAGES_BYTES_MAX = 32 * 1024
 """The size limit of the backup, about 90 pages. It is small because every inventory reads this ConfigMap for its epoch."""
-KEEPERS_MAX = 5
+BACKUP_CLUSTERS_MAX = 5
 TITLE_MAX = 140
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenPage:
-    """One thread, without its details and commands. The other fields are those of `Thread` and `Topic`.
+    """One thread, without its details and commands. The other fields are those of `Thread` and `PagingAlert`.
 
     `sent_to`: the notifiers whose receivers have taken it and await its resolution. `unsure_at`: those that may have taken it.
     """
@@ -55,15 +55,15 @@ class PageCopy:
     left_out: int = later(0)
 
 
-def keepers_of_pages(fleet: Fleet) -> list[ClusterName]:
+def page_backup_clusters(fleet: Fleet) -> list[ClusterName]:
     """The clusters that keep the copy: the first of each region, then the second of each, and so on."""
     by_region: dict[str, list[ClusterName]] = {}
     for name, region in sorted(fleet.region_of.items()):
         by_region.setdefault(region, []).append(name)
-    return [name for row in zip_longest(*by_region.values()) for name in row if name][:KEEPERS_MAX]
+    return [name for row in zip_longest(*by_region.values()) for name in row if name][:BACKUP_CLUSTERS_MAX]
 
 
-def page_copy_in(text: str) -> PageCopy | None:
+def parse_page_copy(text: str) -> PageCopy | None:
     """Parse a backup of open pages. Return None if the text is empty, damaged or edited."""
     copy = decoded_copy(PageCopy, text)
     usable = copy is not None and all(
@@ -102,7 +102,9 @@ def open_pages(outbox: Outbox) -> list[OpenPage]:
     return [one for one in pages if one.sent_to or one.unsure_at]
 
 
-def fitting(pages: Iterable[OpenPage], bytes_max: int = PAGES_BYTES_MAX) -> tuple[tuple[OpenPage, ...], int]:
+def pages_that_fit(
+    pages: Iterable[OpenPage], bytes_max: int = PAGES_BYTES_MAX
+) -> tuple[tuple[OpenPage, ...], int]:
     """The pages for a copy, and the number of those that do not fit. Pages come before warnings, and older ones first.
 
     Of two entries for one thread, the later one counts.
@@ -127,25 +129,27 @@ def adopt(outbox: Outbox, pages: Iterable[OpenPage], notifiers: Collection[str])
             continue
         same_key = [one for one in outbox.threads if one.topic.key == page.key]
         own = next((one for one in same_key if one.id == found.id), same_key[-1] if same_key else found)
-        outbox = outbox.with_thread(_joined(own, found))
+        outbox = outbox.with_thread(_merge_threads(own, found))
         if own.id != found.id:
             outbox = with_finished(outbox, [found])
     return outbox
 
 
-def _joined(own: Thread, found: Thread) -> Thread:
+def _merge_threads(own: Thread, found: Thread) -> Thread:
     """Return `own`, with a resolution also pending at every notifier where `found` is open."""
     for theirs in found.deliveries:
-        ours = own.at(theirs.notifier)
-        if ours is None:
+        managed = own.at(theirs.notifier)
+        if managed is None:
             own = own.with_delivery(theirs)
         elif own.id != found.id:
-            own = own.with_delivery(replace(ours, resolved=False, unsure=ours.unsure or not ours.fired))
+            own = own.with_delivery(
+                replace(managed, resolved=False, unsure=managed.unsure or not managed.fired)
+            )
     return own
 
 
 def _thread_of(page: OpenPage, notifiers: Collection[str]) -> Thread:
-    topic = Topic(
+    alert = PagingAlert(
         key=page.key,
         code=page.code,
         subject=page.subject,
@@ -155,7 +159,7 @@ def _thread_of(page: OpenPage, notifiers: Collection[str]) -> Thread:
         commands=("failover status",),
         regions=page.regions,
         runbook=page.runbook,
-        ends_after_s=min(page.ends_after_s, CALM_MAX_S),
+        ends_after_s=min(page.ends_after_s, RESOLVE_AFTER_MAX_S),
         after_failback=page.after_failback,
     )
     deliveries = (
@@ -164,4 +168,4 @@ def _thread_of(page: OpenPage, notifiers: Collection[str]) -> Thread:
         else PageDelivery(notifier=name, unsure=True)
         for name in sorted({*page.sent_to, *page.unsure_at}.intersection(notifiers))
     )
-    return Thread(topic=topic, began=page.began, ended=page.ended, deliveries=tuple(deliveries))
+    return Thread(topic=alert, began=page.began, ended=page.ended, deliveries=tuple(deliveries))

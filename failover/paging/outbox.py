@@ -1,6 +1,6 @@
 """The outbox tracks the delivery of each alert to each notifier (I45).
 
-A `Topic` is an alert, and a `Thread` is one occurrence of it, from firing to resolution. A thread's `firing` message is retried
+A `PagingAlert` is an alert, and a `Thread` is one occurrence of it, from firing to resolution. A thread's `firing` message is retried
 until the notifier accepts it. Only then is the `resolved` message sent.
 """
 
@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 
 from failover.model.codec import digest
 from failover.model.notifier import MessageEvent, Notifier
-from failover.paging.topics import INCIDENT, NEWS, Topic
+from failover.paging.alerts import EVENT_CODES, INCIDENT, PagingAlert
 
 GIVE_UP_AFTER = timedelta(hours=24)
 """How long delivery is still attempted after a thread has ended."""
@@ -42,7 +42,7 @@ class Thread:
     changes.
     """
 
-    topic: Topic
+    topic: PagingAlert
     began: datetime
     ended: datetime | None = None
     deliveries: tuple[PageDelivery, ...] = ()
@@ -94,7 +94,7 @@ class Outbox:
     finished: tuple[str, ...] = ()
 
     @property
-    def open_topics(self) -> list[Topic]:
+    def open_alerts(self) -> list[PagingAlert]:
         return [one.topic for one in self.threads if one.ended is None]
 
     def find(self, thread: Thread) -> Thread:
@@ -133,24 +133,26 @@ def fingerprint(thread: Thread) -> str:
 
 
 def with_finished(outbox: Outbox, threads: Iterable[Thread]) -> Outbox:
-    return replace(outbox, finished=_latest(*outbox.finished, *map(fingerprint, threads)))
+    return replace(outbox, finished=_latest_fingerprints(*outbox.finished, *map(fingerprint, threads)))
 
 
-def _latest(*fingerprints: str) -> tuple[str, ...]:
+def _latest_fingerprints(*fingerprints: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(fingerprints))[-FINISHED_MAX:]
 
 
-def wants(notifier: Notifier, topic: Topic) -> bool:
-    """Whether an alert passes the notifier's filters. No notifier gets alerts about itself. `NEWS` also goes to notifiers that
+def matches_filters(notifier: Notifier, alert: PagingAlert) -> bool:
+    """Whether an alert passes the notifier's filters. No notifier gets alerts about itself. `EVENT_CODES` also goes to notifiers that
     take warnings.
     """
-    concerned = not notifier.applications or not set(notifier.applications).isdisjoint(topic.applications)
-    own = topic.code.startswith("notifier") and topic.subject == notifier.name
-    severities = {topic.severity, "warn"} if topic.code in NEWS else {topic.severity}
+    concerned = not notifier.applications or not set(notifier.applications).isdisjoint(alert.applications)
+    own = alert.code.startswith("notifier") and alert.subject == notifier.name
+    severities = {alert.severity, "warn"} if alert.code in EVENT_CODES else {alert.severity}
     return concerned and not own and not severities.isdisjoint(notifier.severities)
 
 
-def note_calm(outbox: Outbox, holding: Collection[str], gone: Collection[str], now: datetime) -> Outbox:
+def record_cleared_alerts(
+    outbox: Outbox, holding: Collection[str], gone: Collection[str], now: datetime
+) -> Outbox:
     """Update `calm_since` of open threads: set it for alerts that are `gone`, and clear it for those still `holding`. Others keep
     their time.
     """
@@ -163,7 +165,7 @@ def note_calm(outbox: Outbox, holding: Collection[str], gone: Collection[str], n
     return replace(outbox, threads=tuple(map(noted, outbox.threads)))
 
 
-def calm_enough(outbox: Outbox, now: datetime) -> set[str]:
+def keys_to_resolve(outbox: Outbox, now: datetime) -> set[str]:
     """Return the keys of open threads whose alert has been clear for its `ends_after_s`."""
     return {
         one.topic.key
@@ -175,7 +177,7 @@ def calm_enough(outbox: Outbox, now: datetime) -> set[str]:
 
 def advance(
     outbox: Outbox,
-    holding: Mapping[str, Topic],
+    holding: Mapping[str, PagingAlert],
     notifiers: Sequence[Notifier],
     *,
     begin: Collection[str],
@@ -200,7 +202,7 @@ def advance(
             thread = replace(thread, ended=max(now, thread.began))
         for notifier in notifiers if thread.ended is None else ():
             if (
-                wants(notifier, holding.get(thread.topic.key, thread.topic))
+                matches_filters(notifier, holding.get(thread.topic.key, thread.topic))
                 and thread.at(notifier.name) is None
             ):
                 thread = thread.with_delivery(PageDelivery(notifier=notifier.name))
@@ -217,7 +219,7 @@ def advance(
     )
 
 
-def waiting(outbox: Outbox, notifier: str) -> Iterator[tuple[Thread, MessageEvent]]:
+def sendable_messages(outbox: Outbox, notifier: str) -> Iterator[tuple[Thread, MessageEvent]]:
     """Yield the messages that can be sent to a notifier now.
 
     A thread waits for earlier threads with the same key, because their `resolved` message would close it at the receiver. An
@@ -251,7 +253,7 @@ def after_attempt(
     return outbox.with_thread(thread.with_delivery(after))
 
 
-def after_breaking_off(outbox: Outbox, sent: Thread, notifier: str) -> Outbox:
+def after_interruption(outbox: Outbox, sent: Thread, notifier: str) -> Outbox:
     thread = outbox.find(sent)
     before = thread.at(notifier)
     return (
@@ -261,27 +263,27 @@ def after_breaking_off(outbox: Outbox, sent: Thread, notifier: str) -> Outbox:
     )
 
 
-def passed_on(outbox: Outbox, notifier: Notifier, only: Thread | None = None) -> Outbox:
-    """Also route a notifier's undelivered threads to its fallback (`otherwise`). `NEWS` is excluded, because the fallback may be a
+def route_to_fallback(outbox: Outbox, notifier: Notifier, only: Thread | None = None) -> Outbox:
+    """Also route a notifier's undelivered threads to its fallback (`otherwise`). `EVENT_CODES` is excluded, because the fallback may be a
     pager.
     """
     for thread in outbox.threads if notifier.otherwise else ():
         own = thread.at(notifier.name)
-        chosen = (only is None or only.id == thread.id) and thread.topic.code not in NEWS
+        chosen = (only is None or only.id == thread.id) and thread.topic.code not in EVENT_CODES
         if chosen and own is not None and not own.fired and thread.at(notifier.otherwise) is None:
             further = PageDelivery(notifier=notifier.otherwise, instead_of=notifier.name)
             outbox = outbox.with_thread(thread.with_delivery(further))
     return outbox
 
 
-def merged(base: Outbox, ours: Outbox, stored: Outbox, *, keep_open: bool) -> Outbox:
+def merge_outboxes(base: Outbox, managed: Outbox, stored: Outbox, *, keep_open: bool) -> Outbox:
     """Apply this controller's changes since `base` to the stored outbox, which another controller may have changed meanwhile.
 
     `keep_open`: no other controller has ended threads, so an open thread that the store lacks was lost when a backup was
     restored.
     """
     before, found = {one.id: one for one in base.threads}, {one.id: one for one in stored.threads}
-    for thread in ours.threads:
+    for thread in managed.threads:
         old, other = before.pop(thread.id, None), found.get(thread.id)
         if other is None and (thread != old or (keep_open and thread.ended is None)):
             found[thread.id] = thread
@@ -292,8 +294,8 @@ def merged(base: Outbox, ours: Outbox, stored: Outbox, *, keep_open: bool) -> Ou
             calm = other.calm_since if thread.calm_since == (old and old.calm_since) else thread.calm_since
             found[thread.id] = replace(other, ended=other.ended or thread.ended, calm_since=calm)
     kept = [one for one in found.values() if before.get(one.id) != one]  # the others have been finished here
-    troubles = stored.troubles if ours.troubles == base.troubles else ours.troubles
-    finished = _latest(*stored.finished, *sorted(set(ours.finished) - set(base.finished)))
+    troubles = stored.troubles if managed.troubles == base.troubles else managed.troubles
+    finished = _latest_fingerprints(*stored.finished, *sorted(set(managed.finished) - set(base.finished)))
     return Outbox(threads=_one_open_for_each_key(_in_order(kept)), troubles=troubles, finished=finished)
 
 

@@ -15,7 +15,7 @@ from urllib.parse import unquote, urlsplit
 from failover.model.codec import to_plain
 from failover.model.errors import OutcomeUnknown, Rejected, Throttled, Unavailable
 from failover.model.notifier import Message, MessageEvent, NotifierEndpoint, NotifierType
-from failover.model.text import one_line, some
+from failover.model.text import join_abbreviated, one_line
 from failover.paging.messages import headline, plain_text, sentences
 from failover.policy.endpoints import signing_key
 
@@ -77,21 +77,21 @@ def pagerduty(message: Message, endpoint: NotifierEndpoint, now: datetime) -> Pa
                     "details": " ".join(sentences(message)),
                     "commands": list(message.commands),
                     "runbook": message.runbook,
-                    "applications": some(message.applications, 50),
+                    "applications": join_abbreviated(message.applications, 50),
                 },
             },
         }
     return PagerRequest(url=endpoint.url, body=_json(body))
 
 
-def defused(text: str) -> str:
+def escape_mentions_and_links(text: str) -> str:
     """Insert an invisible joiner wherever a chat client would turn the text into a mention or a link."""
     text = re.sub(r"(?<![a-z0-9])@(?=\w)|@(?=(?:channel|here|everyone|all)\b)", "@\u2060", text)
     return text.replace("://", ":\u2060//").replace("](", "]\u2060(").replace("www.", "www\u2060.")
 
 
-def _for_slack(text: str, longest: int) -> str:
-    escaped = defused(text).replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
+def _escape_for_slack(text: str, longest: int) -> str:
+    escaped = escape_mentions_and_links(text).replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
     return escaped if len(escaped) <= longest else re.sub(r"&\w*$", "", escaped[: longest - 1]) + "…"
 
 
@@ -101,7 +101,7 @@ def slack(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerR
     def block(kind: str, text: str, longest: int = SLACK_SECTION_MAX) -> dict[str, Any]:
         return {
             "type": kind,
-            "text": {"type": "plain_text", "text": _for_slack(text, longest), "emoji": False},
+            "text": {"type": "plain_text", "text": _escape_for_slack(text, longest), "emoji": False},
         }
 
     blocks = [
@@ -118,7 +118,7 @@ def slack(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerR
         {"type": "context", "elements": [{"type": "mrkdwn", "verbatim": True, "text": " · ".join(links)}]}
     )
     body = {
-        "text": _for_slack(headline(message), SLACK_SECTION_MAX),
+        "text": _escape_for_slack(headline(message), SLACK_SECTION_MAX),
         "blocks": blocks,
         **dict.fromkeys(("mrkdwn", "unfurl_links", "unfurl_media"), False),
     }
@@ -141,7 +141,7 @@ def alertmanager(message: Message, endpoint: NotifierEndpoint, now: datetime) ->
         "summary": message.title,
         "description": plain_text(message),
         "runbook_url": message.runbook,
-        "applications": some(message.applications, 50),
+        "applications": join_abbreviated(message.applications, 50),
     }
     alert = {
         "labels": {name: value for name, value in labels.items() if value},
@@ -187,9 +187,9 @@ def require_accepted(
     kind: NotifierType, answer: ReceiverAnswer, endpoint: NotifierEndpoint, now: datetime
 ) -> None:
     """Raises a TargetError unless the answer says that the receiver has the message."""
-    status, said = answer.status, f"HTTP {answer.status}{_quoted(answer.body, endpoint)}"
+    status, said = answer.status, f"HTTP {answer.status}{_safe_excerpt(answer.body, endpoint)}"
     if 200 <= status < 300:
-        if not _confirms(kind, answer):
+        if not _is_confirmation(kind, answer):
             raise OutcomeUnknown(f"the response is not a valid {kind} confirmation ({said})")
     elif 300 <= status < 400:
         raise Rejected(
@@ -198,7 +198,8 @@ def require_accepted(
         )
     elif status == 429 or (status >= 500 and answer.retry_after):
         raise Throttled(
-            f"the receiver asked to retry later ({said})", retry_after_s=_wait_s(answer.retry_after, now)
+            f"the receiver asked to retry later ({said})",
+            retry_after_s=_parse_retry_after(answer.retry_after, now),
         )
     elif 400 <= status < 500 and status not in (408, 425):
         raise Rejected(f"the receiver rejected the notification ({said})")
@@ -206,7 +207,7 @@ def require_accepted(
         raise Unavailable(f"the receiver returned an error ({said})")
 
 
-def _confirms(kind: NotifierType, answer: ReceiverAnswer) -> bool:
+def _is_confirmation(kind: NotifierType, answer: ReceiverAnswer) -> bool:
     """Whether the body is this receiver's confirmation. The status is not enough, because a proxy's login page also returns 200."""
     text = answer.body.strip()
     try:
@@ -221,7 +222,7 @@ def _confirms(kind: NotifierType, answer: ReceiverAnswer) -> bool:
     return kind is NotifierType.WEBHOOK or not text or isinstance(data, dict)
 
 
-def _wait_s(header: str, now: datetime) -> float | None:
+def _parse_retry_after(header: str, now: datetime) -> float | None:
     """Parse a `Retry-After` header, which holds seconds or a date; None if it is invalid."""
     try:
         seconds = int(header) if header.isdecimal() else (parsedate_to_datetime(header) - now).total_seconds()
@@ -230,7 +231,7 @@ def _wait_s(header: str, now: datetime) -> float | None:
     return float(min(max(0, seconds), RETRY_AFTER_MAX_S))
 
 
-def _quoted(body: bytes, endpoint: NotifierEndpoint) -> str:
+def _safe_excerpt(body: bytes, endpoint: NotifierEndpoint) -> str:
     """Return the start of a response body for error messages, or "" if it is HTML or repeats part of the secret or the URL."""
     text = one_line(body.decode(errors="replace").strip(), QUOTED_MAX)
     parts = urlsplit(endpoint.url)

@@ -14,14 +14,14 @@ from failover.planner.moves.connections import connection_sentences
 
 def blast_radius(plan: Plan, policy: Policy) -> tuple[str, ...]:
     """How much the plan touches: clusters, regions, applications, replicas, DNS names and open connections."""
-    return (*_reach(plan, policy), *connection_sentences(plan))
+    return (*_describe_scope(plan, policy), *connection_sentences(plan))
 
 
-def _reach(plan: Plan, policy: Policy) -> tuple[str, ...]:
+def _describe_scope(plan: Plan, policy: Policy) -> tuple[str, ...]:
     if plan.run_kind.about_applications:
-        return _removed(plan) if plan.run_kind.removes_objects else _deployed(plan)
+        return _describe_removal(plan) if plan.run_kind.removes_objects else _describe_deploy(plan)
     if plan.run_kind.about_database or plan.run_kind is RunKind.SUSPENSION:
-        return _deployed(plan)
+        return _describe_deploy(plan)
     entries = {entry.name: entry for entry in policy.fleet.clusters}
     sources = [entries[name] for name in plan.sources if name in entries]
     regions = sorted({entry.region for entry in sources})
@@ -43,7 +43,7 @@ def _reach(plan: Plan, policy: Policy) -> tuple[str, ...]:
         listed = ", ".join(sorted(names)) or "none"
         return (
             f"{plan.run_kind} of {plan.domain}: {len(names)} DNS names {verb} ({listed}); no replica moves",
-            *_last_serving(plan, policy),
+            *_single_cluster_warnings(plan, policy),
         )
     sentences = [
         (
@@ -63,11 +63,11 @@ def _reach(plan: Plan, policy: Policy) -> tuple[str, ...]:
     emptied = sorted({step.cluster for step in scales if step.phase is Phase.RELEASE and step.after == 0})
     if emptied:
         sentences.append(f"workloads stop in {', '.join(emptied)}")
-    sentences += _last_serving(plan, policy)
+    sentences += _single_cluster_warnings(plan, policy)
     return tuple(sentences)
 
 
-def _deployed(plan: Plan) -> tuple[str, ...]:
+def _describe_deploy(plan: Plan) -> tuple[str, ...]:
     """What a deploy does: objects, then replicas. Nothing for an empty plan."""
     objects = [step for step in plan.steps if isinstance(step, ObjectStep)]
     scales = [step for step in plan.steps if isinstance(step, ScaleStep)]
@@ -75,10 +75,16 @@ def _deployed(plan: Plan) -> tuple[str, ...]:
     grown = sum(max(0, step.after - step.before) for step in scales)
     shrunk = sum(max(0, step.before - step.after) for step in scales)
     found = [
-        _counted("object", created, "created", {step.cluster for step in objects if not step.uid}),
-        _counted("object", len(objects) - created, "changed", {step.cluster for step in objects if step.uid}),
-        _counted("replica", grown, "added", {step.cluster for step in scales if step.after > step.before}),
-        _counted("replica", shrunk, "removed", {step.cluster for step in scales if step.after < step.before}),
+        _count_sentence("object", created, "created", {step.cluster for step in objects if not step.uid}),
+        _count_sentence(
+            "object", len(objects) - created, "changed", {step.cluster for step in objects if step.uid}
+        ),
+        _count_sentence(
+            "replica", grown, "added", {step.cluster for step in scales if step.after > step.before}
+        ),
+        _count_sentence(
+            "replica", shrunk, "removed", {step.cluster for step in scales if step.after < step.before}
+        ),
     ]
     names = sorted({one.name for one in plan.after_records()})
     found += (
@@ -89,19 +95,19 @@ def _deployed(plan: Plan) -> tuple[str, ...]:
     return tuple(filter(None, found))
 
 
-def _removed(plan: Plan) -> tuple[str, ...]:
+def _describe_removal(plan: Plan) -> tuple[str, ...]:
     """Return sentences that count the objects that are deleted, and those that failover stops managing."""
     steps = [step for step in plan.steps if isinstance(step, ObjectStep)]
     words = {ObjectAction.DELETE: "deleted", ObjectAction.RELEASE: "released from management"}
     found = [
-        _counted("object", len(some), word, {step.cluster for step in some})
+        _count_sentence("object", len(some), word, {step.cluster for step in some})
         for action, word in words.items()
         if (some := [step for step in steps if step.action is action])
     ]
     return tuple(found)
 
 
-def _counted(what: str, number: int, done: str, clusters: Collection[ClusterName]) -> str:
+def _count_sentence(what: str, number: int, done: str, clusters: Collection[ClusterName]) -> str:
     """`9 objects are created in 3 clusters`, "" for none."""
     if not number:
         return ""
@@ -109,7 +115,7 @@ def _counted(what: str, number: int, done: str, clusters: Collection[ClusterName
     return f"{subject} {done} in {f'{len(clusters)} clusters' if len(clusters) > 1 else min(clusters)}"
 
 
-def _last_serving(plan: Plan, policy: Policy) -> list[str]:
+def _single_cluster_warnings(plan: Plan, policy: Policy) -> list[str]:
     """Warn of DNS names that only one cluster serves afterwards, because losing that cluster would be an outage."""
     owner = {
         (record_type, value): cluster

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Any, TypeVar, cast
 
+from failover.model.baseline_records import Spares
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.endpoints import is_reachable
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, ZoneName
@@ -15,16 +16,15 @@ from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, ClusterEntry, OnShortage, Policy, Workload, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordSet, RecordType, ZoneState
-from failover.model.resting import Spares
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.verdict import SignalState, Verdict, VerdictKind
 from failover.planner.clients.latest_probes import LatestProbes
-from failover.planner.databases.beside import Standbys, with_writers
-from failover.planner.databases.deciding import AWAY, decide, resting_writer
-from failover.planner.databases.situation import Decision
-from failover.planner.objects.creation import Creations, creations, with_empty_workloads
-from failover.planner.objects.residents import as_empty, companions, is_resident, on_standby
-from failover.planner.target.cluster_replicas import OpenMoves, spare_replicas
+from failover.planner.databases.beside import StandbyReplicaLimit, with_writers
+from failover.planner.databases.deciding import LEAVING_RUNS, baseline_writer, decide
+from failover.planner.databases.situation import WriterDecision
+from failover.planner.objects.creation import CreatableObjects, creations, with_empty_workloads
+from failover.planner.objects.webhook_workloads import as_empty, companions, is_webhook_workload, on_standby
+from failover.planner.target.cluster_replicas import MovesAwaitingFailback, spare_replicas
 from failover.policy.released import with_releases
 
 T = TypeVar("T")
@@ -65,13 +65,13 @@ class FleetView:
     standby: Mapping[tuple[ClusterName, WorkloadRef], WorkloadState] = field(default_factory=dict)
     residents: frozenset[WorkloadRef] = frozenset()
     keep_one: frozenset[tuple[ClusterName, WorkloadRef]] = frozenset()
-    creations: Creations = field(default_factory=Creations)
-    moves: OpenMoves = field(default_factory=OpenMoves)
+    creations: CreatableObjects = field(default_factory=CreatableObjects)
+    moves: MovesAwaitingFailback = field(default_factory=MovesAwaitingFailback)
     spares: Spares = field(default_factory=dict)
     outside_windows: Mapping[ApplicationName, Application] = field(default_factory=dict)
     releases: Mapping[ApplicationName, Release] = field(default_factory=dict)
     unproven: Mapping[ApplicationName, str] = field(default_factory=dict)
-    decisions: Mapping[DatabaseName, Decision] = field(default_factory=dict)
+    decisions: Mapping[DatabaseName, WriterDecision] = field(default_factory=dict)
     unable: frozenset[tuple[ApplicationName, ClusterName]] = frozenset()
     overrides_used: set[str] = field(default_factory=set)
     _derived: dict[tuple[object, ApplicationName], Any] = field(default_factory=dict, init=False)
@@ -299,7 +299,7 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
     policy, outside_windows = _with_writers(snapshot, policy, request, decisions)
     policy = in_windows(policy, windows)
     if "shed" in request.overrides:
-        policy = shedding(policy)
+        policy = with_shedding(policy)
     inventories = {inventory.cluster: inventory for inventory in snapshot.inventories}
     verdicts: dict[ClusterName, Verdict] = {}
     application_verdicts: dict[tuple[ClusterName, ApplicationName], Verdict] = {}
@@ -319,7 +319,7 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
     }
     made = creations(snapshot, states, request, policy.fleet.timing.inventory_max_age_s)
     entries = {entry.name: entry for entry in policy.fleet.clusters}
-    moves = OpenMoves(away=snapshot.away, records=snapshot.resting)
+    moves = MovesAwaitingFailback(away=snapshot.away, records=snapshot.resting)
     failing = {name for name, verdict in verdicts.items() if verdict.kind.no_longer_serves}
     fleet = FleetView(
         snapshot=snapshot,
@@ -356,31 +356,36 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
         releases={release.application: release for release in snapshot.releases},
         unproven=dict(sorted(snapshot.unproven)),
     )
-    return _with_residents(fleet)
+    return _with_webhook_servers(fleet)
 
 
 def _with_writers(
-    snapshot: Snapshot, policy: Policy, request: PlanRequest, decisions: Mapping[DatabaseName, Decision]
+    snapshot: Snapshot, policy: Policy, request: PlanRequest, decisions: Mapping[DatabaseName, WriterDecision]
 ) -> tuple[Policy, dict[ApplicationName, Application]]:
     """Return the policy for the writers after the plan, and the baseline form of applications with a time window or a database.
 
     An evacuation or a drain does not change the baseline.
     """
-    windows, resting = dict(snapshot.windows), policy
+    windows, baseline = dict(snapshot.windows), policy
     if decisions:
-        standbys = Standbys.NONE if request.sources else Standbys.ANY
-        standbys = standbys if request.run_kind in AWAY else Standbys.WARM
-        at_rest = {name: resting_writer(one, request) for name, one in decisions.items()}
+        standbys = StandbyReplicaLimit.NONE if request.sources else StandbyReplicaLimit.ANY
+        standbys = standbys if request.run_kind in LEAVING_RUNS else StandbyReplicaLimit.WARM
+        at_rest = {name: baseline_writer(one, request) for name, one in decisions.items()}
         after = {name: one.target for name, one in decisions.items()}
-        resting = with_writers(policy, snapshot, decisions, writers=at_rest)
+        baseline = with_writers(policy, snapshot, decisions, writers=at_rest)
         policy = with_writers(policy, snapshot, decisions, writers=after, standbys=standbys)
-    others = (one for one in resting.applications if one.name in windows or one.databases)
+    others = (one for one in baseline.applications if one.name in windows or one.databases)
     return policy, {one.name: one for one in others} if windows or decisions else {}
 
 
-def _with_residents(fleet: FleetView) -> FleetView:
+def _with_webhook_servers(fleet: FleetView) -> FleetView:
     """The view in which a webhook's replica in a standby cluster is neither capacity nor demand."""
-    found = [(one, item) for one in fleet.policy.applications for item in one.workloads if is_resident(item)]
+    found = [
+        (one, item)
+        for one in fleet.policy.applications
+        for item in one.workloads
+        if is_webhook_workload(item)
+    ]
     if not found:
         return replace(fleet, keep_one=fleet.behind_probe)
     standby, demands = dict[tuple[ClusterName, WorkloadRef], WorkloadState](), dict(fleet.demands)
@@ -424,7 +429,7 @@ def in_windows(policy: Policy, windows: Mapping[ApplicationName, str]) -> Policy
     return replace(policy, applications=applications)
 
 
-def shedding(policy: Policy) -> Policy:
+def with_shedding(policy: Policy) -> Policy:
     """The policy with `onShortage: shed` for every application: a person said so by `--override shed`."""
     applications = tuple(replace(one, on_shortage=OnShortage.SHED) for one in policy.applications)
     return replace(policy, applications=applications)

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
-from failover.model.objects import ObjectStanding
+from failover.model.objects import ObjectSyncStatus
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy
@@ -12,39 +12,39 @@ from failover.model.reasons import Refusal
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.verdict import VerdictKind
-from failover.planner.clients.failing_checks import plan_with_failing_last, unless_check_fails
-from failover.planner.clients.spared_clients import unless_clients_suffer
+from failover.planner.clients.client_impact import refuse_if_more_clients_fail
+from failover.planner.clients.failing_checks import plan_with_failing_last, refuse_if_check_fails
 from failover.planner.databases.deciding import situations_of
 from failover.planner.databases.deposed import plan_rejoin
 from failover.planner.databases.leaving import plan_with_followers
 from failover.planner.databases.parts import with_databases
-from failover.planner.databases.together import in_order
+from failover.planner.databases.together import sort_by_dependencies
+from failover.planner.desired.missing_workloads import with_missing_workloads
 from failover.planner.explain import totals
-from failover.planner.failback.jointly import plan_returns
+from failover.planner.failback.shared_capacity import plan_failbacks
 from failover.planner.fleet_view import FleetView, view_fleet
-from failover.planner.intended.missing_workloads import with_missing_workloads
 from failover.planner.moves.connections import with_connection_drain
 from failover.planner.moves.losses import Eligibility, placement_requests
-from failover.planner.moves.preparation import only_additions
+from failover.planner.moves.prescaling import only_additions
 from failover.planner.moves.relocation import plan_relocation
 from failover.planner.objects.creation import create_before_scale
 from failover.planner.objects.cron_jobs import with_cron_jobs
 from failover.planner.objects.deploy import plan_deploy
 from failover.planner.objects.removal import plan_removal
-from failover.planner.objects.residents import keep_residents
+from failover.planner.objects.webhook_workloads import keep_webhook_replicas
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.eligibility import target_refusal, target_refusals
 from failover.planner.placement.free_capacity import FreeCapacity
-from failover.planner.placement.free_room import free_room
+from failover.planner.placement.plan_capacity import usable_capacity
 from failover.planner.rebalance import plan_rebalance
 from failover.planner.records.record_changes import clusters_behind
-from failover.planner.records.zone_repair import plan_names
+from failover.planner.records.zone_repair import plan_zone_run
 from failover.planner.steps.assumptions import assumptions_of, steady_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.steps.shed import renumber_shed_steps
-from failover.planner.steps.split import within_share
+from failover.planner.steps.split import split_large_steps
+from failover.planner.target.baseline_recording import baseline_rows
 from failover.planner.target.lost_moves import stranded_writers
-from failover.planner.target.recording import resting_rows
 from failover.planner.together.groups import published_in
 from failover.planner.together.placing import Cases, place_together
 
@@ -55,22 +55,22 @@ def plan(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
     All lost replicas are placed together, tier by tier, because they compete for the same free capacity.
     """
     if request.run_kind.about_database:
-        return _of_database(snapshot, policy, request)
+        return _plan_database_run(snapshot, policy, request)
     fleet = view_fleet(snapshot, policy, request)
     if request.run_kind.about_names:
-        return plan_names(fleet)
+        return plan_zone_run(fleet)
     refusals = _run_refusals(fleet)
     if request.run_kind is RunKind.FAILBACK:
-        return _failback(fleet, refusals)
+        return _plan_failback(fleet, refusals)
     if request.run_kind.removes_objects:
         return _assemble(fleet, (), plan_removal(fleet), refusals)
-    concerned = () if refusals else _concerned(fleet)
+    concerned = () if refusals else _affected_applications(fleet)
     if request.run_kind is RunKind.SYNC:
-        return _sync(fleet, concerned)
+        return _plan_sync(fleet, concerned)
     if request.run_kind is RunKind.DEPLOY:
-        return _assemble(fleet, concerned, _deploy(fleet, concerned), refusals)
+        return _assemble(fleet, concerned, _plan_deploy_parts(fleet, concerned), refusals)
     if request.run_kind is RunKind.REBALANCE:
-        free, moves = free_room(fleet, ()), request.moves or policy.guards.rebalance_moves
+        free, moves = usable_capacity(fleet, ()), request.moves or policy.guards.rebalance_moves
         parts = plan_rebalance(fleet, concerned, free, target_refusals(fleet), moves)
     else:
         parts = plan_with_followers(
@@ -78,11 +78,11 @@ def plan(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
         )
     if request.run_kind is RunKind.PREPARATION:
         parts = [only_additions(fleet, part) for part in parts]
-    parts = [_completed(fleet, part) for part in parts]
+    parts = [_finalize_part(fleet, part) for part in parts]
     return _assemble(fleet, concerned, parts if refusals else with_databases(fleet, parts), refusals)
 
 
-def _of_database(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
+def _plan_database_run(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
     """Plans a database switchover or rejoin.
 
     Applications with `beside` follow the writer as in a `sync`. Those in a lost region are evacuated instead, so that one
@@ -117,15 +117,15 @@ def _of_database(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Pl
     return replace(plan(snapshot, policy, replace(request, run_kind=RunKind.SYNC)), run_kind=RunKind.SWITCH)
 
 
-def _deploy(fleet: FleetView, concerned: tuple[Application, ...]) -> list[ApplicationSteps]:
-    parts = plan_deploy(fleet, concerned, free_room(fleet, ()), target_refusals(fleet))
-    return [within_share(fleet, _with_equal_rows(fleet, part)) for part in parts]
+def _plan_deploy_parts(fleet: FleetView, concerned: tuple[Application, ...]) -> list[ApplicationSteps]:
+    parts = plan_deploy(fleet, concerned, usable_capacity(fleet, ()), target_refusals(fleet))
+    return [split_large_steps(fleet, _mark_matching_objects(fleet, part)) for part in parts]
 
 
-def _with_equal_rows(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
+def _mark_matching_objects(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """Marks the unmanaged objects that already match the application's manifests."""
     foreign = {
-        (row.cluster, row.object) for row in part.plan.objects if row.standing is ObjectStanding.NOT_OURS
+        (row.cluster, row.object) for row in part.plan.objects if row.standing is ObjectSyncStatus.NOT_OURS
     }
     if not foreign:
         return part
@@ -139,15 +139,15 @@ def _with_equal_rows(fleet: FleetView, part: ApplicationSteps) -> ApplicationSte
     return replace(part, plan=replace(part.plan, objects=tuple(rows)))
 
 
-def _completed(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
+def _finalize_part(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """Splits the steps to respect `sharePerStep` and adds the objects that they need. Refuses the part if more clients would fail."""
-    checked = unless_check_fails(fleet, _with_objects(fleet, within_share(fleet, part)))
-    return unless_clients_suffer(fleet, checked)
+    checked = refuse_if_check_fails(fleet, _with_objects(fleet, split_large_steps(fleet, part)))
+    return refuse_if_more_clients_fail(fleet, checked)
 
 
 def _with_objects(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """Adds steps that create missing objects before a cluster is scaled up, and keeps the application's webhooks running."""
-    made, steps = keep_residents(fleet.residents, part.plan, part.steps)
+    made, steps = keep_webhook_replicas(fleet.residents, part.plan, part.steps)
     made, steps = create_before_scale(fleet.creations, made, steps, fleet.residents)
     return ApplicationSteps(plan=made, steps=steps)
 
@@ -163,7 +163,7 @@ def _plan_jointly(fleet: FleetView, concerned: tuple[Application, ...]) -> list[
     tier is left out first, because earlier ones may then fit.
     """
     targets = target_refusals(fleet)
-    free = free_room(fleet, tuple(application.name for application in concerned))
+    free = usable_capacity(fleet, tuple(application.name for application in concerned))
     cases = {application.name: placement_requests(fleet, application, targets) for application in concerned}
     settled: dict[ApplicationName, ApplicationSteps] = {}
     for attempt in range(len(concerned) + 1):
@@ -210,12 +210,12 @@ def _place_for_clients(
     return (placed, parts) if slower and fleet.unplanned else second
 
 
-def _returns(fleet: FleetView, applications: Iterable[Application]) -> list[ApplicationSteps]:
+def _plan_return_parts(fleet: FleetView, applications: Iterable[Application]) -> list[ApplicationSteps]:
     """The parts of a failback or a `sync`, in steps that respect `sharePerStep`."""
-    return [_completed(fleet, part) for part in plan_returns(fleet, applications)]
+    return [_finalize_part(fleet, part) for part in plan_failbacks(fleet, applications)]
 
 
-def all_of(domains: Sequence[Domain]) -> Domain:
+def combined_domain(domains: Sequence[Domain]) -> Domain:
     """One domain that names several, for display."""
     if len(domains) == 1:
         return domains[0]
@@ -224,12 +224,12 @@ def all_of(domains: Sequence[Domain]) -> Domain:
     return Domain(kind=DomainKind.FLEET, name=",".join(str(domain) for domain in domains))
 
 
-def _failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
+def _plan_failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
     """Plans the return of everything that finished runs moved off the sources. `undoes` names the runs that it
     reverts completely.
     """
     displacements = fleet.displacements()
-    fleet = _only_lost(fleet, displacements)
+    fleet = _narrow_to_moved_sources(fleet, displacements)
     concerned = {
         application.name: (application, found)
         for application in fleet.policy.applications
@@ -253,7 +253,9 @@ def _failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
         )
     if refusals:
         return _assemble(fleet, (), [], refusals)
-    parts = with_databases(fleet, _returns(fleet, (application for application, _ in concerned.values())))
+    parts = with_databases(
+        fleet, _plan_return_parts(fleet, (application for application, _ in concerned.values()))
+    )
     back = {part.plan.application for part in parts if part.plan.left_out is None} & concerned.keys()
     undoes = tuple(
         item.run
@@ -273,9 +275,9 @@ def _failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
     return replace(made, undoes=undoes)
 
 
-def _sync(fleet: FleetView, concerned: tuple[Application, ...]) -> Plan:
+def _plan_sync(fleet: FleetView, concerned: tuple[Application, ...]) -> Plan:
     """Plans the correction of all drift. An application without drift is in the plan only if the request names it."""
-    parts = [_with_unproven(fleet, part) for part in _returns(fleet, concerned)]
+    parts = [_note_unfinished_rollout(fleet, part) for part in _plan_return_parts(fleet, concerned)]
     named = fleet.request.applications
     told = [
         one
@@ -285,7 +287,7 @@ def _sync(fleet: FleetView, concerned: tuple[Application, ...]) -> Plan:
     return _assemble(fleet, concerned, with_databases(fleet, told), ())
 
 
-def _with_unproven(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
+def _note_unfinished_rollout(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     name = part.plan.application
     if name not in fleet.unproven:
         return part
@@ -297,7 +299,7 @@ def _with_unproven(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps
     return replace(part, plan=replace(part.plan, held_back=held_back, notes=(*part.plan.notes, sentence)))
 
 
-def _only_lost(fleet: FleetView, displacements: tuple[Displacement, ...]) -> FleetView:
+def _narrow_to_moved_sources(fleet: FleetView, displacements: tuple[Displacement, ...]) -> FleetView:
     """Narrows the view's sources to the clusters that these runs moved something off.
 
     Other clusters of the region may run replacement replicas, which the failback removes as usual.
@@ -320,7 +322,7 @@ def _applications_of(done: Displacement) -> set[ApplicationName]:
     return changed.union(done.moved)
 
 
-def _concerned(fleet: FleetView) -> tuple[Application, ...]:
+def _affected_applications(fleet: FleetView) -> tuple[Application, ...]:
     """Applications that run or are published in a source, in the policy's order. A rebalancing and a deploy have no
     source: they concern all, or those that were named.
     """
@@ -381,14 +383,14 @@ def _run_refusals(fleet: FleetView) -> tuple[Refusal, ...]:
             ),
         )
     if fleet.request.run_kind is RunKind.DRAIN:
-        return _unreachable(fleet)
+        return _refuse_unreachable_sources(fleet)
     if fleet.request.run_kind is RunKind.FAILBACK:
         homes = [target_refusal(fleet, fleet.entries[cluster]) for cluster in sorted(fleet.sources)]
         return tuple(refusal for refusal in homes if refusal is not None)
     return ()
 
 
-def _unreachable(fleet: FleetView) -> tuple[Refusal, ...]:
+def _refuse_unreachable_sources(fleet: FleetView) -> tuple[Refusal, ...]:
     silent = [
         cluster
         for cluster in sorted(fleet.sources)
@@ -419,7 +421,7 @@ def _assemble(
     parts = parts if refusals or request.run_kind.removes_objects else with_cron_jobs(fleet, parts)
     parts = with_missing_workloads(fleet, parts)
     steps = renumber_shed_steps(step for part in parts for step in part.steps)
-    steps = in_order(steps) if any(part.plan.database for part in parts) else steps
+    steps = sort_by_dependencies(steps) if any(part.plan.database for part in parts) else steps
     named = fleet.sources.union(cluster for application in concerned for cluster in application.clusters)
     if request.run_kind.removes_objects:
         named = frozenset(step.cluster for step in steps if isinstance(step, ObjectStep))
@@ -445,7 +447,7 @@ def _assemble(
         previous=request.previous,
         connection_drain_s=request.connection_drain_s,
         keep_running=request.keep_running,
-        resting=resting_rows(fleet, applications, steps),
+        resting=baseline_rows(fleet, applications, steps),
         reached=tuple(
             name
             for name, kind in verdicts

@@ -36,9 +36,9 @@ def presence_in(fleet: FleetView, application: Application, cluster: ClusterName
     moved_away = (cluster, application.name) in fleet.snapshot.away
     return Presence.of(
         moved_away=moved_away,
-        has_clients=moved_away and cluster in fleet.once(_with_whole_share, application),
+        has_clients=moved_away and cluster in fleet.once(_clusters_with_full_share, application),
     )
 
 
-def _with_whole_share(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
+def _clusters_with_full_share(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
     return clients_in(fleet, application).whole

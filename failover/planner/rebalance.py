@@ -17,16 +17,16 @@ from failover.model.plan import ApplicationPlan, Placement
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.steps import Step
-from failover.model.text import some
-from failover.planner.clients.harm import LEAST_READY
+from failover.model.text import join_abbreviated
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
+from failover.planner.desired.overload import needed_replicas
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.overload import needed_replicas
-from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, asked_by, candidates
+from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, replica_requests
 from failover.planner.placement.adapter import problem_of
-from failover.planner.placement.eligibility import broken_there, cordon_of
-from failover.planner.placement.engine.problem import Why
+from failover.planner.placement.eligibility import application_down_refusal, cordon_of
+from failover.planner.placement.engine.problem import ReplicaCountReason
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import placement_reason
@@ -43,7 +43,7 @@ from failover.planner.together.rebalancing import (
     within_group,
 )
 
-PASSING = frozenset({"not-healthy", "held-down", "application-down"})
+TEMPORARY_REFUSALS = frozenset({"not-healthy", "held-down", "application-down"})
 """The refusal codes for temporary conditions, which end without a policy change."""
 
 
@@ -81,7 +81,7 @@ def plan_rebalance(
     refusals = {
         one.name: refusal
         for one in applications
-        if (refusal := _not_now(fleet, one) or _prepared(fleet, one))
+        if (refusal := _refuse_unready_clusters(fleet, one) or _refuse_while_prescaled(fleet, one))
     }
     moving = [one for one in applications if one.name not in refusals]
     groups, savepoint = [group for one in moving for group in groups_of(fleet, one)], free.savepoint()
@@ -90,7 +90,7 @@ def plan_rebalance(
     free.rollback(savepoint)
     parts = {
         one.name: _with_notes(
-            _part(fleet, one, changes.get(one.name, ()), targets),
+            _plan_application(fleet, one, changes.get(one.name, ()), targets),
             opening.notes.get(one.name, ()),
             _on_new_nodes(changes.get(one.name, ()), free),
         )
@@ -104,7 +104,7 @@ def _on_new_nodes(changes: Iterable[Shift], free: FreeCapacity) -> Counter[Clust
     found: Counter[ClusterName] = Counter()
     for one in changes:
         if one.more > 0 and free.grows(one.cluster):
-            requests, rules = asked_by(one.workload, one.state), one.state.scheduling
+            requests, rules = replica_requests(one.workload, one.state), one.state.scheduling
             fits = min(one.more, free.places(one.cluster, requests, rules))
             found[one.cluster] += free.take(one.cluster, requests, fits, rules)
     return found
@@ -137,18 +137,20 @@ def _all_changes(
     cases = [
         within_group(opened, group, case, opening) if (group := group_of.get(case.workload.ref)) else case
         for one in applications
-        for case in _cases(opened, one, targets)
+        for case in _placement_requests(opened, one, targets)
     ]
-    changes = _changes(opened, cases, free, targets, moves - opening.moves) if cases else {}
+    changes = _solve_shifts(opened, cases, free, targets, moves - opening.moves) if cases else {}
     for case in cases if "capacity-floor" not in fleet.request.overrides else ():
         if found := changes.get(case.application.name):
-            changes[case.application.name] = _sparing_short_clusters(opened, case, found)
+            changes[case.application.name] = _keep_needed_replicas(opened, case, found)
     by_engine = {(one.cluster, one.workload.ref): one for found in changes.values() for one in found}
     after = opening.replicas | {key: one.after for key, one in by_engine.items()}
     for cluster, ref in sorted(fleet.keep_one, key=str):
         keep_one(opened, cluster, ref, after)
     if fleet.keep_one:
-        changes = {name: tuple(_beside_probe(one, after) for one in found) for name, found in changes.items()}
+        changes = {
+            name: tuple(_keep_probe_replica(one, after) for one in found) for name, found in changes.items()
+        }
     for group in groups:
         close_or_keep(opened, group, opening, after)
         name = group.application.name
@@ -157,7 +159,7 @@ def _all_changes(
     return changes
 
 
-def _sparing_short_clusters(
+def _keep_needed_replicas(
     fleet: FleetView, case: PlacementRequest, changes: tuple[Shift, ...]
 ) -> tuple[Shift, ...]:
     """Keeps the replicas that each cluster needs for its share of the traffic. The clusters that would grow most get fewer
@@ -172,12 +174,12 @@ def _sparing_short_clusters(
         ):
             for one in (replace(rows[name], after=rows[name].after + 1), replace(most, after=most.after - 1)):
                 rows[one.cluster] = replace(
-                    one, reason=_for_clients(one), rule="capacity-floor", would_change=""
+                    one, reason=_traffic_share_reason(one), rule="capacity-floor", would_change=""
                 )
     return tuple(rows[one.cluster] if one.workload.ref == case.workload.ref else one for one in changes)
 
 
-def _for_clients(change: Shift) -> str:
+def _traffic_share_reason(change: Shift) -> str:
     if change.more < 0:
         return (
             f"gives {-change.more} to other clusters: the remaining replicas are "
@@ -198,18 +200,18 @@ def _least_for_clients(
     now = service(clients, need_of(fleet, application, case.workload), running, floor=application.floor)
     if not now.needed:
         return {}
-    shares = clients.resting_shares({name: one.after for name, one in rows.items()})
+    shares = clients.baseline_shares({name: one.after for name, one in rows.items()})
     usual = {**now.ready, **fleet.snapshot.usual.get((application.name, case.workload.ref), {})}
     afterwards = needed_replicas(sum(now.needed.values(), Fraction()), usual, shares, shares)
     return {
         name: count
-        if count < LEAST_READY * now.needed.get(name, 0)
-        else min(count, ceil(LEAST_READY * afterwards.get(name, 0)))
+        if count < MIN_READY_SHARE * now.needed.get(name, 0)
+        else min(count, ceil(MIN_READY_SHARE * afterwards.get(name, 0)))
         for name, count in running.items()
     }
 
 
-def _beside_probe(change: Shift, after: Replicas) -> Shift:
+def _keep_probe_replica(change: Shift, after: Replicas) -> Shift:
     number = after[change.cluster, change.workload.ref]
     if number == change.after:
         return change
@@ -247,9 +249,9 @@ def _group_changes(
             )
 
 
-def _not_now(fleet: FleetView, application: Application) -> Refusal | None:
+def _refuse_unready_clusters(fleet: FleetView, application: Application) -> Refusal | None:
     """Refuses if a cluster of the placement cannot be inspected, or was emptied by a move that the journal has lost."""
-    if emptied := some(emptied_by_lost_move(fleet, application)):
+    if emptied := join_abbreviated(emptied_by_lost_move(fleet, application)):
         forgotten = Refusal(
             code="not-serving",
             sentence=f"a move that is missing from the journal has emptied {emptied}; run `failover "
@@ -279,7 +281,7 @@ def _not_now(fleet: FleetView, application: Application) -> Refusal | None:
     return None if fleet.overridden(refusal) else refusal
 
 
-def _prepared(fleet: FleetView, application: Application) -> Refusal | None:
+def _refuse_while_prescaled(fleet: FleetView, application: Application) -> Refusal | None:
     """Refuses while pre-scaled replicas run. The rebalance would divide those too, and their later removal would undo the planned
     division.
     """
@@ -295,7 +297,7 @@ def _prepared(fleet: FleetView, application: Application) -> Refusal | None:
         code="incident",
         sentence=(
             f"replicas of {application.name} that were pre-scaled for a suspected outage still "
-            f"run in {some(holding)}. Rebalancing waits until the controller removes them; "
+            f"run in {join_abbreviated(holding)}. Rebalancing waits until the controller removes them; "
             f"`failover sync {application.name}` removes them now"
         ),
         application=application.name,
@@ -304,7 +306,9 @@ def _prepared(fleet: FleetView, application: Application) -> Refusal | None:
     return refusal if holding and not fleet.overridden(refusal) else None
 
 
-def _cases(fleet: FleetView, application: Application, targets: Eligibility) -> list[PlacementRequest]:
+def _placement_requests(
+    fleet: FleetView, application: Application, targets: Eligibility
+) -> list[PlacementRequest]:
     """The workloads whose replicas may move one by one."""
     found = []
     for workload in application.workloads:
@@ -322,7 +326,7 @@ def _cases(fleet: FleetView, application: Application, targets: Eligibility) -> 
     return found
 
 
-def _changes(
+def _solve_shifts(
     fleet: FleetView, cases: list[PlacementRequest], free: FreeCapacity, targets: Eligibility, moves: int
 ) -> dict[ApplicationName, tuple[Shift, ...]]:
     from failover.planner.placement.engine.solve import solve
@@ -335,7 +339,7 @@ def _changes(
             state = fleet.state(rule.cluster, case.workload.ref)
             if state is None or not fleet.carries(rule.cluster):
                 continue
-            reason, bound, change = _why(
+            reason, bound, change = _explain_count(
                 fleet, case, rule.cluster, solution.why(case.key, rule.cluster), targets
             )
             found.setdefault(case.application.name, []).append(
@@ -352,11 +356,15 @@ def _changes(
     return {name: tuple(rows) for name, rows in found.items()}
 
 
-def _why(
-    fleet: FleetView, case: PlacementRequest, cluster: ClusterName, why: Why, targets: Eligibility
+def _explain_count(
+    fleet: FleetView,
+    case: PlacementRequest,
+    cluster: ClusterName,
+    why: ReplicaCountReason,
+    targets: Eligibility,
 ) -> tuple[str, str, str]:
     """Returns (message, deciding rule, what would change the count). For an ineligible cluster, the planner's reason is used."""
-    refusal = targets.get(cluster) or broken_there(fleet, case.application, cluster)
+    refusal = targets.get(cluster) or application_down_refusal(fleet, case.application, cluster)
     if refusal is not None and why.rule not in ("moved", "closed"):
         return refusal.sentence, refusal.code, ""
     return why.sentence, why.rule, why.would_change
@@ -368,21 +376,21 @@ def _left_out(application: Application, refusal: Refusal) -> ApplicationSteps:
     )
 
 
-def _part(
+def _plan_application(
     fleet: FleetView, application: Application, changes: tuple[Shift, ...], targets: Eligibility
 ) -> ApplicationSteps:
     moved = sum(change.more for change in changes if change.more > 0)
     running = sum(change.state.wanted for change in changes)
     changed = any(change.more for change in changes)
-    if (refusal := _passing_trouble(fleet, application, changes, targets)) is not None:
+    if (refusal := _refuse_temporary_outage(fleet, application, changes, targets)) is not None:
         return _left_out(application, refusal)
-    traffic = _traffic(fleet, application, changes, targets) if changed else Traffic()
+    traffic = _plan_dns_changes(fleet, application, changes, targets) if changed else Traffic()
     part = ApplicationPlan(
         application=application.name,
         mode=application.mode,
         left_out=traffic.refusal,
         notes=traffic.notes,
-        placements=tuple(_row(change) for change in changes),
+        placements=tuple(_placement_row(change) for change in changes),
         records=() if traffic.refusal else tuple(change for _, change in traffic.changes),
         record_zones=() if traffic.refusal else tuple(zone for zone, _ in traffic.changes),
         lost=moved,
@@ -395,7 +403,7 @@ def _part(
     return ApplicationSteps(plan=part, steps=_steps(fleet, application, changes, traffic))
 
 
-def _passing_trouble(
+def _refuse_temporary_outage(
     fleet: FleetView, application: Application, changes: tuple[Shift, ...], targets: Eligibility
 ) -> Refusal | None:
     """Refuses to take replicas from a temporarily ineligible cluster, for example one that is held down after it flapped.
@@ -404,10 +412,10 @@ def _passing_trouble(
     the cluster.
     """
     for cluster in sorted({change.cluster for change in changes if change.more < 0}):
-        cause = targets.get(cluster) or broken_there(fleet, application, cluster)
+        cause = targets.get(cluster) or application_down_refusal(fleet, application, cluster)
         if (
             cause is None
-            or cause.code not in PASSING
+            or cause.code not in TEMPORARY_REFUSALS
             or cordon_of(fleet.entries[cluster], fleet.snapshot.cordons)
         ):
             continue
@@ -424,7 +432,7 @@ def _passing_trouble(
     return None
 
 
-def _row(change: Shift) -> Placement:
+def _placement_row(change: Shift) -> Placement:
     held = change.state.wanted
     word = f"keeps {held}, takes {change.more}" if change.more > 0 else f"keeps {held}"
     reason = placement_reason(word, change.reason)
@@ -440,7 +448,7 @@ def _row(change: Shift) -> Placement:
     )
 
 
-def _traffic(
+def _plan_dns_changes(
     fleet: FleetView, application: Application, changes: tuple[Shift, ...], targets: Eligibility
 ) -> Traffic:
     """Plans the DNS changes: emptied clusters are removed, and clusters that now run all of the application's workloads are added."""

@@ -26,7 +26,7 @@ from failover.policy.yaml_reader import read_text
 
 UNUSABLE_DIGEST = "0" * 64
 USERS_FILE = "users.yaml"
-_MARK = re.compile(rf'(?<="{ANNOTATION}":")[0-9a-f]+')
+_SECRET_DIGEST = re.compile(rf'(?<="{ANNOTATION}":")[0-9a-f]+')
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,7 +81,7 @@ def secrets_in(policy: Policy, manifests: Iterable[Manifests]) -> Iterator[str]:
                 )
 
 
-def without_secret_marks(bundle: Bundle) -> Bundle:
+def without_secret_digests(bundle: Bundle) -> Bundle:
     """Returns the bundle without digests of Secrets. The digest in a pod template is unkeyed, so a weak value could be guessed
     from it.
     """
@@ -89,8 +89,8 @@ def without_secret_marks(bundle: Bundle) -> Bundle:
     def blank(item: Manifest) -> Manifest:
         if item.withheld:
             return replace(item, body=withheld_body(item, ""))
-        varied = tuple((cluster, _MARK.sub("", body)) for cluster, body in item.varied)
-        return replace(item, body=_MARK.sub("", item.body), varied=varied)
+        varied = tuple((cluster, _SECRET_DIGEST.sub("", body)) for cluster, body in item.varied)
+        return replace(item, body=_SECRET_DIGEST.sub("", item.body), varied=varied)
 
     def blank_pushed(item: PushedObject) -> PushedObject:
         data = json.loads(item.body)

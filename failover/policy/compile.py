@@ -56,25 +56,31 @@ from failover.policy.documents import (
     NotifierDocument,
     ScheduleDocument,
     UserDocument,
-    workloads_alike,
+    build_workload_entry,
 )
 from failover.policy.drill_document import compile_drill
 from failover.policy.fleet_document import ClusterProbe, FleetSpec, Probe
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.generation import generation_of
-from failover.policy.marked import Marked
-from failover.policy.placing import assumed_of, inherited, placed_of, window_of, workloads_of
+from failover.policy.marked import MarkedDocument
+from failover.policy.placing import (
+    assumed_capacity,
+    merge_inherited,
+    resolve_placement,
+    window_of,
+    workloads_of,
+)
 from failover.policy.zone_document import NameServerDocument
 
 AZURE_TIMEOUT_S = 10.0
 """Recorded writes at Azure's API took up to 4.4 s."""
-FAST = Timing(profile=Profile.FAST, interval_s=1.0, timeout_s=1.0, confirm_s=2.0)
+FAST_TIMING = Timing(profile=Profile.FAST, interval_s=1.0, timeout_s=1.0, confirm_s=2.0)
 DEFAULT_SURVIVABILITY_CHECK = Schedule(
     name=ScheduleName("survivability"), cron="*/30 * * * *", job=JobKind.SURVIVABILITY, jitter_s=0.0
 )
 """The survivability check runs by default, even without a schedule for it."""
 Workloads = Mapping[ApplicationName, Sequence[WorkloadRef]]
-VELOCITY = {Profile.BALANCED: 40.0, Profile.FAST: 100.0}
+CHANGES_PER_SECOND = {Profile.BALANCED: 40.0, Profile.FAST: 100.0}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,7 +88,7 @@ class Parsed:
     """One valid document with its source positions. `repaired`: valid only without some of its fields, so used for checks only."""
 
     document: Any
-    marked: Marked
+    marked: MarkedDocument
     repaired: bool = False
 
     @property
@@ -160,7 +166,7 @@ def compile_policy(parsed: Sequence[Parsed], workloads: Workloads | None = None)
 
 def timing_of(spec: FleetSpec) -> Timing:
     """Returns the profile's timings, overridden by those in the Fleet document."""
-    timing = FAST if spec.profile == "fast" else Timing()
+    timing = FAST_TIMING if spec.profile == "fast" else Timing()
     own = spec.timing
     names = {
         "interval": "interval_s",
@@ -223,9 +229,9 @@ def compile_fleet(item: Parsed) -> Fleet:
                             data_probe=_probe(item, one.probe),
                             heartbeat_sha256="".join(one.heartbeat_sha256[:1]),
                             more_heartbeat_sha256=one.heartbeat_sha256[1:],
-                            labels=cast(Any, inherited(level.labels for level in levels)),
-                            price=cast(Any, inherited(level.price for level in levels)),
-                            assumed_free=assumed_of(one.assumed_free),
+                            labels=cast(Any, merge_inherited(level.labels for level in levels)),
+                            price=cast(Any, merge_inherited(level.price for level in levels)),
+                            assumed_free=assumed_capacity(one.assumed_free),
                         )
                     )
     return Fleet(
@@ -333,11 +339,13 @@ def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[Workloa
     listed = {one.ref for one in workloads}
     for ref in of_manifests:
         if ref not in listed:
-            document = workloads_alike(ref.object_kind, ref.namespace, [ref.name], spec.placement)
+            document = build_workload_entry(ref.object_kind, ref.namespace, [ref.name], spec.placement)
             workloads += workloads_of(index, document.model_copy(update={"replicas": spec.replicas}))
     of_folder = spec.has_manifests
     placed = tuple(
-        dict.fromkeys(rule.cluster for document in spec.placed for rule in placed_of(index, document).rules)
+        dict.fromkeys(
+            rule.cluster for document in spec.placed for rule in resolve_placement(index, document).rules
+        )
     )
     return Application(
         name=ApplicationName(item.document.metadata.name),
@@ -361,7 +369,7 @@ def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[Workloa
         windows=tuple(window_of(index, one) for one in spec.windows),
         together=of_folder if spec.together is None else spec.together,
         together_said=spec.together is not None or any(one.replicas for one in (spec, *spec.workloads)),
-        placement=placed_of(index, spec.placed[-1]).rules if of_folder and spec.placement else (),
+        placement=resolve_placement(index, spec.placed[-1]).rules if of_folder and spec.placement else (),
         replicas=ReplicaMode(spec.replicas) if spec.replicas else None,
         databases=tuple(
             DatabaseUse(database=one.name, beside=one.beside, restart=one.restart) for one in spec.databases
@@ -402,7 +410,7 @@ def _dns(one: DNSDocument, placed: tuple[ClusterName, ...]) -> list[DNSName]:
 def _guards(found: list[Parsed], fleet: Fleet) -> GuardSettings:
     """Returns the guard settings. Blast-radius limits that are not set default by the number of regions."""
     usual = GuardSettings.for_regions(len(fleet.regions()))
-    velocity = VELOCITY[fleet.timing.profile]
+    velocity = CHANGES_PER_SECOND[fleet.timing.profile]
     if not found:
         return replace(usual, changes_per_second=velocity)
     spec = found[0].document.spec

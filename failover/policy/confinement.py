@@ -17,10 +17,10 @@ from failover.model.text import one_line
 from failover.policy.bundle import Bundle, secrets_in
 from failover.policy.files import BYTES_MAX, FILES_MAX, SUFFIXES
 from failover.policy.loader import PROBLEMS_MAX, LoadResult, load_texts
-from failover.policy.path_lists import files_of
+from failover.policy.path_lists import split_path_list
 from failover.policy.withheld import digest_in, withheld_body
 
-NOWHERE = Path("/nonexistent")
+NO_SECRETS_FOLDER = Path("/nonexistent")
 """The folder of a bundle where no `--secrets` was given."""
 
 
@@ -37,7 +37,7 @@ class Confinement:
     by_name: bool = later(False)
 
 
-def stays_inside(name: str) -> bool:
+def is_safe_relative_path(name: str) -> bool:
     """Whether a bundle's file has a plain relative path."""
     parts = name.split("/")
     plain = name.isprintable() and "\\" not in name and len(name) <= 1024
@@ -48,16 +48,16 @@ def stays_inside(name: str) -> bool:
 
 def load_bundle(bundle: Bundle, confinement: Confinement | None = None) -> LoadResult:
     """The policy of a bundle. It opens no file. Without a confinement, paths are not checked. Raises PolicyError."""
-    _refuse(_malformed(bundle))
-    root = Path(confinement.secrets) if confinement and confinement.secrets else NOWHERE
+    _raise_if_any(_format_problems(bundle))
+    root = Path(confinement.secrets) if confinement and confinement.secrets else NO_SECRETS_FOLDER
     try:
         texts = {root / name: text for name, text in bundle.files.items()}
         result = load_texts(texts, {one.application: one for one in bundle.manifests}, root, bundle.teams)
     except PolicyError as error:
         raise PolicyError(_relative(one, root) for one in error.problems) from None
-    _refuse(secrets_in(result.policy, result.manifests.values()))
+    _raise_if_any(secrets_in(result.policy, result.manifests.values()))
     clusters = {entry.name for entry in result.policy.fleet.clusters}
-    _refuse(
+    _raise_if_any(
         f"the manifests of {one.application} name a cluster that is not in the fleet"
         for one in result.manifests.values()
         if not clusters.issuperset(one.clusters)
@@ -65,7 +65,7 @@ def load_bundle(bundle: Bundle, confinement: Confinement | None = None) -> LoadR
     if confinement is not None and confinement.by_name:
         result = replace(result, policy=with_files_in(result.policy, root))
     if confinement is not None:
-        _refuse(_outside(result.policy, confinement))
+        _raise_if_any(_confinement_violations(result.policy, confinement))
     return replace(result, warnings=tuple(_relative(one, root) for one in result.warnings))
 
 
@@ -75,17 +75,17 @@ def _relative(problem: Problem, root: Path) -> Problem:
     )
 
 
-def _refuse(sentences: Iterator[str]) -> None:
+def _raise_if_any(sentences: Iterator[str]) -> None:
     if found := list(dict.fromkeys(sentences))[:PROBLEMS_MAX]:
         raise PolicyError(Problem(file="the policy", sentence=one_line(one, 500)) for one in found)
 
 
-def _malformed(bundle: Bundle) -> Iterator[str]:
+def _format_problems(bundle: Bundle) -> Iterator[str]:
     if len(bundle.files) > FILES_MAX:
         yield f"the pushed bundle has more than {FILES_MAX} files"
         return
     for name, text in bundle.files.items():
-        if not stays_inside(name):
+        if not is_safe_relative_path(name):
             yield f"{name!r} is not a relative path of a policy file inside the policy folder"
         if len(text) > BYTES_MAX:
             yield f"{name} is larger than {BYTES_MAX >> 20} MiB"
@@ -93,11 +93,11 @@ def _malformed(bundle: Bundle) -> Iterator[str]:
         yield from (
             f"the manifest of {item.ref} of {one.application} is not in the format that `failover policy push` produces"
             for item in one.objects
-            if not _is_sound(item)
+            if not _is_well_formed(item)
         )
 
 
-def _is_sound(item: Manifest) -> bool:
+def _is_well_formed(item: Manifest) -> bool:
     """Whether the manifest's bodies match its kind and name, and a Secret's body holds only a digest."""
     try:
         if item.secret or item.withheld:
@@ -116,7 +116,7 @@ def _is_sound(item: Manifest) -> bool:
 
 def named_files(policy: Policy) -> Iterator[str]:
     for entry in policy.fleet.clusters:
-        yield from (*files_of(entry.access.kubeconfig), entry.data_probe.ca_file)
+        yield from (*split_path_list(entry.access.kubeconfig), entry.data_probe.ca_file)
     yield from (one.data_probe.ca_file for one in policy.applications if one.data_probe is not None)
     yield from (file for zone in policy.zones for file in (zone.tsig_key_file, zone.credentials_file))
     yield from (file for one in policy.notifiers for file in (one.url_file, one.secret_file, one.ca_file))
@@ -128,7 +128,7 @@ def with_files_in(policy: Policy, folder: Path) -> Policy:
 
     def moved(holder: Any, *fields: str) -> Any:
         paths = {
-            name: ":".join(str(folder / Path(file).name) for file in files_of(text))
+            name: ":".join(str(folder / Path(file).name) for file in split_path_list(text))
             for name in fields
             if (text := getattr(holder, name, ""))
         }
@@ -150,11 +150,11 @@ def with_files_in(policy: Policy, folder: Path) -> Policy:
     )
 
 
-def _outside(policy: Policy, confinement: Confinement) -> Iterator[str]:
+def _confinement_violations(policy: Policy, confinement: Confinement) -> Iterator[str]:
     inside = Path(os.path.realpath(confinement.secrets))
     for file in dict.fromkeys(filter(None, named_files(policy))):
         if not confinement.secrets:
-            yield f"cannot use the file {file.removeprefix(f'{NOWHERE}/')}: the controller runs without --secrets"
+            yield f"cannot use the file {file.removeprefix(f'{NO_SECRETS_FOLDER}/')}: the controller runs without --secrets"
         elif not Path(file).is_absolute() or not Path(os.path.realpath(file)).is_relative_to(inside):
             yield f"cannot use the file {file}, which is outside the controller's --secrets {confinement.secrets}"
     for entry in policy.fleet.clusters:

@@ -11,11 +11,11 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Application, ClusterEntry, Mode, Policy
 from failover.model.reasons import Refusal
 from failover.model.records import OwnedName, RecordType, label_of
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OpenMove:
+class OngoingMove:
     """A finished move that awaits failback, or an unfinished `run`.
 
     `title`: for example `drain of region/west`. `stand_ins`: the clusters, other than the sources, in which the move has
@@ -37,10 +37,10 @@ class OpenMove:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Stakes:
+class PolicyChangeContext:
     """The state that a policy change may affect. `owned`: the DNS names managed by failover."""
 
-    moves: tuple[OpenMove, ...] = ()
+    moves: tuple[OngoingMove, ...] = ()
     owned: frozenset[OwnedName] = frozenset()
 
 
@@ -59,18 +59,18 @@ class Consequence:
 
 
 def consequences_of(
-    before: Policy, after: Policy, moves: Sequence[OpenMove], owned: Collection[OwnedName]
+    before: Policy, after: Policy, moves: Sequence[OngoingMove], owned: Collection[OwnedName]
 ) -> tuple[Consequence, ...]:
     """Lists the applications, DNS names and clusters that `after` drops from `before`, and the `moves` that the change affects."""
     change = _TwoPolicies(before, after, owned)
     lasting = [one for one in moves if one.run or change.could_fail_back(one)]
     return (
-        *_of_clusters(change, lasting),
-        *_of_applications(change),
-        *_of_workloads(change),
-        *_of_names(change),
-        *_of_zones(change),
-        *(found for one in lasting for found in _of_move(change, one)),
+        *_cluster_consequences(change, lasting),
+        *_application_consequences(change),
+        *_workload_consequences(change),
+        *_dns_name_consequences(change),
+        *_zone_consequences(change),
+        *(found for one in lasting for found in _move_consequences(change, one)),
     )
 
 
@@ -89,7 +89,7 @@ class _TwoPolicies:
         for zone, owner, name, kind in owned:
             self.owners.setdefault((zone, name, kind), set()).add(owner)
 
-    def could_fail_back(self, move: OpenMove) -> bool:
+    def could_fail_back(self, move: OngoingMove) -> bool:
         """Whether the old policy still has a source and an application of the move. Otherwise the move cannot fail back and
         restricts no change.
         """
@@ -101,7 +101,7 @@ class _TwoPolicies:
 # -- clusters ----------------------------------------------------------------------------------------------------------
 
 
-def _marks_of(entry: ClusterEntry) -> frozenset[str]:
+def _cluster_identifiers(entry: ClusterEntry) -> frozenset[str]:
     """Returns descriptions of the endpoints and access settings that identify this cluster."""
     access = entry.access
     marks = {f"the endpoint {one}" for one in entry.ipv4}
@@ -116,32 +116,34 @@ def _marks_of(entry: ClusterEntry) -> frozenset[str]:
     return frozenset(marks)
 
 
-def _renames(change: _TwoPolicies) -> dict[ClusterName, tuple[ClusterName, list[str]]]:
+def _find_renamed_clusters(change: _TwoPolicies) -> dict[ClusterName, tuple[ClusterName, list[str]]]:
     """Maps each renamed cluster's old name to its new name and the endpoints or access settings that match.
 
     A setting that a remaining cluster also has, such as a shared load balancer, is ignored.
     """
     old, new = change.old_clusters, change.new_clusters
-    added = {name: _marks_of(entry) for name, entry in new.items() if name not in old}
+    added = {name: _cluster_identifiers(entry) for name, entry in new.items() if name not in old}
     if not added:
         return {}
     shared = {
-        mark for name in old.keys() & new.keys() for mark in _marks_of(old[name]) & _marks_of(new[name])
+        mark
+        for name in old.keys() & new.keys()
+        for mark in _cluster_identifiers(old[name]) & _cluster_identifiers(new[name])
     }
     found = {}
     for name in old.keys() - new.keys():
-        marks = _marks_of(old[name]) - shared
+        marks = _cluster_identifiers(old[name]) - shared
         heir = max(added, key=lambda one: len(marks & added[one]))
         if same := marks & added[heir]:
             found[name] = (heir, sorted(same))
     return found
 
 
-def _of_clusters(change: _TwoPolicies, moves: Sequence[OpenMove]) -> Iterator[Consequence]:
-    renames = _renames(change)
+def _cluster_consequences(change: _TwoPolicies, moves: Sequence[OngoingMove]) -> Iterator[Consequence]:
+    renames = _find_renamed_clusters(change)
     for name in sorted(change.old_clusters.keys() - change.new_clusters.keys()):
         if name in renames:
-            yield _renamed(name, *renames[name], moves)
+            yield _rename_consequence(name, *renames[name], moves)
         else:
             yield Consequence(
                 code="cluster-leaves",
@@ -152,7 +154,9 @@ def _of_clusters(change: _TwoPolicies, moves: Sequence[OpenMove]) -> Iterator[Co
             )
 
 
-def _renamed(old: ClusterName, new: ClusterName, marks: list[str], moves: Sequence[OpenMove]) -> Consequence:
+def _rename_consequence(
+    old: ClusterName, new: ClusterName, marks: list[str], moves: Sequence[OngoingMove]
+) -> Consequence:
     """Reports a rename, and refuses it during a move: the journal knows clusters only by name, so the move could not be undone."""
     sentence, refusal = f"cluster {old} is renamed to {new}, which counts as a new cluster", None
     if held := [one for one in moves if old in (*one.sources, *one.stand_ins)]:
@@ -170,7 +174,7 @@ def _renamed(old: ClusterName, new: ClusterName, marks: list[str], moves: Sequen
     )
 
 
-def _role_of(cluster: ClusterName, move: OpenMove) -> str:
+def _role_of(cluster: ClusterName, move: OngoingMove) -> str:
     return (
         "a source cluster" if cluster in move.sources else "a target cluster" if move.sources else "a cluster"
     )
@@ -179,7 +183,7 @@ def _role_of(cluster: ClusterName, move: OpenMove) -> str:
 # -- applications, names and zones -------------------------------------------------------------------------------------
 
 
-def _of_applications(change: _TwoPolicies) -> Iterator[Consequence]:
+def _application_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
     for name, old in sorted(change.old_applications.items()):
         new = change.new_applications.get(name)
         if new is None:
@@ -196,7 +200,7 @@ def _of_applications(change: _TwoPolicies) -> Iterator[Consequence]:
         yield Consequence(code=code, subject=name, cause=f"application/{name}", sentence=sentence)
 
 
-def _of_workloads(change: _TwoPolicies) -> Iterator[Consequence]:
+def _workload_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
     """Yields the workloads that lose protection. An application with its own placement also protects workloads named only in its
     manifests.
     """
@@ -214,7 +218,7 @@ def _of_workloads(change: _TwoPolicies) -> Iterator[Consequence]:
                 )
 
 
-def _of_names(change: _TwoPolicies) -> Iterator[Consequence]:
+def _dns_name_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
     for key, old in sorted(change.old_names.items()):
         zone, name, kind = key
         new, owners = change.new_names.get(key), change.owners.get(key, set())
@@ -223,7 +227,7 @@ def _of_names(change: _TwoPolicies) -> Iterator[Consequence]:
             code = "name-leaves"
             sentence = (
                 f"{what} is no longer protected: addresses of failed clusters will not "
-                f"be removed from it. {_watch_of(change, key)}"
+                f"be removed from it. {_describe_monitoring(change, key)}"
             )
         elif (
             old in owners
@@ -238,7 +242,7 @@ def _of_names(change: _TwoPolicies) -> Iterator[Consequence]:
         yield Consequence(code=code, subject=subject_of(key), cause=f"application/{old}", sentence=sentence)
 
 
-def _watch_of(change: _TwoPolicies, key: NameKey) -> str:
+def _describe_monitoring(change: _TwoPolicies, key: NameKey) -> str:
     """Returns a message on whether `status` keeps watching a DNS name that is removed from the policy."""
     zone, name, kind = key
     if zone not in change.new_zones:
@@ -253,12 +257,12 @@ def _watch_of(change: _TwoPolicies, key: NameKey) -> str:
     return f"`failover status` keeps monitoring the DNS name until you run `{release_command(name)}`"
 
 
-def _of_zones(change: _TwoPolicies) -> Iterator[Consequence]:
+def _zone_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
     for zone in sorted(change.old_zones.keys() - change.new_zones.keys()):
-        ours = sorted({name for at, name, _ in change.owners if at == zone})
+        managed = sorted({name for at, name, _ in change.owners if at == zone})
         unwatched = (
-            f": the records that failover has written there for {some(ours)} are no longer monitored"
-            if ours
+            f": the records that failover has written there for {join_abbreviated(managed)} are no longer monitored"
+            if managed
             else ""
         )
         yield Consequence(
@@ -272,13 +276,16 @@ def _of_zones(change: _TwoPolicies) -> Iterator[Consequence]:
 # -- open moves --------------------------------------------------------------------------------------------------------
 
 
-def _of_move(change: _TwoPolicies, move: OpenMove) -> Iterator[Consequence]:
+def _move_consequences(change: _TwoPolicies, move: OngoingMove) -> Iterator[Consequence]:
     touches = (
         *(
-            (f"cluster/{one}", _cluster_in_move(change, move, one))
+            (f"cluster/{one}", _describe_cluster_change(change, move, one))
             for one in (*move.sources, *move.stand_ins)
         ),
-        *((f"application/{one}", _application_in_move(change, move, one)) for one in move.applications),
+        *(
+            (f"application/{one}", _describe_application_change(change, move, one))
+            for one in move.applications
+        ),
     )
     for cause, what in touches:
         if what:
@@ -290,7 +297,7 @@ def _of_move(change: _TwoPolicies, move: OpenMove) -> Iterator[Consequence]:
             )
 
 
-def _cluster_in_move(change: _TwoPolicies, move: OpenMove, name: ClusterName) -> str:
+def _describe_cluster_change(change: _TwoPolicies, move: OngoingMove, name: ClusterName) -> str:
     """Describes how a change to one of its clusters affects a move, or returns "" if the move is unaffected."""
     old, new = change.old_clusters.get(name), change.new_clusters.get(name)
     who = f"{name}, {_role_of(name, move)} of that operation,"
@@ -305,14 +312,14 @@ def _cluster_in_move(change: _TwoPolicies, move: OpenMove, name: ClusterName) ->
             else "remove the replicas that were added there"
         )
         return f"{who} is removed from the policy, so a failback will not {lost}"
-    if _marks_of(old) != _marks_of(new):
+    if _cluster_identifiers(old) != _cluster_identifiers(new):
         return f"{who} gets a different endpoint or kubeconfig context"
     if moved := [str(one) for one in new.domains() if one not in old.domains()]:
-        return f"{who} is in {some(moved)} from now on"
+        return f"{who} is in {join_abbreviated(moved)} from now on"
     return ""
 
 
-def _application_in_move(change: _TwoPolicies, move: OpenMove, name: ApplicationName) -> str:
+def _describe_application_change(change: _TwoPolicies, move: OngoingMove, name: ApplicationName) -> str:
     """Describes how a change to one of its applications affects a move, or returns "" if the move is unaffected."""
     old, new = change.old_applications.get(name), change.new_applications.get(name)
     if old is None:
@@ -326,14 +333,14 @@ def _application_in_move(change: _TwoPolicies, move: OpenMove, name: Application
         return f"{name} leaves the policy, and {stays}"
     keys = ((one.zone, absolute_name(one.name), one.record_type.value) for one in old.dns)
     if gone := sorted({key[1] for key in keys if key not in change.new_names}):
-        return f"{name} no longer lists {some(gone)}, whose records stay as they are now"
-    if _is_placed_anew(old, new):
+        return f"{name} no longer lists {join_abbreviated(gone)}, whose records stay as they are now"
+    if _placement_changed(old, new):
         follows = "the run keeps its original plan" if move.run else "the failback will use the new placement"
         return f"the placement of {name} changes, and {follows}"
     return ""
 
 
-def _is_placed_anew(old: Application, new: Application) -> bool:
+def _placement_changed(old: Application, new: Application) -> bool:
     """Whether the placement changed. Compares only workloads in both policies, because the active one also has those of deployed
     manifests.
     """

@@ -15,7 +15,7 @@ from typing import Any
 WEEKDAYS = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
 MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 LONGEST_MONTHS = (31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31)
-GAPS_LOOKED_AT = 8
+JITTER_GAPS_CHECKED = 8
 SHORT_FORMS = {
     **dict.fromkeys(("@yearly", "@annually"), "0 0 1 1 *"),
     "@monthly": "0 0 1 * *",
@@ -59,8 +59,8 @@ def trigger_of(cron: str, timezone: str = "UTC", jitter_s: float = 0.0) -> Any:
     from apscheduler.triggers.combining import OrTrigger
     from apscheduler.triggers.cron import CronTrigger
 
-    fields, zone = translated(cron), zone_of(timezone)
-    named = [part for part in _parts(cron)[2::2] if not part.startswith("*")]
+    fields, zone = parse_cron(cron), zone_of(timezone)
+    named = [part for part in _split_fields(cron)[2::2] if not part.startswith("*")]
     variants = [fields | {"day_of_week": "*"}, fields | {"day": "*"}] if len(named) == 2 else [fields]
     try:
         made = [CronTrigger(timezone=zone, **variant) for variant in variants]
@@ -72,9 +72,9 @@ def trigger_of(cron: str, timezone: str = "UTC", jitter_s: float = 0.0) -> Any:
     return OrTrigger(made)
 
 
-def translated(cron: str) -> dict[str, str]:
+def parse_cron(cron: str) -> dict[str, str]:
     """APScheduler's fields of an expression, each `*` or a list of values. Raises CronError."""
-    parts = _parts(cron)
+    parts = _split_fields(cron)
     if nth := _NTH_WEEKDAY.fullmatch(parts[4]):
         if parts[2] != "*":
             raise CronError(
@@ -82,20 +82,20 @@ def translated(cron: str) -> dict[str, str]:
             )
         parts[2], parts[4] = f"{7 * int(nth[2]) - 6}-{7 * int(nth[2])}", nth[1]
     minute, hour, day, month, weekday = (
-        _values(part, field) for part, field in zip(parts, _FIELDS, strict=True)
+        _parse_field(part, field) for part, field in zip(parts, _FIELDS, strict=True)
     )
     if not any(number <= LONGEST_MONTHS[which - 1] for which in month for number in day):
         raise CronError(f"{cron!r} would never run: none of its months has day {min(day)}")
     return {
-        "minute": _listed(minute, _FIELDS[0]),
-        "hour": _listed(hour, _FIELDS[1]),
-        "day": _listed(day, _FIELDS[2]),
-        "month": _listed(month, _FIELDS[3]),
+        "minute": _format_values(minute, _FIELDS[0]),
+        "hour": _format_values(hour, _FIELDS[1]),
+        "day": _format_values(day, _FIELDS[2]),
+        "month": _format_values(month, _FIELDS[3]),
         "day_of_week": "*" if len(weekday) == 7 else ",".join(WEEKDAYS[number] for number in weekday),
     }
 
 
-def _parts(cron: str) -> list[str]:
+def _split_fields(cron: str) -> list[str]:
     text = cron.strip().lower()
     parts = SHORT_FORMS.get(text, text).split()
     if len(parts) != len(_FIELDS):
@@ -127,7 +127,7 @@ def _check_jitter(trigger: Any, jitter_s: float) -> None:
     """Raises CronError if the jitter could delay a run until the next one, which would lose the run."""
     if not jitter_s:
         return
-    times = list(_times(trigger, GAPS_LOOKED_AT + 1))
+    times = list(_fire_times(trigger, JITTER_GAPS_CHECKED + 1))
     gaps = [(later - earlier).total_seconds() for earlier, later in pairwise(times)]
     if gaps and jitter_s >= min(gaps):
         raise CronError(
@@ -135,7 +135,7 @@ def _check_jitter(trigger: Any, jitter_s: float) -> None:
         )
 
 
-def _times(trigger: Any, count: int) -> Iterator[datetime]:
+def _fire_times(trigger: Any, count: int) -> Iterator[datetime]:
     at = datetime(2024, 1, 1, tzinfo=UTC)
     for _ in range(count):
         found = trigger.get_next_fire_time(None, at)
@@ -145,27 +145,27 @@ def _times(trigger: Any, count: int) -> Iterator[datetime]:
         at = found.astimezone(UTC) + timedelta(seconds=1)
 
 
-def _listed(values: list[int], field: _Field) -> str:
+def _format_values(values: list[int], field: _Field) -> str:
     every = len(values) == field.last - field.low + 1
     return "*" if every else ",".join(str(value) for value in values)
 
 
-def _values(part: str, field: _Field) -> list[int]:
+def _parse_field(part: str, field: _Field) -> list[int]:
     """Every value that one field names, each once, in the order in which it is written."""
     found: dict[int, None] = {}
     for piece in part.split(","):
-        found.update(dict.fromkeys(_of_piece(piece, field)))
+        found.update(dict.fromkeys(_parse_list_item(piece, field)))
     return list(found)
 
 
-def _of_piece(piece: str, field: _Field) -> list[int]:
+def _parse_list_item(piece: str, field: _Field) -> list[int]:
     match = _PART.fullmatch(piece)
     if match is None:
         raise CronError(f"{piece[:60]!r} is not a valid {field.name}")
     low, _, high = match[1].partition("-")
-    first, last = (field.low, field.last) if low == "*" else _ends(piece, low, high, field)
+    first, last = (field.low, field.last) if low == "*" else _parse_range(piece, low, high, field)
     if match[2] is None:
-        return [_folded(value, field) for value in range(first, last + 1)]
+        return [_normalize_sunday(value, field) for value in range(first, last + 1)]
     if low != "*" and not high:  # `5/10`: from 5 on
         last = max(first, field.last)
     step = int(match[2])
@@ -173,15 +173,15 @@ def _of_piece(piece: str, field: _Field) -> list[int]:
         raise CronError(f"{piece!r} has a step of 0")
     if step > last - first:
         raise CronError(f"{piece!r} has a step of {step}, which is too large for the range {first} to {last}")
-    return [_folded(value, field) for value in range(first, last + 1, step)]
+    return [_normalize_sunday(value, field) for value in range(first, last + 1, step)]
 
 
-def _ends(piece: str, low: str, high: str, field: _Field) -> tuple[int, int]:
+def _parse_range(piece: str, low: str, high: str, field: _Field) -> tuple[int, int]:
     """Both ends of a span. Sunday is 0, and 7 (or `sun`) where a span ends with it."""
-    first = _number(piece, low, field)
+    first = _parse_value(piece, low, field)
     if not high:
         return first, first
-    last = _number(piece, high, field)
+    last = _parse_value(piece, high, field)
     if field.name == "weekday" and high == "sun" and first > 0:
         last = 7
     if first > last:
@@ -189,7 +189,7 @@ def _ends(piece: str, low: str, high: str, field: _Field) -> tuple[int, int]:
     return first, last
 
 
-def _number(piece: str, text: str, field: _Field) -> int:
+def _parse_value(piece: str, text: str, field: _Field) -> int:
     number = field.words.index(text) + field.low if text in field.words else None
     if text.isdigit():
         number = int(text)
@@ -198,6 +198,6 @@ def _number(piece: str, text: str, field: _Field) -> int:
     return number
 
 
-def _folded(value: int, field: _Field) -> int:
+def _normalize_sunday(value: int, field: _Field) -> int:
     """Maps weekday 7 to 0, because both mean Sunday."""
     return 0 if field.name == "weekday" and value == 7 else value

@@ -136,7 +136,7 @@ def compile_database(name: str, spec: DatabaseSpec, path_of: Callable[[str], str
     return Database(
         name=DatabaseName(name),
         driver=Driver(spec.driver),
-        members=tuple(map(_member, spec.members)),
+        members=tuple(map(_compile_member, spec.members)),
         max_lag_s=spec.max_lag,
         promote=Promote(spec.promote),
         after_s=spec.after or 0.0,
@@ -153,7 +153,7 @@ def compile_database(name: str, spec: DatabaseSpec, path_of: Callable[[str], str
     )
 
 
-def _member(one: MemberDocument) -> DatabaseMember:
+def _compile_member(one: MemberDocument) -> DatabaseMember:
     return DatabaseMember(
         cluster=ClusterName(one.cluster),
         namespace=one.namespace or "",

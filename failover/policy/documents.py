@@ -350,7 +350,7 @@ class ApplicationSpec(Document):
         return self.manifests is not None or self.team is not None
 
     @model_validator(mode="after")
-    def _hand_down(self) -> "ApplicationSpec":
+    def _apply_workload_defaults(self) -> "ApplicationSpec":
         """Gives the workloads the application's `placement` and `replicas`, unless they have their own."""
         for number, one in enumerate(self.workloads):
             replicas = one.replicas or (None if one.writers == "single" else self.replicas)
@@ -364,10 +364,10 @@ class ApplicationSpec(Document):
         """All entries that have a placement: the workloads, plus one entry that represents the manifests."""
         if not self.placement or not self.has_manifests:
             return self.workloads
-        return [*self.workloads, workloads_alike("Deployment", "", ["the manifests"], self.placement)]
+        return [*self.workloads, build_workload_entry("Deployment", "", ["the manifests"], self.placement)]
 
 
-def workloads_alike(
+def build_workload_entry(
     kind: str, namespace: str, names: list[str], placement: list[PlacementDocument]
 ) -> WorkloadDocument:
     """Builds an entry of `workloads` without validation. `placement` must already be validated."""

@@ -5,9 +5,9 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, WithJsonSchema
 
-from failover.model.drills import STOP_AT, Drill, How
+from failover.model.drills import STOP_AT, Drill, DrillMethod
 from failover.model.ids import ApplicationName, DatabaseName
-from failover.policy.fields import Document, Duration, Name, OneLine, shown
+from failover.policy.fields import Document, Duration, Name, OneLine, quote_value
 from failover.policy.fleet_index import FleetIndex
 
 PERCENT_PATTERN = r"^[0-9]{1,2}(\.[0-9]{1,6})? ?%$"
@@ -16,7 +16,9 @@ PERCENT_PATTERN = r"^[0-9]{1,2}(\.[0-9]{1,6})? ?%$"
 def parse_percent(value: Any) -> float:
     """Parses `0.5%` as 0.5. The sign is required, because a bare number could also mean a fraction. Raises ValueError."""
     if not isinstance(value, str) or not re.fullmatch(PERCENT_PATTERN, value):
-        raise ValueError(f"write a percentage below 100 with a % sign, such as 0.5%, not {shown(value)}")
+        raise ValueError(
+            f"write a percentage below 100 with a % sign, such as 0.5%, not {quote_value(value)}"
+        )
     return float(value.removesuffix("%"))
 
 
@@ -71,7 +73,7 @@ def compile_drill(name: str, spec: DrillSpec, index: FleetIndex) -> Drill:
         timezone=spec.timezone,
         suspended=spec.suspended,
         domains=tuple(str(index.named(one) or one) for one in spec.domains),
-        how=How(spec.how),
+        how=DrillMethod(spec.how),
         applications=tuple(map(ApplicationName, dict.fromkeys(spec.applications))),
         databases=tuple(map(DatabaseName, dict.fromkeys(spec.databases))),
         hold_s=spec.hold,

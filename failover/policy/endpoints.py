@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 
 from failover.model.errors import LocalFault
 from failover.model.notifier import Notifier, NotifierEndpoint, NotifierType
-from failover.policy.text import NotText, decoded
+from failover.policy.text import NotText, decode_text
 from failover.secret_files import bearer_token, read_private_file, readable_by_others
 
 PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"
@@ -43,10 +43,10 @@ def read_endpoint(notifier: Notifier) -> tuple[NotifierEndpoint, str]:
 
     A file that other users can read is still used: refusing the file would protect no secret and would lose a page.
     """
-    url = _line_of(notifier.url_file, "URL file") or notifier.url or PAGERDUTY_URL
+    url = _read_single_line(notifier.url_file, "URL file") or notifier.url or PAGERDUTY_URL
     if problem := url_problem(url, any_scheme=notifier.type is NotifierType.APPRISE):
         raise LocalFault(f"the content of {notifier.url_file} {problem}")
-    secret = _line_of(notifier.secret_file, "secret file")
+    secret = _read_single_line(notifier.secret_file, "secret file")
     if secret:
         bearer_token(secret, f"the secret file {notifier.secret_file}")
     if secret and notifier.type is NotifierType.WEBHOOK:
@@ -64,11 +64,11 @@ def read_endpoint(notifier: Notifier) -> tuple[NotifierEndpoint, str]:
     return NotifierEndpoint(url=url, secret=secret), "; ".join(filter(None, warnings))
 
 
-def _line_of(name: str, what: str) -> str:
+def _read_single_line(name: str, what: str) -> str:
     if not name:
         return ""
     try:
-        text = decoded(read_private_file(Path(name), what, others_may_read=True)).strip()
+        text = decode_text(read_private_file(Path(name), what, others_may_read=True)).strip()
     except NotText:
         raise LocalFault(f"the {what} {name} is not a text file") from None
     if not text:

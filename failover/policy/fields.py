@@ -28,16 +28,16 @@ class Document(BaseModel):
     )
 
 
-SHOWN_MAX = 60
+QUOTED_LENGTH_MAX = 60
 
 
-def shown(value: Any) -> str:
-    """Formats a value for an error message: quoted, on one line, and truncated to `SHOWN_MAX` characters."""
+def quote_value(value: Any) -> str:
+    """Formats a value for an error message: quoted, on one line, and truncated to `QUOTED_LENGTH_MAX` characters."""
     text = repr(value)
-    return text if len(text) <= SHOWN_MAX else f"{text[:SHOWN_MAX]}…"
+    return text if len(text) <= QUOTED_LENGTH_MAX else f"{text[:QUOTED_LENGTH_MAX]}…"
 
 
-def closest(text: str, names: Iterable[str]) -> str:
+def closest_name(text: str, names: Iterable[str]) -> str:
     """Returns the name most similar to `text`, ignoring letter case, or "" if no name is similar."""
     known = {name.lower(): name for name in names}
     found = difflib.get_close_matches(text.lower()[:120], known, n=1, cutoff=0.6)
@@ -54,14 +54,14 @@ def parse_duration(value: Any) -> float:
     """Seconds of `5s`, `250ms`, `1h30m`. Raises ValueError."""
     if not isinstance(value, str):
         raise ValueError(
-            f"write a duration with its unit, such as 5s, 250ms, 30m or 1h30m, not {shown(value)}"
+            f"write a duration with its unit, such as 5s, 250ms, 30m or 1h30m, not {quote_value(value)}"
         )
     parts = _DURATION.findall(value)
     if not parts or "".join(number + unit for number, unit in parts) != value:
-        raise ValueError(f"{shown(value)} is not a valid duration; write 5s, 250ms, 30m or 1h30m")
+        raise ValueError(f"{quote_value(value)} is not a valid duration; write 5s, 250ms, 30m or 1h30m")
     seconds = sum(float(number) * _SECONDS[unit] for number, unit in parts)
     if seconds > DURATION_MAX_S:
-        raise ValueError(f"{shown(value)} is longer than a year")
+        raise ValueError(f"{quote_value(value)} is longer than a year")
     return seconds
 
 
@@ -87,7 +87,7 @@ _LABEL = re.compile(r"[a-z0-9_]([-a-z0-9_]{0,61}[a-z0-9_])?")
 def _hostname(value: str) -> str:
     bare = value.rstrip(".").lower()
     if not bare or len(bare) > 253 or not all(_LABEL.fullmatch(label) for label in bare.split(".")):
-        raise ValueError(f"{shown(value)} is not a valid host name")
+        raise ValueError(f"{quote_value(value)} is not a valid host name")
     return bare
 
 
@@ -111,7 +111,7 @@ _CONTROL = ("Cc", "Cs", "Zl", "Zp")
 """Unicode categories of control characters, surrogates, and line and paragraph separators."""
 
 
-def _line(value: str) -> str:
+def _validate_line(value: str) -> str:
     wrong = next((char for char in value if unicodedata.category(char) in _CONTROL), None)
     if wrong is not None:
         raise ValueError(
@@ -123,13 +123,13 @@ def _line(value: str) -> str:
 def _name_pattern(value: str) -> str:
     if not re.fullmatch(r"[-a-z0-9.*]{1,253}", value):
         raise ValueError(
-            f"{shown(value)} is not a valid name or pattern; write the name alone, such as debug or preview-*"
+            f"{quote_value(value)} is not a valid name or pattern; write the name alone, such as debug or preview-*"
         )
     return value
 
 
-def _words(value: str) -> str:
-    return _line(" ".join(value.split()))
+def _collapse_whitespace(value: str) -> str:
+    return _validate_line(" ".join(value.split()))
 
 
 _QUANTITY = re.compile(r"([0-9]+(?:\.[0-9]+)?)(m|k|M|G|T|Ki|Mi|Gi|Ti)?")
@@ -151,10 +151,10 @@ def parse_quantity(value: Any) -> Decimal:
         found = None
     if found is None:
         raise ValueError(
-            f"{shown(value)} is not a valid quantity; write it as Kubernetes does: 500m, 2, 512Mi"
+            f"{quote_value(value)} is not a valid quantity; write it as Kubernetes does: 500m, 2, 512Mi"
         )
     if found > QUANTITY_MAX:
-        raise ValueError(f"{shown(value)} is too large for a resource quantity")
+        raise ValueError(f"{quote_value(value)} is too large for a resource quantity")
     return found
 
 
@@ -167,7 +167,7 @@ def smallest_units(resource: str, quantity: Decimal) -> int:
 def _resource_name(value: str) -> str:
     if not _RESOURCE.fullmatch(value):
         raise ValueError(
-            f"{shown(value)} is not a valid resource name, such as cpu, memory, pods or nvidia.com/gpu"
+            f"{quote_value(value)} is not a valid resource name, such as cpu, memory, pods or nvidia.com/gpu"
         )
     return value
 
@@ -183,7 +183,7 @@ ResourceName = Annotated[str, AfterValidator(_resource_name)]
 _DIGEST = "^[0-9a-f]{64}$"
 
 
-def _digests(value: Any) -> tuple[str, ...]:
+def _parse_digests(value: Any) -> tuple[str, ...]:
     """Validates up to two token digests. Errors never quote the value, because it may be the token itself."""
     found = tuple(value) if isinstance(value, list) else () if value is None else (value,)
     if len(found) > 2 or (value is not None and not found):
@@ -198,7 +198,7 @@ def _digests(value: Any) -> tuple[str, ...]:
 _ONE_DIGEST = {"type": "string", "pattern": _DIGEST}
 TokenDigests = Annotated[
     tuple[str, ...],
-    BeforeValidator(_digests),
+    BeforeValidator(_parse_digests),
     WithJsonSchema(
         {
             "anyOf": [
@@ -211,15 +211,15 @@ TokenDigests = Annotated[
 ]
 """The digests of one sender's valid tokens: normally one, two during a rotation, or none."""
 
-OneLine = Annotated[str, AfterValidator(_line)]
-Words = Annotated[str, AfterValidator(_words)]
-AbsolutePath = Annotated[str, Field(pattern="^/"), AfterValidator(_line)]
+OneLine = Annotated[str, AfterValidator(_validate_line)]
+Words = Annotated[str, AfterValidator(_collapse_whitespace)]
+AbsolutePath = Annotated[str, Field(pattern="^/"), AfterValidator(_validate_line)]
 Name = Annotated[str, Field(pattern=NAME_PATTERN, max_length=63)]
 NamePattern = Annotated[str, AfterValidator(_name_pattern)]
 KIND_PATTERN = r"^[A-Za-z][A-Za-z0-9]{0,62}$"
 API_VERSION_PATTERN = r"^[a-z0-9][-a-z0-9.]*/[a-z0-9]+$"
 KEY_PATTERN = r"^[A-Za-z][A-Za-z0-9]*$"
-PATTERN_WORDS = {
+PATTERN_HINTS = {
     NAME_PATTERN: "name: use lower-case letters, digits, - and . (at most 63 characters)",
     KIND_PATTERN: "kind: write it as its manifest does, such as CloneSet",
     API_VERSION_PATTERN: "group and version, such as apps.kruise.io/v1alpha1",
@@ -241,7 +241,7 @@ PublishedName = Annotated[str, AfterValidator(_published_name)]
 Port = Annotated[int, Field(ge=1, le=65535)]
 
 
-def _steer(value: object) -> bool | dict[str, str]:
+def _parse_steer(value: object) -> bool | dict[str, str]:
     if isinstance(value, bool):
         return value
     if not isinstance(value, dict) or not value:
@@ -253,12 +253,12 @@ def _steer(value: object) -> bool | dict[str, str]:
             raise ValueError(
                 f"the set identifier of {str(cluster)[:63]} must be a non-empty string; write a number in quotes"
             )
-    return {_line(str(cluster)): _line(identifier) for cluster, identifier in value.items()}
+    return {_validate_line(str(cluster)): _validate_line(identifier) for cluster, identifier in value.items()}
 
 
 Steer = Annotated[
     bool | dict[str, str],
-    PlainValidator(_steer),
+    PlainValidator(_parse_steer),
     WithJsonSchema(
         {"anyOf": [{"type": "boolean"}, {"type": "object", "additionalProperties": {"type": "string"}}]}
     ),

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from failover.model.errors import PolicyError
 from failover.model.reasons import Problem
-from failover.policy.text import NotText, decoded
+from failover.policy.text import NotText, decode_text
 
 FILES_MAX = 500
 BYTES_MAX = 1024 * 1024
@@ -21,8 +21,8 @@ FOLDER_BYTES_MAX = 32 * 1024 * 1024
 HEAD_BYTES = 64 * 1024
 """Only this many leading bytes are read to detect the type of a file."""
 
-SURE = (".yaml", ".yml")
-SUFFIXES = (*SURE, ".json")
+YAML_SUFFIXES = (".yaml", ".yml")
+SUFFIXES = (*YAML_SUFFIXES, ".json")
 CHART = "Chart.yaml"
 KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 LEFTOVER = re.compile(r"\.[#_~].*|~\$.*")
@@ -37,7 +37,7 @@ _KUBECONFIG = re.compile(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LeftOut:
+class SkippedPolicyFile:
     """A skipped file or document, with the reason. `policy` is true if the content looks like a policy."""
 
     file: str
@@ -68,14 +68,14 @@ def policy_files(directory: Path, folders: Iterable[Path] = ()) -> list[Path]:
         elif directory.is_dir():
             files = {path for path in directory.iterdir() if _may_be_policy(path)}
         else:
-            raise refused(directory, "there is no such directory")
+            raise folder_error(directory, "there is no such directory")
     except OSError as error:
-        raise refused(directory, f"cannot be read: {error.strerror or error}") from None
+        raise folder_error(directory, f"cannot be read: {error.strerror or error}") from None
     for folder in folders:
-        found = (path for path in _below(folder, without_sources=True) if _may_be_policy(path))
+        found = (path for path in _walk_files(folder, without_sources=True) if _may_be_policy(path))
         files.update(islice(found, ENTRIES_MAX))
     if not files:
-        raise refused(directory, "contains no *.yaml file")
+        raise folder_error(directory, "contains no *.yaml file")
     return sorted(files)
 
 
@@ -83,35 +83,35 @@ def _may_be_policy(path: Path) -> bool:
     return path.suffix.lower() in SUFFIXES and not LEFTOVER.fullmatch(path.name)
 
 
-def folder_beside(folder: Path, name: str) -> Path | None:
+def find_subfolder(folder: Path, name: str) -> Path | None:
     """Returns the subfolder `name` of `folder`, or None if it does not exist or the path leaves `folder`."""
     inside = not Path(name).is_absolute() and ".." not in Path(name).parts
     return folder / name if inside and (folder / name).is_dir() else None
 
 
-def refused(directory: Path, sentence: str) -> PolicyError:
+def folder_error(directory: Path, sentence: str) -> PolicyError:
     """Returns the error for a folder that cannot be loaded as a policy."""
     return PolicyError([Problem(file=str(directory), sentence=sentence)])
 
 
-def told_apart(directory: Path, files: list[Path]) -> tuple[list[Path], list[LeftOut]]:
+def classify_files(directory: Path, files: list[Path]) -> tuple[list[Path], list[SkippedPolicyFile]]:
     """Splits files into policies (`.yaml` and `.yml` first) and other files.
 
     Raises PolicyError if the policies are too many or too large.
     """
     policies, others, size = [], [], 0
-    for path in sorted(files, key=lambda path: (path.suffix not in SURE, path)):
-        reason = "" if path == directory else _other(path)
+    for path in sorted(files, key=lambda path: (path.suffix not in YAML_SUFFIXES, path)):
+        reason = "" if path == directory else _skip_reason(path)
         if reason:
-            others.append(LeftOut(file=str(path), reason=reason))
+            others.append(SkippedPolicyFile(file=str(path), reason=reason))
             continue
         policies.append(path)
         size += min(_size(path), BYTES_MAX)
     if len(policies) > FILES_MAX:
-        raise refused(directory, f"contains more than {FILES_MAX} policy files")
+        raise folder_error(directory, f"contains more than {FILES_MAX} policy files")
     if size > FOLDER_BYTES_MAX:
         sentence = f"contains {size >> 20} MiB of policies; the limit is {FOLDER_BYTES_MAX >> 20} MiB"
-        raise refused(directory, sentence)
+        raise folder_error(directory, sentence)
     return policies, others
 
 
@@ -122,17 +122,17 @@ def _size(path: Path) -> int:
         return 0
 
 
-def _other(path: Path) -> str:
+def _skip_reason(path: Path) -> str:
     """Returns the reason to skip a file, such as "a kubeconfig", or "" for a policy file."""
-    head = head_of(path)
+    head = read_head(path)
     if head is None or _POLICY.search(head):
-        return "" if head or path.suffix in SURE else "cannot be read"
+        return "" if head or path.suffix in YAML_SUFFIXES else "cannot be read"
     if _KUBECONFIG.search(head):
         return "a kubeconfig"
-    return "" if path.suffix in SURE else "not a policy"
+    return "" if path.suffix in YAML_SUFFIXES else "not a policy"
 
 
-def head_of(path: Path) -> bytes | None:
+def read_head(path: Path) -> bytes | None:
     """The beginning of a regular file, without the zeros of UTF-16; None where it cannot be read."""
     try:
         if not path.is_file():
@@ -143,7 +143,7 @@ def head_of(path: Path) -> bytes | None:
         return None
 
 
-def lies_in(path: Path, folders: Collection[Path]) -> bool:
+def is_in_folders(path: Path, folders: Collection[Path]) -> bool:
     """Whether a file is inside one of `folders`, at any depth. `folders` must be resolved paths."""
     if not folders:
         return False
@@ -151,7 +151,9 @@ def lies_in(path: Path, folders: Collection[Path]) -> bool:
     return folder in folders or any(above in folders for above in folder.parents)
 
 
-def not_looked_at(directory: Path, read: Collection[Path], manifests: Iterable[Path] = ()) -> list[LeftOut]:
+def find_ignored_files(
+    directory: Path, read: Collection[Path], manifests: Iterable[Path] = ()
+) -> list[SkippedPolicyFile]:
     """Returns the policies and editor leftovers in and below a directory that `policy_files` skips.
 
     `manifests`: folders to ignore because they are read separately.
@@ -159,19 +161,19 @@ def not_looked_at(directory: Path, read: Collection[Path], manifests: Iterable[P
     if not directory.is_dir():
         return []
     found, apart = [], {folder.resolve() for folder in manifests}
-    for path in islice(_below(directory), ENTRIES_MAX):
-        if path in read or lies_in(path, apart):
+    for path in islice(_walk_files(directory), ENTRIES_MAX):
+        if path in read or is_in_folders(path, apart):
             continue
         if LEFTOVER.fullmatch(path.name) or BACKUP.fullmatch(path.name):
             if path.parent == directory:
-                found.append(LeftOut(file=str(path), reason="left over from an editor"))
+                found.append(SkippedPolicyFile(file=str(path), reason="left over from an editor"))
         elif path.parent != directory and path.suffix.lower() in SUFFIXES and holds_policy(path):
             folder = path.relative_to(directory).parts[0]
             reason = f"contains a policy but is not read; to load it, add `folders: [{folder}]` to the spec of the Fleet"
-            found.append(LeftOut(file=str(path), reason=reason, policy=True))
+            found.append(SkippedPolicyFile(file=str(path), reason=reason, policy=True))
         elif path.parent == directory and path.suffix.lower() not in SUFFIXES and holds_policy(path):
             reason = "contains a policy but is not read: its name must end in .yaml, .yml or .json"
-            found.append(LeftOut(file=str(path), reason=reason, policy=True))
+            found.append(SkippedPolicyFile(file=str(path), reason=reason, policy=True))
     # A subfolder with a second Fleet is a policy of its own, such as the EKS example.
     unread = (Path(entry.file) for entry in found)
     other_fleets = {path.parent for path in unread if path.parent != directory and _holds_fleet(path)}
@@ -181,10 +183,10 @@ def not_looked_at(directory: Path, read: Collection[Path], manifests: Iterable[P
 
 
 def _holds_fleet(path: Path) -> bool:
-    return re.search(rb"""\bkind["']?:\s*["']?Fleet\b""", head_of(path) or b"") is not None
+    return re.search(rb"""\bkind["']?:\s*["']?Fleet\b""", read_head(path) or b"") is not None
 
 
-def _below(directory: Path, *, without_sources: bool = False) -> Iterator[Path]:
+def _walk_files(directory: Path, *, without_sources: bool = False) -> Iterator[Path]:
     """Files of a directory and its folders, without hidden folders (`.git`, and `..data` of a mounted ConfigMap).
 
     `without_sources`: of a chart or a Kustomize folder, only the files that say they are policies.
@@ -202,7 +204,7 @@ def _below(directory: Path, *, without_sources: bool = False) -> Iterator[Path]:
 
 
 def holds_policy(path: Path) -> bool:
-    return _POLICY.search(head_of(path) or b"") is not None
+    return _POLICY.search(read_head(path) or b"") is not None
 
 
 def read_policy(path: Path, bytes_max: int = BYTES_MAX) -> str:
@@ -216,7 +218,7 @@ def read_policy(path: Path, bytes_max: int = BYTES_MAX) -> str:
         if stat.st_size > bytes_max:
             sentence = f"is larger than {bytes_max >> 20} MiB: split it into several files at the --- document separators"
             raise Unreadable(sentence)
-        return decoded(path.read_bytes())
+        return decode_text(path.read_bytes())
     except OSError as error:
         raise Unreadable(f"cannot be read: {error.strerror or error}") from None
     except NotText as error:

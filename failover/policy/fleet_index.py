@@ -10,7 +10,7 @@ WHOLE_FLEET = "fleet"
 """The domain of all clusters, as people write it."""
 
 
-def by_name(domains: Iterable[Domain]) -> dict[str, list[Domain]]:
+def domains_by_name(domains: Iterable[Domain]) -> dict[str, list[Domain]]:
     """Indexes domains by short name (`eu-west`) and by qualified name (`region/eu-west`)."""
     found: dict[str, list[Domain]] = {}
     for domain in domains:
@@ -20,7 +20,7 @@ def by_name(domains: Iterable[Domain]) -> dict[str, list[Domain]]:
 
 
 @dataclass(frozen=True, slots=True)
-class Placed:
+class ResolvedPlacement:
     """Where a workload may run: a rule for each cluster, and the clusters' names."""
 
     rules: tuple[PlacementRule, ...]
@@ -30,12 +30,12 @@ class Placed:
 class FleetIndex:
     """Cached lookups in `fleet`, which thousands of applications repeat. Results keep the fleet's order of clusters.
 
-    `placed` caches the results of `placing.placed_of`, which many workloads share.
+    `placed` caches the results of `placing.resolve_placement`, which many workloads share.
     """
 
     def __init__(self, fleet: Fleet) -> None:
         self.fleet = fleet
-        self.placed: dict[object, Placed] = {}
+        self.placed: dict[object, ResolvedPlacement] = {}
         self._order = {entry.name: number for number, entry in enumerate(fleet.clusters)}
         self._chosen: dict[frozenset[ClusterName], tuple[ClusterEntry, ...]] = {}
         self._within: dict[tuple[frozenset[ClusterName], DomainKind], frozenset[str]] = {}
@@ -46,7 +46,7 @@ class FleetIndex:
                 self._members.setdefault(domain, []).append(entry)
             for label in entry.labels:
                 self._labelled.setdefault(label, []).append(entry)
-        self._called = by_name(self._members)
+        self._called = domains_by_name(self._members)
         whole = Domain(kind=DomainKind.FLEET, name=fleet.name)
         self._members[whole] = list(fleet.clusters)
         self._called.setdefault(WHOLE_FLEET, [whole])
@@ -60,7 +60,7 @@ class FleetIndex:
         """Returns the clusters of a domain. The result is empty if `domain` is None."""
         return self._members.get(domain, ()) if domain is not None else ()
 
-    def labelled(self, labels: Mapping[str, str]) -> Iterable[ClusterEntry]:
+    def clusters_with_labels(self, labels: Mapping[str, str]) -> Iterable[ClusterEntry]:
         """Clusters that have all of these labels; none for no label."""
         fewest = min((self._labelled.get(label, []) for label in labels.items()), key=len, default=[])
         return [entry for entry in fewest if set(labels.items()) <= set(entry.labels)]

@@ -17,12 +17,12 @@ _PLACEHOLDER = re.compile(r'(?<="placement":)"\\u0000([0-9]+)"')
 def generation_of(policy: Policy) -> str:
     """Returns a prefix of `digest(policy)`. Each placement is encoded only once, because thousands of workloads may share it."""
     made = hashlib.sha256()
-    for part in _parts(policy):
+    for part in _json_chunks(policy):
         made.update(part)
     return made.hexdigest()[:16]
 
 
-def _parts(policy: Policy) -> Iterator[bytes]:
+def _json_chunks(policy: Policy) -> Iterator[bytes]:
     """The canonical JSON of a policy in pieces."""
     numbers: dict[int, int] = {}
     placements: list[tuple[PlacementRule, ...]] = []
@@ -42,7 +42,7 @@ def _parts(policy: Policy) -> Iterator[bytes]:
         yield encoded[int(piece)] if at % 2 else piece.encode()
 
 
-def no_longer_named(before: Policy, after: Policy) -> str:
+def describe_removals(before: Policy, after: Policy) -> str:
     """Returns a message suffix that lists the applications and clusters missing from `after`, or "" if none are."""
     applications = {item.name for item in after.applications}
     clusters = {item.name for item in after.fleet.clusters}

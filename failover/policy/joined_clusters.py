@@ -11,19 +11,19 @@ from failover.model.reasons import Problem
 from failover.policy.compile import Parsed, documents_of, path_of
 from failover.policy.documents import FleetDocument, JoinedClusterDocument
 from failover.policy.fleet_document import ClusterDocument, Datacenter, Provider, Region
-from failover.policy.marked import Marked, Path_
+from failover.policy.marked import MarkedDocument, Path_
 
 Level = tuple[str, type[Provider] | type[Region] | type[Datacenter], str]
 """The name and kind of a domain, and the field that lists its children."""
 
 
 @dataclass(slots=True)
-class MarkedTree(Marked):
+class MarkedTree(MarkedDocument):
     """The Fleet document with source positions for merged clusters. `origins` maps a path in the tree to its Cluster document."""
 
-    origins: dict[Path_, Marked] = field(default_factory=dict)
+    origins: dict[Path_, MarkedDocument] = field(default_factory=dict)
 
-    def _origin(self, path: Path_) -> tuple[Marked, Path_] | None:
+    def _origin(self, path: Path_) -> tuple[MarkedDocument, Path_] | None:
         """Returns the Cluster document that a path in the tree came from and the path in that document, or None."""
         for length in range(len(path), 0, -1):
             if path[:length] in self.origins:
@@ -33,12 +33,12 @@ class MarkedTree(Marked):
 
     def place(self, path: Path_, *, key: bool = False) -> tuple[int, int]:
         found = self._origin(path)
-        return found[0].place(found[1], key=key) if found else Marked.place(self, path, key=key)
+        return found[0].place(found[1], key=key) if found else MarkedDocument.place(self, path, key=key)
 
     def problem(self, path: Path_, sentence: str, *, key: bool = False, warning: bool = False) -> Problem:
         found = self._origin(path)
         if found is None:
-            return Marked.problem(self, path, sentence, key=key, warning=warning)
+            return MarkedDocument.problem(self, path, sentence, key=key, warning=warning)
         return found[0].problem(found[1], sentence, key=key, warning=warning)
 
 
@@ -48,16 +48,16 @@ def with_joined_clusters(parsed: Sequence[Parsed]) -> list[Parsed]:
     if not joined or not fleets:
         return list(parsed)
     first = fleets[0]
-    return [_grown(item, joined) if item is first else item for item in parsed]
+    return [_merge_into_fleet(item, joined) if item is first else item for item in parsed]
 
 
-def _grown(fleet: Parsed, joined: Iterable[Parsed]) -> Parsed:
+def _merge_into_fleet(fleet: Parsed, joined: Iterable[Parsed]) -> Parsed:
     """The Fleet with these clusters in its tree."""
     marked, spec = fleet.marked, fleet.document.spec
-    origins: dict[Path_, Marked] = {}
+    origins: dict[Path_, MarkedDocument] = {}
     providers = list(spec.providers)
     for item in sorted(joined, key=lambda one: str(one.document.metadata.name)):
-        providers = _inserted(providers, _levels(item), item, ("spec", "providers"), origins)
+        providers = _insert_cluster(providers, _levels(item), item, ("spec", "providers"), origins)
     tree = MarkedTree(
         source=marked.source,
         data=marked.data,
@@ -85,8 +85,12 @@ def _levels(item: Parsed) -> list[Level]:
     ]
 
 
-def _inserted(
-    nodes: list[Any], levels: Sequence[Level], item: Parsed, place: Path_, origins: dict[Path_, Marked]
+def _insert_cluster(
+    nodes: list[Any],
+    levels: Sequence[Level],
+    item: Parsed,
+    place: Path_,
+    origins: dict[Path_, MarkedDocument],
 ) -> list[Any]:
     """Returns one level of the tree with the cluster inserted below the matching node. Creates the node if it is missing."""
     (name, kind, below), *deeper = levels
@@ -97,14 +101,14 @@ def _inserted(
         origins[*place, at] = item.marked
     inner, inside = list(getattr(node, below)), (*place, at, below)
     if deeper:
-        inner = _inserted(inner, deeper, item, inside, origins)
+        inner = _insert_cluster(inner, deeper, item, inside, origins)
     else:
         origins[*inside, len(inner)] = item.marked
-        inner.append(_cluster(item))
+        inner.append(_cluster_document(item))
     return [*nodes[:at], node.model_copy(update={below: inner}), *nodes[at + 1 :]]
 
 
-def _cluster(item: Parsed) -> ClusterDocument:
+def _cluster_document(item: Parsed) -> ClusterDocument:
     """The cluster as the tree holds it, with absolute paths."""
     spec = item.document.spec
     access = spec.access.model_copy(update={"kubeconfig": path_of(item, spec.access.kubeconfig)})

@@ -16,24 +16,24 @@ from failover.model.text import one_line
 from failover.policy.compile import Parsed, compile_fleet, compile_policy, documents_of
 from failover.policy.documents import ApplicationDocument, FleetDocument
 from failover.policy.files import (
-    SURE,
-    LeftOut,
-    lies_in,
+    YAML_SUFFIXES,
+    SkippedPolicyFile,
+    classify_files,
+    is_in_folders,
     policy_files,
-    told_apart,
 )
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.joined_clusters import with_joined_clusters
 from failover.policy.lint.check_all import NO_FLEET, check_all
-from failover.policy.lint.databases import members_among_workloads
-from failover.policy.lint.notifiers import unusable_files
-from failover.policy.lint.paths import files_missing
+from failover.policy.lint.databases import check_database_workloads
+from failover.policy.lint.notifiers import check_notifier_files
+from failover.policy.lint.paths import check_credential_files
 from failover.policy.manifests import LoadedManifests, read_all
 from failover.policy.manifests.assemble import assemble
-from failover.policy.manifests.in_force import Before
+from failover.policy.manifests.effective import LastGoodManifests
 from failover.policy.manifests.sources import Render
 from failover.policy.manifests.spelling import BuiltInKinds, misspellings
-from failover.policy.marked import Marked
+from failover.policy.marked import MarkedDocument
 from failover.policy.parsing import parse
 from failover.policy.read_documents import ReadDocuments
 from failover.policy.teams.overlay import Team, manifests_of, teams_of, with_objects
@@ -62,7 +62,7 @@ class LoadResult:
     warnings: tuple[Problem, ...]
     files: tuple[Path, ...]
     folders: tuple[Path, ...] = ()
-    left_out: tuple[LeftOut, ...] = ()
+    left_out: tuple[SkippedPolicyFile, ...] = ()
     missing: tuple[Problem, ...] = ()
     manifests: Mapping[ApplicationName, Manifests] = field(default_factory=dict)
     manifest_problems: Mapping[ApplicationName, tuple[Problem, ...]] = field(default_factory=dict)
@@ -83,7 +83,7 @@ def load(
     directory: Path,
     *,
     look_for_files: bool = False,
-    manifests_before: Before | None = None,
+    manifests_before: LastGoodManifests | None = None,
     render: Render | None = None,
     all_problems: bool = False,
     kinds: BuiltInKinds | None = None,
@@ -102,7 +102,7 @@ def load(
     `vantages_follow`: the caller adds vantages and references, and then checks whether they suffice for mode `auto`.
     `pushes`: team pushes to merge into the folder's applications.
     """
-    with _without_collector():
+    with _gc_disabled():
         files, read = _read(directory)
         for item in read.parsed:
             item.marked.source.elsewhere = elsewhere
@@ -117,17 +117,17 @@ def load_texts(
     pushes: Sequence[TeamPush] = (),
 ) -> LoadResult:
     """The policy of files that are not on this machine, with manifests that are rendered already. Raises PolicyError."""
-    with _without_collector():
+    with _gc_disabled():
         read = ReadDocuments(pushes=pushes)
-        for path in sorted(texts, key=lambda one: (one.suffix not in SURE, one)):
+        for path in sorted(texts, key=lambda one: (one.suffix not in YAML_SUFFIXES, one)):
             read.text(path, texts[path])
             if len(read.problems) >= PROBLEMS_MAX:
-                raise _refused(read.problems, root)
+                raise _policy_error(read.problems, root)
         for item in read.parsed:
             item.marked.source.elsewhere = item.marked.source.pushed = True
-        parsed, problems, warnings = _checked(read, root)
+        parsed, problems, warnings = _check_documents(read, root)
         if problems:
-            raise _refused(problems, root)
+            raise _policy_error(problems, root)
         named = {
             item.document.metadata.name
             for item in documents_of(parsed, ApplicationDocument)
@@ -139,7 +139,7 @@ def load_texts(
         )
         parsed, teams = _add_teams(parsed, read, found, root)
         return LoadResult(
-            policy=_compiled(parsed, found.workloads, root),
+            policy=_compile_and_check(parsed, found.workloads, root),
             warnings=warnings,
             files=tuple(sorted(texts)),
             manifests=found.manifests,
@@ -154,7 +154,7 @@ def documents_in(files: Iterable[Path]) -> list[Parsed]:
     for path in files:
         read.file(path)
     if read.problems:
-        raise PolicyError(in_order(read.problems))
+        raise PolicyError(sort_problems(read.problems))
     return read.parsed
 
 
@@ -169,9 +169,9 @@ def _add_teams(
     teams = teams_of(parsed, read.pushes)
     if merged := {id(team.platform): team.merged for team in teams if team.push}:
         parsed = [merged.get(id(item), item) for item in parsed]
-        checked = _some(check_all(parsed, vantages_follow=read.vantages_follow))
+        checked = _limit_problems(check_all(parsed, vantages_follow=read.vantages_follow))
         if problems := [problem for problem in checked if not problem.warning]:
-            raise _refused(problems, place)
+            raise _policy_error(problems, place)
         index = FleetIndex(compile_fleet(documents_of(parsed, FleetDocument)[0]))
         teams = [with_objects(team, index) for team in teams]
     platform = dict(found.manifests)
@@ -179,12 +179,12 @@ def _add_teams(
         if (manifests := manifests_of(team, platform)) is not None:
             found.manifests[team.name], found.workloads[team.name] = manifests, _workloads_in(manifests)
         elif team.assembled is not None:
-            found.problems[team.name] = tuple(in_order(team.assembled.problems))
+            found.problems[team.name] = tuple(sort_problems(team.assembled.problems))
     return parsed, {team.name: team for team in teams}
 
 
 @contextmanager
-def _without_collector() -> Iterator[None]:
+def _gc_disabled() -> Iterator[None]:
     """Disables the cycle collector, which would repeatedly scan hundreds of thousands of new objects that are all in use."""
     running = gc.isenabled()
     gc.disable()
@@ -195,10 +195,12 @@ def _without_collector() -> Iterator[None]:
             gc.enable()
 
 
-def _checked(read: ReadDocuments, place: Path) -> tuple[list[Parsed], set[Problem], tuple[Problem, ...]]:
+def _check_documents(
+    read: ReadDocuments, place: Path
+) -> tuple[list[Parsed], set[Problem], tuple[Problem, ...]]:
     """The documents with their joined clusters, their problems, and their warnings."""
     parsed = with_joined_clusters(read.parsed)
-    found = _some(check_all(parsed, read.broken, vantages_follow=read.vantages_follow))
+    found = _limit_problems(check_all(parsed, read.broken, vantages_follow=read.vantages_follow))
     echoes = {
         echo for marked in (*(item.marked for item in read.parsed), *read.broken) for echo in marked.echoes
     }
@@ -213,23 +215,23 @@ def _load(
     files: list[Path],
     read: ReadDocuments,
     look_for_files: bool,
-    before: Before,
+    before: LastGoodManifests,
     render: Render | None,
     kinds: BuiltInKinds | None,
     *,
     all_problems: bool,
 ) -> LoadResult:
-    parsed, problems, warnings = _checked(read, files[0] if files else directory)
+    parsed, problems, warnings = _check_documents(read, files[0] if files else directory)
     root = (directory if directory.is_dir() else directory.parent).resolve()
     if problems:
         if all_problems:
-            problems.update(_also_of_manifests(parsed, read.broken, problems, root, render))
-        raise _refused(problems, directory)
-    manifests = _manifests(parsed, before, root, render)
+            problems.update(_manifest_problems(parsed, read.broken, problems, root, render))
+        raise _policy_error(problems, directory)
+    manifests = _load_manifests(parsed, before, root, render)
     parsed, teams = _add_teams(parsed, read, manifests, directory)
     return LoadResult(
         teams=teams,
-        policy=_compiled(parsed, manifests.workloads, directory),
+        policy=_compile_and_check(parsed, manifests.workloads, directory),
         warnings=(
             *warnings,
             *map(_on_one_line, manifests.warnings),
@@ -238,9 +240,9 @@ def _load(
         files=tuple(sorted(files)),
         folders=read.folders(),
         left_out=tuple(read.left_out),
-        missing=(*files_missing(parsed), *unusable_files(parsed)) if look_for_files else (),
+        missing=(*check_credential_files(parsed), *check_notifier_files(parsed)) if look_for_files else (),
         manifests=manifests.manifests,
-        manifest_problems={name: tuple(in_order(items)) for name, items in manifests.problems.items()},
+        manifest_problems={name: tuple(sort_problems(items)) for name, items in manifests.problems.items()},
         manifest_folders=manifests.folders,
         unrendered=manifests.unrendered,
         absent=manifests.absent,
@@ -248,18 +250,18 @@ def _load(
     )
 
 
-def _compiled(
+def _compile_and_check(
     parsed: Sequence[Parsed], workloads: Mapping[ApplicationName, Sequence[WorkloadRef]], place: Path
 ) -> Policy:
     """Compiles the policy. Raises PolicyError for problems that appear only once the manifests' workloads are known."""
     policy = compile_policy(parsed, workloads)
-    if problems := list(members_among_workloads(parsed, policy)):
-        raise _refused(problems, place)
+    if problems := list(check_database_workloads(parsed, policy)):
+        raise _policy_error(problems, place)
     return policy
 
 
-def _manifests(
-    parsed: Sequence[Parsed], before: Before, root: Path, render: Render | None
+def _load_manifests(
+    parsed: Sequence[Parsed], before: LastGoodManifests, root: Path, render: Render | None
 ) -> LoadedManifests:
     """Reads the manifests of all applications that have a `manifests` folder."""
     applications = documents_of(parsed, ApplicationDocument)
@@ -278,13 +280,17 @@ def _misspellings(
             yield from misspellings((one.written for one in objects), kinds)
 
 
-def _also_of_manifests(
-    parsed: Sequence[Parsed], broken: Sequence[Marked], told: set[Problem], root: Path, render: Render | None
+def _manifest_problems(
+    parsed: Sequence[Parsed],
+    broken: Sequence[MarkedDocument],
+    told: set[Problem],
+    root: Path,
+    render: Render | None,
 ) -> Iterator[Problem]:
     """Yields the manifest problems of an invalid policy, except consequences of the problems already reported in `told`."""
     applications = documents_of(parsed, ApplicationDocument)
     invalid = [*broken, *(item.marked for item in applications if item.repaired)]
-    cut_down = [item for marked in invalid if (item := _manifests_alone(marked)) is not None]
+    cut_down = [item for marked in invalid if (item := _parse_manifest_fields(marked)) is not None]
     files = {problem.file for problem in told}
     fleets = [
         item
@@ -300,25 +306,25 @@ def _also_of_manifests(
             yield from problems
 
 
-def _manifests_alone(marked: Marked) -> Parsed | None:
+def _parse_manifest_fields(marked: MarkedDocument) -> Parsed | None:
     """An invalid Application, cut down to the fields by which its folder is read; None where these are invalid themselves."""
     if marked.get("kind") != "Application":
         return None
     spec: dict[str, Any] = {}
     for name, instead in (("manifests", None), ("values", None), ("namespace", "default"), ("jobs", "each")):
         value = marked.get("spec", name)
-        if value is not None and _application(marked, {name: value}) is not None:
+        if value is not None and _parse_with_spec(marked, {name: value}) is not None:
             spec[name] = value
         elif value is not None or ("spec", name) in marked.holes:
             if instead is None:
                 return None
             spec[name] = instead
-    return _application(marked, spec)
+    return _parse_with_spec(marked, spec)
 
 
-def _application(marked: Marked, spec: dict[str, Any]) -> Parsed | None:
+def _parse_with_spec(marked: MarkedDocument, spec: dict[str, Any]) -> Parsed | None:
     data = {**marked.data, "metadata": {"name": marked.get("metadata", "name")}, "spec": spec}
-    item, problems = parse(Marked(source=marked.source, data=data, spot=marked.spot))
+    item, problems = parse(MarkedDocument(source=marked.source, data=data, spot=marked.spot))
     return None if problems else item
 
 
@@ -328,25 +334,25 @@ def _read(directory: Path) -> tuple[list[Path], ReadDocuments]:
     Reads outer folders first, because their documents say which inner folders contain manifests.
     """
     read, files, reached = ReadDocuments(), list[Path](), set[Path]()
-    others: list[LeftOut] = []
+    others: list[SkippedPolicyFile] = []
     while True:
         apart = read.manifest_folders()
-        found = [path for path in policy_files(directory, read.folders()) if not lies_in(path, apart)]
+        found = [path for path in policy_files(directory, read.folders()) if not is_in_folders(path, apart)]
         fresh = {path: _depth(directory, path) for path in found if path not in reached}
         if not fresh:
             break
         reached |= {path for path, depth in fresh.items() if depth == min(fresh.values())}
-        chosen, others = told_apart(directory, [path for path in found if path in reached])
+        chosen, others = classify_files(directory, [path for path in found if path in reached])
         for path in chosen:
             if path not in files:
                 read.file(path)
             if len(read.problems) >= PROBLEMS_MAX:
-                raise _refused(read.problems, directory)
+                raise _policy_error(read.problems, directory)
         files = chosen
         if not read.folders():
             break
     read.left_out += others
-    values = read.forget_values()
+    values = read.drop_values_files()
     return [path for path in files if str(path) not in values], read
 
 
@@ -354,7 +360,7 @@ def _depth(directory: Path, path: Path) -> int:
     return 0 if path == directory or path.parent == directory else len(path.parts)
 
 
-def _some(found: Iterator[Problem]) -> list[Problem]:
+def _limit_problems(found: Iterator[Problem]) -> list[Problem]:
     """Collects problems and warnings, and stops after `PROBLEMS_MAX` errors."""
     some, left = [], PROBLEMS_MAX
     for item in found:
@@ -365,14 +371,14 @@ def _some(found: Iterator[Problem]) -> list[Problem]:
     return some
 
 
-def _refused(problems: Iterable[Problem], directory: Path) -> PolicyError:
-    shown = in_order(problems)
+def _policy_error(problems: Iterable[Problem], directory: Path) -> PolicyError:
+    shown = sort_problems(problems)
     if len(shown) >= PROBLEMS_MAX:
         shown.append(Problem(file=str(directory), sentence="has more problems; fix these first"))
     return PolicyError(shown)
 
 
-def in_order(problems: Iterable[Problem]) -> list[Problem]:
+def sort_problems(problems: Iterable[Problem]) -> list[Problem]:
     """Returns the problems sorted by file, line and column, each formatted for display."""
     return sorted(
         map(_on_one_line, problems), key=lambda item: (item.file, item.line, item.column, item.sentence)

@@ -48,7 +48,7 @@ class Source:
         return line, index - self._lines[line - 1] + 1
 
 
-def _part(spot: Spot, name: str | int) -> Spot | None:
+def _child_spot(spot: Spot, name: str | int) -> Spot | None:
     """The spot of one part; None where there is no such part."""
     parts: Any = spot[2]
     found: Spot | None = None
@@ -60,7 +60,7 @@ def _part(spot: Spot, name: str | int) -> Spot | None:
 
 
 @dataclass(slots=True)
-class Marked:
+class MarkedDocument:
     """One document as plain data. `spot` is its position in the source, or None if it was unreadable.
 
     `holes`: paths of rejected values, which are read as empty. `partial`: mappings with rejected entries. `echoes`: follow-on
@@ -85,7 +85,7 @@ class Marked:
             return 1, 1
         spot, whole = self.spot, True
         for name in path:
-            below = _part(spot, name)
+            below = _child_spot(spot, name)
             if below is None:
                 whole = False
                 break
@@ -129,6 +129,6 @@ def dotted(path: Path_) -> str:
     return text
 
 
-def unread(source: Source) -> Marked:
+def unreadable_document(source: Source) -> MarkedDocument:
     """Returns a placeholder for a document that could not be read: all its fields are unknown."""
-    return Marked(source=source, holes={()})
+    return MarkedDocument(source=source, holes={()})

@@ -11,14 +11,14 @@ from pydantic_core import ErrorDetails
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
 from failover.policy.documents import API_VERSION, KINDS
-from failover.policy.fields import PATTERN_WORDS, SHOWN_MAX, closest, shown
-from failover.policy.marked import Marked, Path_
+from failover.policy.fields import PATTERN_HINTS, QUOTED_LENGTH_MAX, closest_name, quote_value
+from failover.policy.marked import MarkedDocument, Path_
 
 PROBLEMS_MAX = 100
 """The most problems reported for one document, because a longer list would not help."""
 
 
-def parse(marked: Marked) -> tuple[Parsed | None, list[Problem]]:
+def parse(marked: MarkedDocument) -> tuple[Parsed | None, list[Problem]]:
     """Returns the parsed document, or None, and all its problems. The document may lack fields that were invalid."""
     data = marked.data
     if not isinstance(data, dict):
@@ -26,10 +26,10 @@ def parse(marked: Marked) -> tuple[Parsed | None, list[Problem]]:
         return None, [] if () in marked.holes else [marked.problem((), sentence)]
     version = data.get("apiVersion")
     if version != API_VERSION:
-        return None, [marked.problem(("apiVersion",), f"must be {API_VERSION}, not {shown(version)}")]
+        return None, [marked.problem(("apiVersion",), f"must be {API_VERSION}, not {quote_value(version)}")]
     kind = data.get("kind")
     if not isinstance(kind, str) or kind not in KINDS:
-        sentence = f"{shown(kind)} is not a known kind{did_you_mean(str(kind)[:60], KINDS)}"
+        sentence = f"{quote_value(kind)} is not a known kind{did_you_mean(str(kind)[:60], KINDS)}"
         return None, [marked.problem(("kind",), sentence)]
     try:
         return Parsed(document=KINDS[kind].model_validate(data), marked=marked), []
@@ -43,10 +43,10 @@ def parse(marked: Marked) -> tuple[Parsed | None, list[Problem]]:
         if len(found) > PROBLEMS_MAX:
             sentence = f"has {len(found) - PROBLEMS_MAX:,} more problems that are not shown"
             return None, [*problems, marked.problem((), sentence)]
-        return _repaired(marked, kind, found), problems
+        return _without_invalid_fields(marked, kind, found), problems
 
 
-def _repaired(marked: Marked, kind: str, found: list[ErrorDetails]) -> Parsed | None:
+def _without_invalid_fields(marked: MarkedDocument, kind: str, found: list[ErrorDetails]) -> Parsed | None:
     """Returns the document without its invalid fields, so the rest can be checked. None if a required field would be missing."""
     data, taken = deepcopy(marked.data), set()
     for item in found:
@@ -72,36 +72,36 @@ def _repaired(marked: Marked, kind: str, found: list[ErrorDetails]) -> Parsed | 
 def did_you_mean(text: str, known: Any) -> str:
     """Returns a message suffix that suggests the closest known name, or else lists the known names."""
     names = sorted(str(item) for item in known)
-    if close := closest(text, names):
+    if close := closest_name(text, names):
         return f"; did you mean {close!r}?"
     return f" (there are: {', '.join(names[:12])}{', …' if len(names) > 12 else ''})" if names else ""
 
 
-def _problem(marked: Marked, kind: str, item: ErrorDetails) -> Problem:
+def _problem(marked: MarkedDocument, kind: str, item: ErrorDetails) -> Problem:
     path: Path_ = tuple(item["loc"])
     if item["type"] == "extra_forbidden":
         name = str(path[-1])[:60]
         known = _known_keys(kind, path[:-1])
         if name.partition(":")[0] in known:
-            return marked.problem(path, f"{shown(name)} lacks a space after the colon", key=True)
+            return marked.problem(path, f"{quote_value(name)} lacks a space after the colon", key=True)
         return marked.problem(path, f"there is no field {name!r} here{did_you_mean(name, known)}", key=True)
     if item["type"] == "missing":
         return marked.problem(path, "is missing")
     message, value = item["msg"].removeprefix("Value error, "), item.get("input")
-    if item["type"] == "string_pattern_mismatch" and (words := PATTERN_WORDS.get(item["ctx"]["pattern"])):
-        return marked.problem(path, f"{shown(value)} is not a valid {words}")
+    if item["type"] == "string_pattern_mismatch" and (words := PATTERN_HINTS.get(item["ctx"]["pattern"])):
+        return marked.problem(path, f"{quote_value(value)} is not a valid {words}")
     if value is None and item["type"].endswith("_type"):
         return marked.problem(path, "has no value")
     if item["type"] == "model_type":
-        return marked.problem(path, f"must be a mapping, not {shown(value)}")
+        return marked.problem(path, f"must be a mapping, not {quote_value(value)}")
     # Sentences of our own field types name the value themselves.
     tell = item["type"] != "value_error" and isinstance(value, str | int | float | bool)
     return marked.problem(
         path,
         message[:1].lower()
         + message[1:]
-        + (f", not {shown(value)}" if tell else "")
-        + _meant(item["type"], value),
+        + (f", not {quote_value(value)}" if tell else "")
+        + _suggest_value(item["type"], value),
     )
 
 
@@ -109,7 +109,7 @@ _BOOLEANS = {"yes": "true", "on": "true", "y": "true", "no": "false", "off": "fa
 _NUMBER = re.compile(r"[-+]?[0-9]+([.,][0-9]+)?")
 
 
-def _meant(error: str, value: Any) -> str:
+def _suggest_value(error: str, value: Any) -> str:
     """Returns a hint with the probably intended value, such as `; write true` for `yes`, or "" if there is none."""
     if isinstance(value, str) and error == "bool_type":
         word = value.strip().lower()
@@ -119,7 +119,7 @@ def _meant(error: str, value: Any) -> str:
     elif isinstance(value, bool | int | float) and error == "string_type":
         found = f'"{str(value).lower()}"'
     elif isinstance(value, str | int | float) and error == "list_type":
-        found = f"[{value}]" if len(str(value)) < SHOWN_MAX else ""
+        found = f"[{value}]" if len(str(value)) < QUOTED_LENGTH_MAX else ""
     else:
         return ""
     return f"; write {found}" if found else ""

@@ -5,6 +5,6 @@ import re
 _SEPARATOR = re.compile(r":(?=[/~.])")
 
 
-def files_of(text: str) -> tuple[str, ...]:
+def split_path_list(text: str) -> tuple[str, ...]:
     """Returns the paths in the list. Colons inside an ARN are not separators, because kubeconfigs are often named after ARNs."""
     return tuple(_SEPARATOR.split(text))

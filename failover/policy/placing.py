@@ -20,7 +20,7 @@ from failover.model.schedule import Window
 from failover.model.workload_kinds import DEFAULT_KINDS, WorkloadKind, guessed_plural
 from failover.policy.documents import PlacementDocument, WindowDocument, WorkloadDocument
 from failover.policy.fields import smallest_units
-from failover.policy.fleet_index import FleetIndex, Placed
+from failover.policy.fleet_index import FleetIndex, ResolvedPlacement
 
 
 def clusters_of(index: FleetIndex, document: PlacementDocument) -> Iterable[ClusterEntry]:
@@ -29,17 +29,17 @@ def clusters_of(index: FleetIndex, document: PlacementDocument) -> Iterable[Clus
         return index.chosen(frozenset([ClusterName(document.cluster)]))
     if document.domain is not None:
         return index.clusters_in(index.named(document.domain))
-    return index.labelled(document.labels or {})
+    return index.clusters_with_labels(document.labels or {})
 
 
-def excluded(index: FleetIndex, document: WorkloadDocument) -> frozenset[ClusterName]:
+def excluded_clusters(index: FleetIndex, document: WorkloadDocument) -> frozenset[ClusterName]:
     """Returns the clusters that the workload's `exclude` rules out."""
     return frozenset(
         entry.name for text in document.exclude for entry in index.clusters_in(index.named(text))
     )
 
 
-def placed_of(index: FleetIndex, document: WorkloadDocument) -> Placed:
+def resolve_placement(index: FleetIndex, document: WorkloadDocument) -> ResolvedPlacement:
     """Returns one placement rule per cluster. The first entry that selects a cluster wins."""
     key = (
         tuple(document.exclude),
@@ -47,7 +47,7 @@ def placed_of(index: FleetIndex, document: WorkloadDocument) -> Placed:
     )
     if key not in index.placed:
         rules = _rules(index, document)
-        index.placed[key] = Placed(rules, frozenset(rule.cluster for rule in rules))
+        index.placed[key] = ResolvedPlacement(rules, frozenset(rule.cluster for rule in rules))
     return index.placed[key]
 
 
@@ -57,7 +57,7 @@ def _selector(one: PlacementDocument) -> tuple[object, ...]:
 
 def _rules(index: FleetIndex, document: WorkloadDocument) -> tuple[PlacementRule, ...]:
     rules: dict[ClusterName, PlacementRule] = {}
-    never = excluded(index, document).union(index.fleet.witnesses)
+    never = excluded_clusters(index, document).union(index.fleet.witnesses)
     for item in document.placement:
         for entry in clusters_of(index, item):
             if entry.name not in never and entry.name not in rules:
@@ -71,7 +71,7 @@ def _rules(index: FleetIndex, document: WorkloadDocument) -> tuple[PlacementRule
     return tuple(rules.values())
 
 
-def runs_in_many(document: WorkloadDocument, rules: Iterable[PlacementRule]) -> bool:
+def needs_several_clusters(document: WorkloadDocument, rules: Iterable[PlacementRule]) -> bool:
     """Whether the placement requires replicas in several clusters at once, which a single writer cannot have."""
     wanted = sum(1 for rule in rules if rule.min_replicas > 0)
     return wanted > 1 or bool(document.spread) or bool(document.standby)
@@ -81,13 +81,13 @@ def workloads_of(index: FleetIndex, document: WorkloadDocument) -> list[Workload
     """One workload for each name."""
     each = document.replicas == "each"
     default = Writers.SINGLE if document.kind == "StatefulSet" and not each else Writers.MANY
-    rules = placed_of(index, document).rules
+    rules = resolve_placement(index, document).rules
     return [
         Workload(
             ref=ref,
             placement=rules,
             writers=Writers(document.writers) if document.writers else default,
-            writers_said=document.writers is not None or each or runs_in_many(document, rules),
+            writers_said=document.writers is not None or each or needs_several_clusters(document, rules),
             replicas=ReplicaMode(document.replicas) if document.replicas else None,
             volumes_follow=document.volumes != "local",
             requests=requests_of(document.requests),
@@ -137,14 +137,14 @@ def requests_of(amounts: Mapping[str, Decimal]) -> Resources | None:
     return Resources.of({"pods": 1, **{name: smallest_units(name, value) for name, value in amounts.items()}})
 
 
-def assumed_of(amounts: Mapping[str, Decimal]) -> Resources | None:
+def assumed_capacity(amounts: Mapping[str, Decimal]) -> Resources | None:
     """Converts `assumedFree`, the capacity that a cluster is assumed to have available. None if unset."""
     if not amounts:
         return None
     return Resources.of({name: smallest_units(name, value) for name, value in amounts.items()})
 
 
-def inherited(levels: Iterable[Mapping[str, object]]) -> tuple[tuple[str, object], ...]:
+def merge_inherited(levels: Iterable[Mapping[str, object]]) -> tuple[tuple[str, object], ...]:
     """Merges settings from a cluster's domains. `levels` goes from widest to narrowest, and the narrowest wins."""
     merged: dict[str, object] = {}
     for level in levels:

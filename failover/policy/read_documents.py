@@ -9,19 +9,19 @@ from failover.model.reasons import Problem
 from failover.policy.compile import Parsed, documents_of
 from failover.policy.documents import KINDS, ApplicationDocument, FleetDocument
 from failover.policy.files import (
-    SURE,
-    LeftOut,
+    YAML_SUFFIXES,
+    SkippedPolicyFile,
     Unreadable,
-    folder_beside,
+    find_subfolder,
     read_policy,
 )
-from failover.policy.marked import Marked, Source, unread
+from failover.policy.marked import MarkedDocument, Source, unreadable_document
 from failover.policy.parsing import parse
 from failover.policy.teams.push import TeamPush
 from failover.policy.text import odd_space_warning, odd_spaces, with_plain_spaces
 from failover.policy.yaml_reader import read_text
 
-ONE_OF_A_KIND = ("Fleet", "Guards")
+SINGLETON_KINDS = ("Fleet", "Guards")
 
 
 @dataclass(slots=True)
@@ -33,9 +33,9 @@ class ReadDocuments:
 
     vantages_follow: bool = False
     pushes: Sequence[TeamPush] = ()
-    left_out: list[LeftOut] = field(default_factory=list)
+    left_out: list[SkippedPolicyFile] = field(default_factory=list)
     parsed: list[Parsed] = field(default_factory=list)
-    broken: list[Marked] = field(default_factory=list)
+    broken: list[MarkedDocument] = field(default_factory=list)
     problems: list[Problem] = field(default_factory=list)
     warnings: list[Problem] = field(default_factory=list)
     sure: dict[tuple[str, str], str] = field(default_factory=dict)
@@ -49,7 +49,7 @@ class ReadDocuments:
             self.problems.append(
                 Problem(file=name, line=error.line, column=error.column, sentence=str(error))
             )
-            self.broken.append(unread(Source(name)))
+            self.broken.append(unreadable_document(Source(name)))
             return
         self.text(path, text)
 
@@ -57,20 +57,22 @@ class ReadDocuments:
         """Read the documents of one file's text."""
         if not text.strip():
             self.warnings.append(Problem(file=str(path), sentence="is empty", warning=True))
-        found = self._beside(path, text)
+        found = self._parse_separately(path, text)
         if found.problems and (odd := odd_spaces(text)):
-            again = self._beside(path, with_plain_spaces(text))
+            again = self._parse_separately(path, with_plain_spaces(text))
             if len(again.problems) < len(found.problems):
                 found = again
                 found.warnings.append(odd_space_warning(str(path), text, odd))
         for name in ("left_out", "parsed", "broken", "problems", "warnings"):
             getattr(self, name).extend(getattr(found, name))
 
-    def _beside(self, path: Path, text: str) -> "ReadDocuments":
+    def _parse_separately(self, path: Path, text: str) -> "ReadDocuments":
         """Parses one file into a separate `ReadDocuments`."""
         found = ReadDocuments(sure=self.sure)
         documents, wrong = read_text(str(path), text)
-        own = [marked for marked in documents if not found.leaves_out(marked, sure=path.suffix in SURE)]
+        own = [
+            marked for marked in documents if not found.should_skip(marked, sure=path.suffix in YAML_SUFFIXES)
+        ]
         if own or not documents:
             found.problems += wrong
         for marked in own:
@@ -88,7 +90,7 @@ class ReadDocuments:
             found
             for item in documents_of(self.parsed, FleetDocument)
             for name in item.document.spec.folders
-            if (found := folder_beside(item.marked.source.folder, name)) is not None
+            if (found := find_subfolder(item.marked.source.folder, name)) is not None
         )
 
     def manifest_folders(self) -> set[Path]:
@@ -96,13 +98,13 @@ class ReadDocuments:
         found = set()
         for marked in (*(item.marked for item in self.parsed), *self.broken):
             name = marked.get("spec", "manifests") if marked.get("kind") == "Application" else None
-            if isinstance(name, str) and (folder := folder_beside(marked.source.folder, name)) is not None:
+            if isinstance(name, str) and (folder := find_subfolder(marked.source.folder, name)) is not None:
                 found.add(folder.resolve())
         return (
             found - {marked.source.folder for marked in self.broken} - {item.folder for item in self.parsed}
         )
 
-    def forget_values(self) -> set[str]:
+    def drop_values_files(self) -> set[str]:
         """Forget the files that applications name as `values` and that hold no policy; returns their names.
 
         A values file may lie beside the policy files.
@@ -123,13 +125,13 @@ class ReadDocuments:
         self.problems = [one for one in self.problems if one.file not in files]
         return files
 
-    def leaves_out(self, marked: Marked, *, sure: bool) -> bool:
+    def should_skip(self, marked: MarkedDocument, *, sure: bool) -> bool:
         """Whether to skip a document, because it belongs to another program or duplicates a document in a `.yaml` file."""
-        if other := _other_program(marked):
-            self.left_out.append(LeftOut(file=marked.file, line=marked.place(())[0], reason=other))
+        if other := _foreign_kind(marked):
+            self.left_out.append(SkippedPolicyFile(file=marked.file, line=marked.place(())[0], reason=other))
             return True
         kind, name = str(marked.get("kind")), str(marked.get("metadata", "name"))
-        key = (kind, "" if kind in ONE_OF_A_KIND else name)
+        key = (kind, "" if kind in SINGLETON_KINDS else name)
         if sure:
             self.sure.setdefault(key, marked.file)
         elif key in self.sure:
@@ -139,7 +141,7 @@ class ReadDocuments:
         return False
 
 
-def _other_program(marked: Marked) -> str:
+def _foreign_kind(marked: MarkedDocument) -> str:
     """Returns kind and version of another program's document, such as "Config of v1" for a kubeconfig; otherwise ""."""
     version, kind = marked.get("apiVersion"), marked.get("kind")
     if not isinstance(version, str) or not isinstance(kind, str) or "failover" in version.lower():

@@ -30,11 +30,15 @@ def _with_release(application: Application, release: Release, named: Collection[
     `named`: the workloads of all applications.
     """
     items = release.workloads
-    unnamed = [_unnamed(application, ref) for ref in items if ref not in named and application.placement]
+    unnamed = [
+        _default_workload(application, ref) for ref in items if ref not in named and application.placement
+    ]
     predates = not release.knows_together and not application.together_said
     several = len(items) > 1 and not predates
     workloads = tuple(
-        replace(one, released=_released(items[one.ref], several=several)) if one.ref in items else one
+        replace(one, released=_released_workload(items[one.ref], several=several))
+        if one.ref in items
+        else one
         for one in (*application.workloads, *unnamed)
     )
     return replace(
@@ -45,7 +49,7 @@ def _with_release(application: Application, release: Release, named: Collection[
     )
 
 
-def _unnamed(application: Application, ref: WorkloadRef) -> Workload:
+def _default_workload(application: Application, ref: WorkloadRef) -> Workload:
     single = ref.object_kind == "StatefulSet" and application.replicas is not ReplicaMode.EACH
     return Workload(
         ref=ref,
@@ -63,7 +67,7 @@ def default_mode(replicas: int | None, traits: Traits, *, several: bool) -> Repl
     )
 
 
-def _released(item: WantedObject, *, several: bool) -> ReleasedWorkload:
+def _released_workload(item: WantedObject, *, several: bool) -> ReleasedWorkload:
     return ReleasedWorkload(
         replicas=item.replicas,
         mode=default_mode(item.replicas, item.traits, several=several),

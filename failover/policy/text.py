@@ -6,14 +6,14 @@ import re
 from failover.model.reasons import Problem
 from failover.policy.marked import Source
 
-MARKS = (
+BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF32_LE, "utf-32-le"),
     (codecs.BOM_UTF32_BE, "utf-32-be"),
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
-UNMARKED = (
+ENCODING_PATTERNS = (
     (re.compile(rb"\0\0\0[^\0]"), "utf-32-be"),
     (re.compile(rb"[^\0]\0\0\0"), "utf-32-le"),
     (re.compile(rb"\0[^\0]"), "utf-16-be"),
@@ -30,11 +30,13 @@ class NotText(ValueError):
         super().__init__(sentence)
 
 
-def decoded(data: bytes) -> str:
+def decode_text(data: bytes) -> str:
     """The text of a file, without its byte order mark. Raises NotText."""
-    mark, encoding = next(((mark, name) for mark, name in MARKS if data.startswith(mark)), (b"", ""))
+    mark, encoding = next(
+        ((mark, name) for mark, name in BYTE_ORDER_MARKS if data.startswith(mark)), (b"", "")
+    )
     if not mark:
-        encoding = next((name for begins, name in UNMARKED if begins.match(data)), "utf-8")
+        encoding = next((name for begins, name in ENCODING_PATTERNS if begins.match(data)), "utf-8")
     data = data[len(mark) :]
     try:
         return data.decode(encoding)
@@ -48,8 +50,8 @@ def decoded(data: bytes) -> str:
         raise NotText(sentence, line, column) from None
 
 
-_ODD = "\u00a0\u1680\u2000-\u200d\u202f\u205f\u2060\u3000\ufeff"
-_ODD_SPACE = re.compile(f"(\"(?:[^\"\\\\\n]|\\\\.)*\"|'[^'\n]*'|#.*)|[{_ODD}]")
+_SPACE_LOOKALIKES = "\u00a0\u1680\u2000-\u200d\u202f\u205f\u2060\u3000\ufeff"
+_ODD_SPACE = re.compile(f"(\"(?:[^\"\\\\\n]|\\\\.)*\"|'[^'\n]*'|#.*)|[{_SPACE_LOOKALIKES}]")
 
 
 def odd_spaces(text: str) -> list[int]:

@@ -5,7 +5,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, WithJsonSchema
 
-from failover.policy.fields import Document, Name, TokenDigests, shown
+from failover.policy.fields import Document, Name, TokenDigests, quote_value
 
 
 def parse_moment(value: Any) -> datetime:
@@ -15,7 +15,7 @@ def parse_moment(value: Any) -> datetime:
         return found.astimezone(UTC) if found.tzinfo else found.replace(tzinfo=UTC)
     except (ValueError, OverflowError):
         raise ValueError(
-            f"{shown(value)} is not a valid date; write 2030-01-31, or 2030-01-31T18:00:00Z"
+            f"{quote_value(value)} is not a valid date; write 2030-01-31, or 2030-01-31T18:00:00Z"
         ) from None
 
 

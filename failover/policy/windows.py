@@ -10,33 +10,33 @@ from typing import Any
 
 from failover.model.policy import Application
 from failover.model.schedule import Window
-from failover.policy.cron import translated, trigger_of, zone_of
+from failover.policy.cron import parse_cron, trigger_of, zone_of
 
 WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 GAP_YEARS = range(2024, 2031)
 
 
-def holding(window: Window, at: datetime) -> datetime | None:
+def active_since(window: Window, at: datetime) -> datetime | None:
     """Returns when the window started if it is active at `at`, otherwise None. Raises CronError."""
     after = at.astimezone(UTC) - timedelta(seconds=window.duration_s) + timedelta(microseconds=1)
-    began = trigger_for(window.cron, window.timezone).get_next_fire_time(None, after)
+    began = cached_trigger(window.cron, window.timezone).get_next_fire_time(None, after)
     return began.astimezone(UTC) if began is not None and began <= at else None
 
 
 @lru_cache(maxsize=1024)
-def trigger_for(cron: str, timezone: str) -> Any:
+def cached_trigger(cron: str, timezone: str) -> Any:
     """Returns the scheduler's trigger for a window. Triggers are stateless, so they are cached and shared. Raises CronError."""
     return trigger_of(cron, timezone)
 
 
-def active(application: Application, at: datetime) -> Window | None:
+def active_window(application: Application, at: datetime) -> Window | None:
     """Returns the active window, or None. The loader rejects overlapping windows."""
-    return next((window for window in application.windows if holding(window, at) is not None), None)
+    return next((window for window in application.windows if active_since(window, at) is not None), None)
 
 
-def in_gap(window: Window) -> datetime | None:
+def skipped_start(window: Window) -> datetime | None:
     """Returns a naive local start time of the window that a clock change skips, or None."""
-    for begin, end in _gaps(zone_of(window.timezone)):
+    for begin, end in _dst_gaps(zone_of(window.timezone)):
         at = begin
         while at < end:
             if due_on(at.date(), window.cron) and _due_at(at, window.cron):
@@ -49,11 +49,11 @@ def in_gap(window: Window) -> datetime | None:
 def _fields(cron: str) -> dict[str, frozenset[str] | None]:
     """Returns the values of each cron field, with None for `*`."""
     return {
-        name: None if text == "*" else frozenset(text.split(",")) for name, text in translated(cron).items()
+        name: None if text == "*" else frozenset(text.split(",")) for name, text in parse_cron(cron).items()
     }
 
 
-def _fits(cron: str, field: str, value: str) -> bool:
+def _field_matches(cron: str, field: str, value: str) -> bool:
     allowed = _fields(cron)[field]
     return allowed is None or value in allowed
 
@@ -73,7 +73,9 @@ def due_kinds(cron: str) -> bytes:
     in_month = bytes(
         (day or weekday) if either else (day and weekday) for day in days for weekday in weekdays
     )
-    return b"".join(in_month if _fits(cron, "month", str(month)) else bytes(32 * 7) for month in range(13))
+    return b"".join(
+        in_month if _field_matches(cron, "month", str(month)) else bytes(32 * 7) for month in range(13)
+    )
 
 
 def due_on(day: date, cron: str) -> bool:
@@ -82,11 +84,11 @@ def due_on(day: date, cron: str) -> bool:
 
 
 def _due_at(at: datetime, cron: str) -> bool:
-    return _fits(cron, "minute", str(at.minute)) and _fits(cron, "hour", str(at.hour))
+    return _field_matches(cron, "minute", str(at.minute)) and _field_matches(cron, "hour", str(at.hour))
 
 
 @lru_cache(maxsize=64)
-def _gaps(zone: zoneinfo.ZoneInfo) -> tuple[tuple[datetime, datetime], ...]:
+def _dst_gaps(zone: zoneinfo.ZoneInfo) -> tuple[tuple[datetime, datetime], ...]:
     """Returns the ranges of naive local time that clock changes skip, as (first skipped time, next valid time)."""
     found = []
     at, end = datetime(GAP_YEARS[0], 1, 1, tzinfo=UTC), datetime(GAP_YEARS[-1] + 1, 1, 1, tzinfo=UTC)

@@ -35,15 +35,15 @@ def edit_file(
     pieces, edited, done = [], [], 0
     for root in yaml.compose_all(text, PARSER):
         name = ApplicationName(_scalar(_field(root, "metadata"), "name"))
-        if _scalar(root, "kind") == "Application" and name in updates and _is_ours(root):
-            start, end = _line_start(text, root.start_mark.index), _line_end(text, _end(root))
+        if _scalar(root, "kind") == "Application" and name in updates and _is_failover_document(root):
+            start, end = _line_start(text, root.start_mark.index), _line_end(text, _end_offset(root))
             edited.append(_edit_application(name, text[start:end], updates[name]))
             pieces += [text[done:start], edited[-1].after]
             done = end
     return "".join((*pieces, text[done:])), edited
 
 
-def _is_ours(root: Node) -> bool:
+def _is_failover_document(root: Node) -> bool:
     """Whether the document belongs to failover. Argo CD has a kind `Application` too."""
     return _scalar(root, "apiVersion").startswith("failover/")
 
@@ -53,31 +53,33 @@ def _edit_application(
 ) -> EditedApplication:
     text = before
     for update in (one for kind in ADDITIONS_FIRST for one in updates if one.change is kind):
-        text = _added(text, update) if update.change is UpdateKind.ADD else _renamed(text, update)
+        text = (
+            _add_workload(text, update) if update.change is UpdateKind.ADD else _rename_workload(text, update)
+        )
     spec = _spec(text)
     gone = [one.workload for one in updates if one.change is UpdateKind.REMOVE and _find(spec, one.workload)]
-    if len(gone) == sum(1 for _ in _listed(spec)) and _field(spec, "manifests") is None:
+    if len(gone) == sum(1 for _ in _listed_workloads(spec)) and _field(spec, "manifests") is None:
         return EditedApplication(name=name, before=before, after=text, kept=tuple(gone))
     for ref in gone:
-        text = _removed(text, ref)
+        text = _remove_workload(text, ref)
     return EditedApplication(name=name, before=before, after=text, kept=())
 
 
-def _renamed(text: str, update: PolicyUpdate) -> str:
+def _rename_workload(text: str, update: PolicyUpdate) -> str:
     if (found := _find(_spec(text), update.workload)) is None:
         return text
     name = found[1]
-    new = json.dumps(update.new_name) if name.style else _flow([update.new_name])[1:-1]
+    new = json.dumps(update.new_name) if name.style else _to_flow_yaml([update.new_name])[1:-1]
     return text[: name.start_mark.index] + new + text[name.end_mark.index :]
 
 
-def _added(text: str, update: PolicyUpdate) -> str:
+def _add_workload(text: str, update: PolicyUpdate) -> str:
     spec = _spec(text)
     if _find(spec, update.workload):
         return text
     is_json = bool(spec.value[0][0].style == '"' and spec.flow_style)
     entry = _new_entry(text, update)
-    written, entries = json.dumps(entry) if is_json else _flow(entry), _field(spec, "workloads")
+    written, entries = json.dumps(entry) if is_json else _to_flow_yaml(entry), _field(spec, "workloads")
     if not isinstance(entries, SequenceNode):
         first = spec.value[0][0].start_mark
         key, gap = (
@@ -86,9 +88,9 @@ def _added(text: str, update: PolicyUpdate) -> str:
         )
         return f"{text[: first.index]}{key}: [{written}]{gap}{text[first.index :]}"
     if entries.flow_style:
-        at = _end(entries.value[-1]) if entries.value else entries.start_mark.index + 1
+        at = _end_offset(entries.value[-1]) if entries.value else entries.start_mark.index + 1
         return f"{text[:at]}{', ' if entries.value else ''}{written}{text[at:]}"
-    at = _line_end(text, _end(entries))
+    at = _line_end(text, _end_offset(entries))
     head = text[:at] if text[:at].endswith("\n") else f"{text}\n"
     return f"{head}{' ' * entries.start_mark.column}- {written}\n{text[at:]}"
 
@@ -108,7 +110,7 @@ def _new_entry(text: str, update: PolicyUpdate) -> dict[str, Any]:
     return entry | {"placement": [{"cluster": str(name)} for name in update.clusters]}
 
 
-def _removed(text: str, ref: WorkloadRef) -> str:
+def _remove_workload(text: str, ref: WorkloadRef) -> str:
     """Removes the name, or the whole entry if it has no other name."""
     spec = _spec(text)
     found, entries = _find(spec, ref), _field(spec, "workloads")
@@ -118,19 +120,23 @@ def _removed(text: str, ref: WorkloadRef) -> str:
     entry = entries.value[number]
     names = _field(entry, "names")
     if len(_names(entry)) == 1:
-        return _without(text, entries, number) if entries.value[1:] else _without_key(text, spec, "workloads")
+        return (
+            _without_item(text, entries, number)
+            if entries.value[1:]
+            else _without_key(text, spec, "workloads")
+        )
     if not isinstance(names, SequenceNode) or name not in names.value:
         return _without_key(text, entry, "name")
     return (
-        _without(text, names, names.value.index(name))
+        _without_item(text, names, names.value.index(name))
         if names.value[1:]
         else _without_key(text, entry, "names")
     )
 
 
-def _without(text: str, items: SequenceNode, number: int) -> str:
+def _without_item(text: str, items: SequenceNode, number: int) -> str:
     """The text without one item of a list that has others."""
-    spans = [(one.start_mark.index, _end(one)) for one in items.value]
+    spans = [(one.start_mark.index, _end_offset(one)) for one in items.value]
     if items.flow_style:
         return _without_span(text, spans, number)
     start = _line_start(text, spans[number][0])
@@ -140,7 +146,7 @@ def _without(text: str, items: SequenceNode, number: int) -> str:
 
 
 def _without_key(text: str, mapping: MappingNode, key: str) -> str:
-    spans = [(name.start_mark.index, _end(value)) for name, value in mapping.value]
+    spans = [(name.start_mark.index, _end_offset(value)) for name, value in mapping.value]
     return _without_span(text, spans, [name.value for name, _ in mapping.value].index(key))
 
 
@@ -157,7 +163,7 @@ def _spec(text: str) -> MappingNode:
     return spec
 
 
-def _listed(spec: MappingNode) -> Iterator[tuple[WorkloadRef, int, ScalarNode]]:
+def _listed_workloads(spec: MappingNode) -> Iterator[tuple[WorkloadRef, int, ScalarNode]]:
     """Each listed workload, with the number of its entry and the node of its name."""
     entries = _field(spec, "workloads")
     for number, entry in enumerate(entries.value if isinstance(entries, SequenceNode) else ()):
@@ -167,7 +173,7 @@ def _listed(spec: MappingNode) -> Iterator[tuple[WorkloadRef, int, ScalarNode]]:
 
 
 def _find(spec: MappingNode, ref: WorkloadRef) -> tuple[int, ScalarNode] | None:
-    return next(((number, name) for one, number, name in _listed(spec) if one == ref), None)
+    return next(((number, name) for one, number, name in _listed_workloads(spec) if one == ref), None)
 
 
 def _names(entry: Node) -> list[ScalarNode]:
@@ -185,10 +191,10 @@ def _scalar(node: Node | None, key: str) -> str:
     return found.value if isinstance(found, ScalarNode) else ""
 
 
-def _end(node: Node) -> int:
+def _end_offset(node: Node) -> int:
     """Where a node's own text ends. The parser's mark of a block includes the comments that follow it."""
     if isinstance(node, MappingNode | SequenceNode) and not node.flow_style:
-        return _end(node.value[-1][1] if isinstance(node, MappingNode) else node.value[-1])
+        return _end_offset(node.value[-1][1] if isinstance(node, MappingNode) else node.value[-1])
     return int(node.end_mark.index)
 
 
@@ -201,5 +207,5 @@ def _line_end(text: str, index: int) -> int:
     return text.find("\n", index - 1) + 1 or len(text)
 
 
-def _flow(value: Any) -> str:
+def _to_flow_yaml(value: Any) -> str:
     return str(yaml.safe_dump(value, default_flow_style=True, sort_keys=False, width=math.inf)).strip()

@@ -6,7 +6,7 @@ import yaml
 
 from failover.policy.marked import Source
 
-HALF_A_CHARACTER = "contains an incomplete Unicode character (a lone surrogate)"
+LONE_SURROGATE_MESSAGE = "contains an incomplete Unicode character (a lone surrogate)"
 VALUE_SHOWN_MAX = 40
 
 _BREAK = re.compile("\r\n|[\n\r\x85\u2028\u2029]")
@@ -21,20 +21,20 @@ _RESERVED = {
 }
 
 
-def stopped_at(error: yaml.MarkedYAMLError) -> int:
+def error_offset(error: yaml.MarkedYAMLError) -> int:
     """Returns the offset of the error, relative to where the parser started."""
     mark = error.problem_mark or error.context_mark
     return mark.index if mark is not None else 0
 
 
-def explained(
+def explain_syntax_error(
     source: Source, base: int, error: yaml.MarkedYAMLError, *, quoting: bool = True
 ) -> tuple[int, str]:
     """Returns the offset and explanation of a syntax error.
 
     `base`: the offset at which the parser started. `quoting`: whether the message may quote values.
     """
-    at = base + stopped_at(error)
+    at = base + error_offset(error)
     conflict = _CONFLICT.search(source.text)
     if conflict is not None and conflict.start() <= at:
         return conflict.start(), "is not YAML: there is an unresolved merge conflict here"
@@ -48,15 +48,15 @@ def explained(
 def _cause(source: Source, at: int, opened: int, context: str, problem: str) -> tuple[int, str]:
     """Returns the offset and likely cause of an error. `opened` is the start of the construct that the parser could not finish."""
     if "quoted scalar" in context:
-        return _quoted(source.text, at, opened, problem)
+        return _explain_quoting_error(source.text, at, opened, problem)
     if "simple key" in context:
         return opened, "there is no colon after this key"
     if "alias" in context or "anchor" in context:
         at = opened
-    return at, _sentence(source, at, opened, context, problem)
+    return at, _describe_mistake(source, at, opened, context, problem)
 
 
-def _sentence(source: Source, at: int, opened: int, context: str, problem: str) -> str:
+def _describe_mistake(source: Source, at: int, opened: int, context: str, problem: str) -> str:
     text, (_, column), (began, _) = source.text, source.place(at), source.place(opened)
     here, before = text[at : at + 1], text[at - column + 1 : at]
     if here == "\t" and "cannot start" in problem:
@@ -92,10 +92,10 @@ def _value_at(text: str, at: int, *, inline: bool) -> str:
     return (re.split(r"[],}]", line)[0] if inline else line).rstrip()
 
 
-def _quoted(text: str, at: int, opened: int, problem: str) -> tuple[int, str]:
+def _explain_quoting_error(text: str, at: int, opened: int, problem: str) -> tuple[int, str]:
     if "unknown escape" in problem:
         return at, r"a \ in double quotes begins an escape; write \\, or use single quotes"
     if "escape" in problem:
         half = re.match("[dD][89a-fA-F]", text[at : at + 2])
-        return at, HALF_A_CHARACTER if half else "a number in an escape is out of range"
+        return at, LONE_SURROGATE_MESSAGE if half else "a number in an escape is out of range"
     return opened, "the quote that begins here is not closed"

@@ -12,10 +12,10 @@ import yaml
 import yaml.reader
 
 from failover.model.reasons import Problem
-from failover.policy.fields import shown
-from failover.policy.marked import Marked, Source, Spot, unread
+from failover.policy.fields import quote_value
+from failover.policy.marked import MarkedDocument, Source, Spot, unreadable_document
 from failover.policy.scalars import POLICY, Dialect
-from failover.policy.yaml_mistakes import HALF_A_CHARACTER, explained, stopped_at
+from failover.policy.yaml_mistakes import LONE_SURROGATE_MESSAGE, error_offset, explain_syntax_error
 
 DOCUMENTS_MAX = 2000
 PROBLEMS_MAX = 100
@@ -26,7 +26,7 @@ _DOCUMENT = re.compile(r"^---(?=[ \t\r\n]|\Z)", re.MULTILINE)
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
 
-def read_text(name: str, text: str) -> tuple[list[Marked], list[Problem]]:
+def read_text(name: str, text: str) -> tuple[list[MarkedDocument], list[Problem]]:
     """Returns all documents and problems in a text.
 
     A document with a syntax error becomes an `unread` placeholder, and reading resumes at the next `---`.
@@ -59,8 +59,8 @@ class TextReader:
         self._begun = 0
         """Where the document begins that is being read."""
         self._path: list[str | int] = []
-        self._marked = unread(self._source)
-        self.documents: list[Marked] = []
+        self._marked = unreadable_document(self._source)
+        self.documents: list[MarkedDocument] = []
         self.problems: list[Problem] = []
 
     def refuse(self, at: int | None, sentence: str) -> None:
@@ -82,7 +82,7 @@ class TextReader:
             while self._read_from(self._base):
                 pass
         except _Stop:
-            self.documents.append(unread(self._source))
+            self.documents.append(unreadable_document(self._source))
 
     def _replace_control_characters(self) -> None:
         """Replaces characters that YAML forbids with spaces, and reports each affected line."""
@@ -112,8 +112,8 @@ class TextReader:
                     self._document(parser)
             return False
         except yaml.MarkedYAMLError as error:
-            at, sentence = explained(self._source, base, error, quoting=not self._dialect.secret)
-            last = base + stopped_at(error)
+            at, sentence = explain_syntax_error(self._source, base, error, quoting=not self._dialect.secret)
+            last = base + error_offset(error)
         except TooDeep as error:
             at = last = base + error.index
             sentence = f"is nested more than {self._dialect.depth_max} levels deep"
@@ -124,7 +124,7 @@ class TextReader:
         finally:
             parser.dispose()
         self.refuse(at, sentence)
-        self.documents.append(unread(self._source))
+        self.documents.append(unreadable_document(self._source))
         following = _DOCUMENT.search(text, max(self._begun + 1, last))
         self._base = following.start() if following else len(text)
         return following is not None
@@ -132,7 +132,7 @@ class TextReader:
     def _document(self, parser: Any) -> None:
         if len(self.documents) >= DOCUMENTS_MAX:
             self.stop(None, f"holds more than {DOCUMENTS_MAX} documents: split it into several files")
-        self._marked = marked = Marked(source=self._source)
+        self._marked = marked = MarkedDocument(source=self._source)
         event = parser.get_event()
         marked.data, marked.spot = self._value(parser, event, self._base + event.start_mark.index)
         if marked.data is not None or () in marked.holes:
@@ -146,10 +146,12 @@ class TextReader:
         if type(event) is yaml.ScalarEvent:
             return self._scalar(event, at), (at, key, None)
         if type(event) is yaml.AliasEvent:
-            self._hole(at, f"aliases (*name) are not allowed: write the value out, or {_IN_QUOTES}")
+            self._reject_value(
+                at, f"aliases (*name) are not allowed: write the value out, or {_QUOTE_ALIAS_HINT}"
+            )
             return None, (at, key, None)
         if event.tag is not None:
-            self.refuse(at, self._tag(event.tag))
+            self.refuse(at, self._tag_error(event.tag))
         if len(self._path) >= self._dialect.depth_max:
             raise TooDeep(event.start_mark.index)
         if type(event) is yaml.SequenceStartEvent:
@@ -161,26 +163,26 @@ class TextReader:
     def _scalar(self, event: Any, at: int) -> Any:
         text = event.value
         if event.tag is not None:
-            self._hole(at, self._tag(event.tag))
+            self._reject_value(at, self._tag_error(event.tag))
             return None
         if not event.style:
             return self._dialect.plain(text)
         if not text.isascii() and _SURROGATE.search(text):
-            self._hole(at, HALF_A_CHARACTER)
+            self._reject_value(at, LONE_SURROGATE_MESSAGE)
             return None
         return text
 
-    def _tag(self, tag: str) -> str:
+    def _tag_error(self, tag: str) -> str:
         """Returns the error for a tag. Omits the tag in files with secrets, because YAML reads a password starting with ! as a
         tag.
         """
         return (
             f"the tag {tag} is not allowed"
             if not self._dialect.secret
-            else f"a tag (!) is not allowed{_TEXT}"
+            else f"a tag (!) is not allowed{_QUOTE_TAG_HINT}"
         )
 
-    def _hole(self, at: int, sentence: str) -> None:
+    def _reject_value(self, at: int, sentence: str) -> None:
         self.refuse(at, sentence)
         self._marked.holes.add(tuple(self._path))
 
@@ -202,7 +204,7 @@ class TextReader:
         path, next_event = self._path, parser.get_event
         while type(event := next_event()) is not yaml.MappingEndEvent:
             at = self._base + event.start_mark.index
-            wrong = _wrong_key(event, found)
+            wrong = _key_problem(event, found)
             if wrong:
                 self._marked.partial.add(tuple(path))
                 self.refuse(at, wrong)
@@ -226,14 +228,14 @@ class TextReader:
         marked.holes, marked.partial = holes, partial
 
 
-_TEXT = ": put a string that begins with ! in quotes"
-_IN_QUOTES = "put a string that begins with * in quotes"
+_QUOTE_TAG_HINT = ": put a string that begins with ! in quotes"
+_QUOTE_ALIAS_HINT = "put a string that begins with * in quotes"
 
 
-def _wrong_key(event: Any, found: dict[str, Any]) -> str:
+def _key_problem(event: Any, found: dict[str, Any]) -> str:
     """Why a key is refused; "" for a good one."""
     if type(event) is yaml.AliasEvent:
-        return f"aliases (*name) are not allowed: write the key out, or {_IN_QUOTES}"
+        return f"aliases (*name) are not allowed: write the key out, or {_QUOTE_ALIAS_HINT}"
     if type(event) is not yaml.ScalarEvent:
         return "a key must be a plain name (if this is a {{ … }} template, render it first)"
     if event.tag is not None:
@@ -242,5 +244,5 @@ def _wrong_key(event: Any, found: dict[str, Any]) -> str:
     if name == "<<" and not event.style:
         return "merge keys (<<) are not allowed: write the values out"
     if name in found:
-        return f"the key {shown(name)} is listed twice"
-    return HALF_A_CHARACTER if not name.isascii() and _SURROGATE.search(name) else ""
+        return f"the key {quote_value(name)} is listed twice"
+    return LONE_SURROGATE_MESSAGE if not name.isascii() and _SURROGATE.search(name) else ""

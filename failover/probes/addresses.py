@@ -7,12 +7,12 @@ allowed only if the fleet's `probes.allowCidrs` names them.
 import ipaddress
 from collections.abc import Iterable
 
-from failover.model.addresses import DOCUMENTATION
+from failover.model.addresses import DOCUMENTATION_NETWORKS
 
 _METADATA = ipaddress.ip_address("fd00:ec2::254")
 
 
-def refusal_of(address: str, allow_cidrs: Iterable[str]) -> str:
+def why_probe_forbidden(address: str, allow_cidrs: Iterable[str]) -> str:
     """Why this address may not be probed, or ""."""
     try:
         ip = ipaddress.ip_address(address)
@@ -26,7 +26,7 @@ def refusal_of(address: str, allow_cidrs: Iterable[str]) -> str:
         return f"{address} is not a unicast address"
     if not ip.is_global:
         networks = (ipaddress.ip_network(cidr, strict=False) for cidr in allow_cidrs)
-        documentation = any(ip in network for network in DOCUMENTATION)
+        documentation = any(ip in network for network in DOCUMENTATION_NETWORKS)
         if not documentation and not any(ip in network for network in networks):
             return f"{address} is a private or loopback address; add it to probes.allowCidrs to probe it"
     return ""

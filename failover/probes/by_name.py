@@ -36,7 +36,7 @@ class Resolution:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Cached:
+class _CachedResolution:
     resolution: Resolution = Resolution()
     until_mono: float = float("-inf")
     seen: tuple[str, ...] = ()
@@ -44,7 +44,7 @@ class _Cached:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Aim:
+class AddressedRequest:
     """The next request, directed at one address. The subject of `request` names the cluster with that address, or ""."""
 
     request: ProbeDefinition
@@ -65,12 +65,12 @@ class Aim:
 
 
 class NameClient:
-    """The DNS cache of one vantage. For each request: resolve the hosts from `lookups`, pass each answer to `learn`, then call
+    """The DNS cache of one vantage. For each request: resolve the hosts from `lookups`, pass each answer to `cache_answer`, then call
     `aim`.
     """
 
     def __init__(self) -> None:
-        self._cache: dict[tuple[tuple[ZoneServer, ...], str], _Cached] = {}
+        self._cache: dict[tuple[tuple[ZoneServer, ...], str], _CachedResolution] = {}
         self._turns: Counter[tuple[str, str, str]] = Counter()
 
     def lookups(self, definition: ProbeDefinition, now_mono: float) -> Iterator[list[str]]:
@@ -84,15 +84,17 @@ class NameClient:
         if not all(self._clusters_by_address(definition).values()):
             yield expired(*(one for place in asked.places for one in place.targets if not is_address(one)))
 
-    def learn(self, definition: ProbeDefinition, host: str, resolution: Resolution, now_mono: float) -> None:
+    def cache_answer(
+        self, definition: ProbeDefinition, host: str, resolution: Resolution, now_mono: float
+    ) -> None:
         asked = by_name_of(definition)
         keep_s = resolution.ttl_s if resolution.addresses or host == definition.address else RETRY_S
         seen = tuple(dict.fromkeys((*resolution.addresses, *self._cached(asked, host).seen)))
-        self._cache[asked.resolvers, host] = _Cached(
+        self._cache[asked.resolvers, host] = _CachedResolution(
             resolution=resolution, until_mono=now_mono + keep_s, seen=seen[:ADDRESSES_KEPT]
         )
 
-    def aim(self, definition: ProbeDefinition, now_mono: float) -> Aim | ProbeResult:
+    def aim(self, definition: ProbeDefinition, now_mono: float) -> AddressedRequest | ProbeResult:
         """The next request, or its result if there is no address to send it to."""
         clusters = self._clusters_by_address(definition)
         cached = self._cached(by_name_of(definition), definition.address)
@@ -101,14 +103,14 @@ class NameClient:
         self._turns[definition.key] += 1
         address = sorted(clusters)[self._turns[definition.key] % len(clusters)]
         subject = replace(definition.subject, cluster=next(iter(clusters[address]), ClusterName("")))
-        return Aim(
+        return AddressedRequest(
             request=replace(definition, address=address, subject=subject, by_name=None),
             leads_to=tuple(sorted({name for names in clusters.values() for name in names})),
             answer_ttl_s=cached.until_mono - now_mono,
         )
 
-    def _cached(self, asked: ByName, host: str) -> _Cached:
-        return self._cache.get((asked.resolvers, host)) or _Cached()
+    def _cached(self, asked: ByName, host: str) -> _CachedResolution:
+        return self._cache.get((asked.resolvers, host)) or _CachedResolution()
 
     def _clusters_by_address(self, definition: ProbeDefinition) -> dict[str, list[ClusterName]]:
         asked = by_name_of(definition)
@@ -131,7 +133,7 @@ def by_name_of(definition: ProbeDefinition) -> ByName:
     return definition.by_name
 
 
-def _without_address(host: str, cached: _Cached) -> ProbeResult:
+def _without_address(host: str, cached: _CachedResolution) -> ProbeResult:
     """Returns the result for a DNS name without addresses. A name that never resolved here may be private, so it is not a failure."""
     if cached.resolution.silence:
         outcome, detail = (

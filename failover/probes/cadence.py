@@ -25,18 +25,18 @@ from failover.model.ports import Clock, Prober
 from failover.model.text import one_line
 from failover.probes.classify import DETAIL_MAX
 from failover.probes.kept_client import ADDRESSES_TRIED, Dialer, KeptClient
-from failover.supervision import Report, start_task, to_the_log
+from failover.supervision import Report, log_task_error, start_task
 
 STUCK_MARGIN_S = 1.0
 EXPIRY_MARGIN_S = 0.1
 ROUNDS_BY_NAME = 3
 """Two rounds of lookups and the request have a timeout each."""
-ROUNDS_KEPT = ROUNDS_BY_NAME + ADDRESSES_TRIED
+ROUNDS_KEEPALIVE = ROUNDS_BY_NAME + ADDRESSES_TRIED
 ROUNDS_INFERRED = 8
 """Lookups, and for two addresses a TLS handshake, a plain connection and the request."""
 FIRST_CHECKS_PER_S = 50.0
 """New checks start immediately, at this rate, so that an application is soon verified."""
-OUTAGE_INTERVALS, SOONEST_SHARE = 12, 0.2
+OUTAGE_INTERVALS, MIN_INTERVAL_SHARE = 12, 0.2
 """For 12 intervals after a failed request through DNS, the next request is sent as soon as the DNS answer expires, but at least a
 fifth of an interval after the last. Busy clients recover at that moment, so the measured outage matches theirs.
 """
@@ -47,7 +47,7 @@ OnObservation = Callable[[Observation, float], None]
 """Receives an observation (with ages 0) and the monotonic second at which its probe ended."""
 
 SAMPLE_S = 0.05
-KEEP_S = 60.0
+LAG_HISTORY_S = 60.0
 LAG_FLOOR_S = 0.25
 LAG_SHARE = 0.1
 
@@ -71,14 +71,14 @@ class LagMeter:
             lag = after - before - SAMPLE_S
             if lag > LAG_FLOOR_S / 5:
                 self._lags.append((after, lag))
-            while self._lags and self._lags[0][0] < after - KEEP_S:
+            while self._lags and self._lags[0][0] < after - LAG_HISTORY_S:
                 self._lags.popleft()
 
     def worst(self, since_mono: float) -> float:
         """The longest lag in seconds of the sleeps that ended after `since_mono`."""
         return max((lag for ended, lag in self._lags if ended >= since_mono), default=0.0)
 
-    def excuses(self, started_mono: float, timeout_s: float) -> bool:
+    def explains_failure(self, started_mono: float, timeout_s: float) -> bool:
         """Whether event loop lag explains a failure: since `started_mono`, the lag exceeded both 250 ms and 10 % of the timeout."""
         return self.worst(started_mono) > max(LAG_FLOOR_S, LAG_SHARE * timeout_s)
 
@@ -102,7 +102,7 @@ class ProbeRunner:
         sink: OnObservation,
         jitter: float = 0.1,
         meter: bool = True,
-        report: Report = to_the_log,
+        report: Report = log_task_error,
         gives_way: Callable[[], bool] = bool,
     ) -> None:
         self._gives_way, self._turn = gives_way, asyncio.Lock()
@@ -156,7 +156,7 @@ class ProbeRunner:
         for key, target in wanted.items():
             series = self._series.get((target.name, target.application, Signal.BY_NAME.value))
             if order is not None and series is not None and key not in self._kept:
-                run = partial(self._run_kept, dialer, series[0], target, order.id)
+                run = partial(self._run_keepalive, dialer, series[0], target, order.id)
                 self._kept[key] = start_task(run, self._report)
 
     def stop(self) -> None:
@@ -185,8 +185,10 @@ class ProbeRunner:
                 async with self._turn:
                     await asyncio.sleep(0)  # an idle loop is back at once
             started = self._clock.now().mono
-            result = await _bounded(partial(self._prober.probe, definition), rounds * definition.timeout_s)
-            self._emit(definition, digest, self._excused(definition, result, started), started)
+            result = await _probe_with_timeout(
+                partial(self._prober.probe, definition), rounds * definition.timeout_s
+            )
+            self._emit(definition, digest, self._discount_if_lagging(definition, result, started), started)
             if definition.quickest_s and last not in (None, result.outcome):
                 quick_until = started + OUTAGE_INTERVALS * definition.quickest_s
             last, every_s = (
@@ -200,12 +202,13 @@ class ProbeRunner:
                 outage_until = started + OUTAGE_INTERVALS * definition.interval_s
             if result.answer_ttl_s is not None and started < outage_until:
                 step = min(
-                    step, max(result.answer_ttl_s + EXPIRY_MARGIN_S, SOONEST_SHARE * definition.interval_s)
+                    step,
+                    max(result.answer_ttl_s + EXPIRY_MARGIN_S, MIN_INTERVAL_SHARE * definition.interval_s),
                 )
             # After a stall the series continues from now, without a burst of late probes.
             next_at = max(next_at + step, self._clock.now().mono)
 
-    async def _run_kept(
+    async def _run_keepalive(
         self, dialer: Dialer, definition: ProbeDefinition, target: KeptTarget, order: str
     ) -> None:
         """Sends requests on a drill's keep-alive connection. The first is sent immediately, because the drill waits for it."""
@@ -215,15 +218,19 @@ class ProbeRunner:
             while True:
                 started = self._clock.now().mono
                 ask = partial(client.ask, may_open=self._order is not None and self._order.may_open)
-                result = await _bounded(ask, ROUNDS_KEPT * definition.timeout_s)
-                result = client.counted(self._excused(definition, result, started))
+                result = await _probe_with_timeout(ask, ROUNDS_KEEPALIVE * definition.timeout_s)
+                result = client.counted(self._discount_if_lagging(definition, result, started))
                 self._emit(about, digest, result, started, client.count)
                 await self._clock.sleep(started + definition.interval_s - self._clock.now().mono)
         finally:
             await client.close()
 
-    def _excused(self, definition: ProbeDefinition, result: ProbeResult, started: float) -> ProbeResult:
-        if not (result.outcome.counts_as_failure and self.lag.excuses(started, definition.timeout_s)):
+    def _discount_if_lagging(
+        self, definition: ProbeDefinition, result: ProbeResult, started: float
+    ) -> ProbeResult:
+        if not (
+            result.outcome.counts_as_failure and self.lag.explains_failure(started, definition.timeout_s)
+        ):
             return result
         detail = f"the vantage's own event loop lagged during this failure ({result.outcome}), so the result is inconclusive"
         return replace(result, outcome=Outcome.LOCAL, detail=detail)
@@ -265,7 +272,7 @@ class ProbeRunner:
         )
 
 
-async def _bounded(probe: Callable[[], Awaitable[ProbeResult]], limit_s: float) -> ProbeResult:
+async def _probe_with_timeout(probe: Callable[[], Awaitable[ProbeResult]], limit_s: float) -> ProbeResult:
     """Runs a probe with a time limit. A crashed or stuck prober gives the outcome `local`, and the series continues."""
     try:
         async with asyncio.timeout(limit_s + STUCK_MARGIN_S):

@@ -10,7 +10,7 @@ from failover.model.checks import host_of
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.observation import ByName, ProbeDefinition, ProbeKind, Signal
 from failover.model.policy import Application, DataProbe, Policy
-from failover.probes.definitions import place_of
+from failover.probes.definitions import cluster_addresses
 
 CHECK_EVERY_S = 10.0
 """A vantage sends an application in one cluster at most one inferred check in this time."""
@@ -18,7 +18,7 @@ CHECKS_PER_S = 50.0
 """The most checks a second that one vantage sends while no answer changes. A fleet with more checks gets a longer interval."""
 CERTIFICATE_EVERY_S = 60.0
 HTTP_PORT, HTTPS_PORT = 80, 443
-Members = Mapping[tuple[str, str], tuple[str, ...]]
+RoutingTargets = Mapping[tuple[str, str], tuple[str, ...]]
 """By steered DNS name and cluster: the targets of its routing record."""
 
 
@@ -39,7 +39,7 @@ class CheckBuilder:
 
     policy: Policy
     read_ca: Callable[[str], str]
-    members: Members
+    members: RoutingTargets
 
     def build(self, duties: CheckScopes) -> tuple[tuple[ProbeDefinition, ...], tuple[ProbeDefinition, ...]]:
         """Returns the checks sent directly to clusters, and the requests sent through DNS."""
@@ -50,16 +50,16 @@ class CheckBuilder:
                 checks += self._checks(application, duty)
             by_name += self._requests(application, duty)
         stretch = sum(1 / one.interval_s for one in (*checks, *by_name) if one.quickest_s) / CHECKS_PER_S
-        return _stretched(checks, stretch), _stretched(by_name, stretch)
+        return _scale_intervals(checks, stretch), _scale_intervals(by_name, stretch)
 
     def inferred_at(self, application: Application, cluster: ClusterName) -> Iterator[ProbeDefinition]:
         """One inferred check for each DNS name that lists the cluster."""
         entry = self.policy.fleet.cluster(cluster)
-        for name in _names(application, cluster):
+        for name in _dns_names(application, cluster):
             targets = self._targets(application, name, cluster)
             request = self._inferred(application, name, entry.data_probe)
             if targets and request is not None:
-                yield _at(request, cluster, targets)
+                yield _directed_at_cluster(request, cluster, targets)
 
     def _checks(self, application: Application, duty: CheckScope) -> Iterator[ProbeDefinition]:
         """Yields inferred checks for serving clusters, unless the application has a probe. Standby clusters get certificate
@@ -75,13 +75,13 @@ class CheckBuilder:
         self, application: Application, cluster: ClusterName
     ) -> Iterator[ProbeDefinition]:
         probe = application.data_probe or self.policy.fleet.cluster(cluster).data_probe
-        for name in _names(application, cluster):
+        for name in _dns_names(application, cluster):
             targets = self._targets(application, name, cluster)
             request = self._inferred(application, name, probe)
             if targets and request is not None and (request.tls_port or request.probe is ProbeKind.HTTPS):
                 every_s = CERTIFICATE_EVERY_S
                 request = replace(request, certificate_only=True, interval_s=every_s, quickest_s=every_s)
-                yield _at(request, cluster, targets)
+                yield _directed_at_cluster(request, cluster, targets)
 
     def _targets(self, application: Application, name: str, cluster: ClusterName) -> tuple[str, ...]:
         """Where clients reach the cluster. A routing record may lead to a load balancer of the application's own."""
@@ -103,16 +103,18 @@ class CheckBuilder:
         if not measured and not (duty and duty.serving):
             return
         entries = [fleet.cluster(one) for one in application.clusters if one in fleet.region_of]
-        for name in _names(application):
+        for name in _dns_names(application):
             records = [one for one in application.dns if one.name == name]
             named = (fleet.cluster(one).data_probe for one in records[0].clusters if one in fleet.region_of)
             probe = own or next(named, DataProbe())
             request = None if own else self._inferred(application, name, probe)
             if request is None and not (own or measured):
                 continue
-            request = request or self._as_written(application, name, probe)
+            request = request or self._definition_from_probe(application, name, probe)
             resolvers = (server for one in records for server in self.policy.zone(one.zone).resolvers)
-            places = tuple(place_of(entry, self.members.get((name, entry.name), ())) for entry in entries)
+            places = tuple(
+                cluster_addresses(entry, self.members.get((name, entry.name), ())) for entry in entries
+            )
             asked = ByName(name=name, resolvers=tuple(dict.fromkeys(resolvers)), places=places)
             request = replace(request, by_name=asked)
             yield (
@@ -132,11 +134,13 @@ class CheckBuilder:
             return None
         bare = DataProbe(probe=kind, port=probe.port, ca_file=probe.ca_file)
         tls_port = HTTPS_PORT if (kind, probe.port) == (ProbeKind.HTTP, HTTP_PORT) else 0
-        return replace(self._as_written(application, name, bare), inferred=True, tls_port=tls_port)
+        return replace(self._definition_from_probe(application, name, bare), inferred=True, tls_port=tls_port)
 
-    def _as_written(self, application: Application, name: str, probe: DataProbe) -> ProbeDefinition:
+    def _definition_from_probe(
+        self, application: Application, name: str, probe: DataProbe
+    ) -> ProbeDefinition:
         timing, host = self.policy.fleet.timing, host_of(name)
-        every_s = max(CHECK_EVERY_S * len(_names(application)), timing.interval_s)
+        every_s = max(CHECK_EVERY_S * len(_dns_names(application)), timing.interval_s)
         every_s = round(every_s / (1 - timing.jitter) + 0.05, 1)  # so that jitter never makes it shorter
         return ProbeDefinition(
             subject=Subject(cluster=ClusterName(""), application=application.name),
@@ -156,18 +160,20 @@ class CheckBuilder:
         )
 
 
-def _names(application: Application, cluster: ClusterName | None = None) -> list[str]:
+def _dns_names(application: Application, cluster: ClusterName | None = None) -> list[str]:
     return list(dict.fromkeys(one.name for one in application.dns if cluster in (None, *one.clusters)))
 
 
-def _at(request: ProbeDefinition, cluster: ClusterName, targets: tuple[str, ...]) -> ProbeDefinition:
+def _directed_at_cluster(
+    request: ProbeDefinition, cluster: ClusterName, targets: tuple[str, ...]
+) -> ProbeDefinition:
     subject = replace(request.subject, cluster=cluster)
     return replace(
         request, subject=subject, signal=Signal.CHECK, address=targets[0], more_addresses=targets[1:]
     )
 
 
-def _stretched(definitions: list[ProbeDefinition], factor: float) -> tuple[ProbeDefinition, ...]:
+def _scale_intervals(definitions: list[ProbeDefinition], factor: float) -> tuple[ProbeDefinition, ...]:
     """Multiplies check intervals by `factor`, rounded up so that adding one application does not restart every series."""
     whole = -int(-factor // 1)
     return tuple(

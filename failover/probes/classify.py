@@ -31,9 +31,9 @@ _LOCAL_ERRNOS = frozenset(
     }
 )
 _RESET_ERRNOS = frozenset({errno.ECONNRESET, errno.EPIPE, errno.ECONNABORTED, errno.ESHUTDOWN})
-OUR_STATUSES = frozenset({401, 403, 429})
+INCONCLUSIVE_STATUSES = frozenset({401, 403, 429})
 """Statuses caused by the prober's credentials, its request rate or a firewall. They never count against a region (I5)."""
-_HAPPENED = {
+_OUTCOME_MESSAGES = {
     Outcome.REFUSED: "the connection was refused",
     Outcome.RESET: "the connection closed without a complete answer",
     Outcome.TIMEOUT: "no answer came in time",
@@ -51,12 +51,12 @@ def outcome_of_error(error: BaseException) -> ProbeResult:
     outcome = _outcome(error)
     return ProbeResult(
         outcome=outcome,
-        detail=one_line(_what_happened(error, outcome), DETAIL_MAX),
+        detail=one_line(_describe_error(error, outcome), DETAIL_MAX),
         error=one_line(f"{type(error).__name__}: {error}".removesuffix(": "), DETAIL_MAX),
     )
 
 
-def _what_happened(error: BaseException, outcome: Outcome) -> str:
+def _describe_error(error: BaseException, outcome: Outcome) -> str:
     system = getattr(error, "certificate_error", None) or getattr(error, "os_error", None) or error
     number = getattr(system, "errno", None)
     if outcome is Outcome.TLS:
@@ -66,17 +66,21 @@ def _what_happened(error: BaseException, outcome: Outcome) -> str:
     if number == errno.EHOSTUNREACH:
         return "there is no route to the host"
     if outcome is Outcome.LOCAL:
-        return f"{_HAPPENED[outcome]}: {os.strerror(number).lower() if number else error}".removesuffix(": ")
-    return _HAPPENED[outcome]
+        return (
+            f"{_OUTCOME_MESSAGES[outcome]}: {os.strerror(number).lower() if number else error}".removesuffix(
+                ": "
+            )
+        )
+    return _OUTCOME_MESSAGES[outcome]
 
 
-def in_plain_words(outcome: Outcome, detail: str) -> str:
+def readable_detail(outcome: Outcome, detail: str) -> str:
     """The detail of an observation. Replaces the Python error that an older vantage sends; keeps ` at CLUSTER`."""
-    if outcome not in _HAPPENED or not _PYTHON_ERROR.match(detail):
+    if outcome not in _OUTCOME_MESSAGES or not _PYTHON_ERROR.match(detail):
         return detail
     where = _AT_CLUSTER.search(detail)
     certificate = _CERTIFICATE.search(detail)
-    said = f"the certificate is not accepted: {certificate[1]}" if certificate else _HAPPENED[outcome]
+    said = f"the certificate is not accepted: {certificate[1]}" if certificate else _OUTCOME_MESSAGES[outcome]
     return said + (where[0] if where else "")
 
 
@@ -134,7 +138,7 @@ def outcome_of_status(status: int, accepted: tuple[int, ...]) -> Outcome:
     """The class of an HTTP status. `accepted`: statuses that count as success; 200 to 299 if empty."""
     if status in accepted if accepted else 200 <= status <= 299:
         return Outcome.OK
-    if status in OUR_STATUSES:
+    if status in INCONCLUSIVE_STATUSES:
         return Outcome.LOCAL
     if status >= 500:
         return Outcome.SERVER_ERROR

@@ -40,7 +40,7 @@ def workloads_result(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> Pro
     return ProbeResult(outcome=outcome, detail=detail[:DETAIL_MAX])
 
 
-def result_of(error: TargetError) -> ProbeResult:
+def read_error_result(error: TargetError) -> ProbeResult:
     """Classifies a failed inventory read as a local fault or an API server error. The result says nothing about nodes or
     workloads.
     """

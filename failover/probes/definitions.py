@@ -52,12 +52,12 @@ def build_definitions(
             found.append(data)
         server = api_servers.get(entry.name)
         if server is not None:
-            found.append(_readyz(policy, entry, server))
+            found.append(_readyz_probe(policy, entry, server))
         for application in policy.applications:
             if application.data_probe is not None and entry.name in application.clusters:
                 own = _data_probe(policy, entry, application.data_probe, application.name, read_ca)
                 if own is not None and any(entry.name in dict(name.identifiers) for name in application.dns):
-                    own = _at(own, application, (targets or {}).get(own.subject, ()))
+                    own = _with_own_targets(own, application, (targets or {}).get(own.subject, ()))
                 if own is not None:
                     found.append(own)
     return tuple(found)
@@ -78,7 +78,7 @@ def build_kept_targets(
             application=application.name,
             name=record.name,
             cluster=cluster,
-            hosts=members.get((record.name, cluster)) or place_of(drilled[cluster], ()).targets,
+            hosts=members.get((record.name, cluster)) or cluster_addresses(drilled[cluster], ()).targets,
         )
         for application in policy.applications
         if application.name in drill.moves
@@ -89,7 +89,7 @@ def build_kept_targets(
     return tuple(dict.fromkeys(found))
 
 
-def place_of(entry: ClusterEntry, member: tuple[str, ...]) -> ClusterAddresses:
+def cluster_addresses(entry: ClusterEntry, member: tuple[str, ...]) -> ClusterAddresses:
     targets = (
         canonical_value(RecordType.A, one) if is_address(one) else one.lower().rstrip(".")
         for one in (*entry.ipv4, *entry.ipv6, entry.hostname, *member)
@@ -127,7 +127,7 @@ def _data_probe(
     )
 
 
-def _at(
+def _with_own_targets(
     definition: ProbeDefinition, application: Application, targets: tuple[str, ...]
 ) -> ProbeDefinition | None:
     """Points an application's probe at the application's own load balancer, with its DNS name as the default host."""
@@ -144,7 +144,7 @@ def _at(
     )
 
 
-def _readyz(policy: Policy, entry: ClusterEntry, server: ApiServerLike) -> ProbeDefinition:
+def _readyz_probe(policy: Policy, entry: ClusterEntry, server: ApiServerLike) -> ProbeDefinition:
     timing = policy.fleet.timing
     return ProbeDefinition(
         subject=Subject(cluster=entry.name),

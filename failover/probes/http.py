@@ -66,7 +66,9 @@ async def read_bounded(response: aiohttp.ClientResponse, bytes_max: int = BODY_M
     return bytes(chunks[:bytes_max])
 
 
-def result_of(definition: ProbeDefinition, status: int, body: bytes, location: str = "") -> ProbeResult:
+def classify_response(
+    definition: ProbeDefinition, status: int, body: bytes, location: str = ""
+) -> ProbeResult:
     if definition.inferred:
         return result_of_status(definition, status, location)
     if definition.probe is ProbeKind.READYZ:
@@ -107,11 +109,11 @@ class KeptConnection:
 
     async def send(self) -> Reply | None:
         if self._too_long:
-            return _unknown(
+            return _inconclusive_reply(
                 "the response is 4 MiB or larger; give the application a `probe` with another path"
             )
         if refusal := self._refusal():
-            return _unknown(refusal)
+            return _inconclusive_reply(refusal)
         if self._request.inferred and not self._opened and (refused := await self._choose_protocol()):
             self._opened = True
             return Reply(result=refused)
@@ -130,7 +132,7 @@ class KeptConnection:
         self._too_long = len(body) == KEPT_BODY_MAX
         if self._too_long:  # we have closed the connection ourselves, which a client would not
             return await self.send()
-        result = result_of(self._request, response.status, body, response.headers.get("Location", ""))
+        result = classify_response(self._request, response.status, body, response.headers.get("Location", ""))
         return Reply(result=result, status=response.status)
 
     async def close(self) -> None:
@@ -160,5 +162,5 @@ class KeptConnection:
         self._sent = True
 
 
-def _unknown(why: str) -> Reply:
+def _inconclusive_reply(why: str) -> Reply:
     return Reply(result=ProbeResult(outcome=Outcome.LOCAL, detail=why))

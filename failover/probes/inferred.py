@@ -24,7 +24,7 @@ BODY_WAIT_S = 1.0
 """How long to read the response body. The body is ignored, and is read only so that the server logs no aborted request."""
 NO_CERTIFICATE_ALERTS = ("TLSV1_UNRECOGNIZED_NAME", "TLSV1_ALERT_INTERNAL_ERROR")
 """How nginx with `ssl_reject_handshake` and Caddy say that they have no certificate for a name."""
-WRONG_FOR_EVERY_CLIENT = {
+FATAL_CERTIFICATE_ERRORS = {
     9: "its certificate is not yet valid",
     10: "its certificate has expired",
     18: "its certificate is self-signed, like the default one of an ingress",
@@ -41,13 +41,13 @@ async def send_check(definition: ProbeDefinition, local_addr: LocalAddress) -> P
     """Requests one address. A plain HTTP check with a `tls_port` uses HTTPS if the certificate there is valid for the name."""
     plain = definition.probe is ProbeKind.HTTP
     if plain and not definition.tls_port:
-        return await _by_http(definition, local_addr)
-    secure = await _by_https(
+        return await _check_over_http(definition, local_addr)
+    secure = await _check_over_https(
         replace(definition, probe=ProbeKind.HTTPS, port=definition.tls_port or definition.port), local_addr
     )
     if not plain or definition.certificate_only or secure.certificate.covers_name:
         return secure
-    result = await _by_http(definition, local_addr)
+    result = await _check_over_http(definition, local_addr)
     detail = BY_HTTPS.join(filter(None, (result.detail, secure.detail)))
     return replace(result, certificate=secure.certificate, detail=one_line(detail, DETAIL_MAX))
 
@@ -74,7 +74,7 @@ def _is_same_page_by_https(definition: ProbeDefinition, location: str) -> bool:
     return (target.scheme, target.hostname, target.path or "/") == ("https", definition.host.lower(), "/")
 
 
-async def _by_http(definition: ProbeDefinition, local_addr: LocalAddress) -> ProbeResult:
+async def _check_over_http(definition: ProbeDefinition, local_addr: LocalAddress) -> ProbeResult:
     try:
         streams = await _connect(definition, local_addr, None)
     except _ERRORS as error:
@@ -82,11 +82,11 @@ async def _by_http(definition: ProbeDefinition, local_addr: LocalAddress) -> Pro
     return await _request(definition, streams)
 
 
-async def _by_https(definition: ProbeDefinition, local_addr: LocalAddress) -> ProbeResult:
+async def _check_over_https(definition: ProbeDefinition, local_addr: LocalAddress) -> ProbeResult:
     try:
         streams = await _connect(definition, local_addr, context_for_checks(definition.ca_pem))
     except ssl.SSLCertVerificationError as error:
-        if problem := WRONG_FOR_EVERY_CLIENT.get(error.verify_code):
+        if problem := FATAL_CERTIFICATE_ERRORS.get(error.verify_code):
             return _wrong_certificate(problem)
         detail = f"its certificate is not from an authority that the vantage trusts: {error.verify_message}"
         return replace(_inconclusive(one_line(detail, DETAIL_MAX)), certificate=Certificate.UNTRUSTED)

@@ -12,7 +12,7 @@ from failover.model.addresses import is_address
 from failover.model.kept_connections import KeptCount, KeptTarget
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.text import one_line
-from failover.probes.by_name import Aim, NameClient, Resolution
+from failover.probes.by_name import AddressedRequest, NameClient, Resolution
 from failover.probes.classify import DETAIL_MAX
 
 ADDRESSES_TRIED = 4
@@ -41,7 +41,7 @@ class ClientConnection(Protocol):
 class Dialer(Protocol):
     """A prober that can also keep connections."""
 
-    async def aim(self, client: NameClient, definition: ProbeDefinition) -> Aim | ProbeResult:
+    async def aim(self, client: NameClient, definition: ProbeDefinition) -> AddressedRequest | ProbeResult:
         """Refreshes the client's DNS cache, then returns the request to send, or a result that says why there is none."""
         ...
 
@@ -62,7 +62,9 @@ class KeptClient:
         self._where: str = target.cluster
         self._served = False
         """Whether the drilled cluster accepted the request with a better status than 404."""
-        self._unopened = _unknown("the vantage started too late to open a connection before the DNS change")
+        self._unopened = _inconclusive_result(
+            "the vantage started too late to open a connection before the DNS change"
+        )
         self._failure = ""
         self.count = KeptCount(id=order)
 
@@ -73,14 +75,14 @@ class KeptClient:
         if self._connection is None:
             return self._unopened
         if (reply := await self._connection.send()) is not None:
-            return self._judged(reply)
+            return self._classify_reply(reply)
         aim = await self._dialer.aim(self._names, self._definition)
-        if not isinstance(aim, Aim):
+        if not isinstance(aim, AddressedRequest):
             return aim
         await self._connection.close()
         self._connection = self._dialer.connection(aim.request)
         self._where = aim.request.subject.cluster or aim.request.address
-        return self._judged(await _first_reply(self._connection))
+        return self._classify_reply(await _first_reply(self._connection))
 
     def counted(self, result: ProbeResult) -> ProbeResult:
         """Adds a result to `count`. After a failure, every later result carries that failure's detail."""
@@ -104,17 +106,17 @@ class KeptClient:
             try:
                 reply = await _first_reply(self._connection)
             except BaseException:
-                await self._drop()
+                await self._drop_connection()
                 raise
             if reply.result.outcome.is_success:
                 self._served = reply.status != HTTPStatus.NOT_FOUND
-                return self._judged(reply)
-            await self._drop()
+                return self._classify_reply(reply)
+            await self._drop_connection()
             why = f"no request to the cluster succeeded before traffic was moved: {reply.result.detail or reply.result.outcome}"
-        self._unopened = _unknown(why)
+        self._unopened = _inconclusive_result(why)
         return self._unopened
 
-    async def _drop(self) -> None:
+    async def _drop_connection(self) -> None:
         await self.close()
         self._connection = None
 
@@ -126,7 +128,7 @@ class KeptClient:
         if self._definition.probe is ProbeKind.TCP:
             return [], "the application's probe is `tcp`, which sends no HTTP request"
         aim = await self._dialer.aim(self._names, self._definition)
-        if not isinstance(aim, Aim):
+        if not isinstance(aim, AddressedRequest):
             return [], aim.detail
         if not aim.leads_to:
             return (
@@ -141,12 +143,12 @@ class KeptClient:
                 found += (await self._dialer.resolve(host, self._definition)).addresses
         return found, "the vantage cannot find an IP address for the cluster"
 
-    def _judged(self, reply: Reply) -> ProbeResult:
+    def _classify_reply(self, reply: Reply) -> ProbeResult:
         """Classifies a reply. A 404 never counts as success, because an ingress also answers 404 once the pods are gone."""
         result = reply.result
         if result.outcome.is_success and reply.status == HTTPStatus.NOT_FOUND:
             if not self._served:
-                return _unknown(
+                return _inconclusive_result(
                     "the response was already HTTP 404 before traffic was moved; give the "
                     "application's `probe` a path that answers 200"
                 )
@@ -163,5 +165,5 @@ async def _first_reply(connection: ClientConnection) -> Reply:
     return reply
 
 
-def _unknown(why: str) -> ProbeResult:
+def _inconclusive_result(why: str) -> ProbeResult:
     return ProbeResult(outcome=Outcome.LOCAL, detail=one_line(why, DETAIL_MAX))

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 
 ADDRESSES_MAX = 16
 """The maximum number of addresses to probe for one host name."""
-PATIENCE_S = 0.5
+LOOKUP_WAIT_S = 0.5
 """How long a probe waits for a lookup while it has a recent answer: the probe itself needs its whole timeout."""
-RECENT_S = 30.0
+ANSWER_MAX_AGE_S = 30.0
 """How long an earlier answer may be reused: half of the TTL that clouds give their load balancers."""
 LookUp = Callable[[str], tuple[str, ...]]
 
@@ -52,9 +52,9 @@ class NameCache:
                 self._earlier[name] = lookup.result()
             lookup = self._latest[name] = self._start(name)
         earlier = self._earlier.get(name, Resolved())
-        recent = bool(earlier.addresses) and time.monotonic() - earlier.at_mono < RECENT_S
+        recent = bool(earlier.addresses) and time.monotonic() - earlier.at_mono < ANSWER_MAX_AGE_S
         try:
-            async with asyncio.timeout(min(PATIENCE_S, within_s) if recent else within_s):
+            async with asyncio.timeout(min(LOOKUP_WAIT_S, within_s) if recent else within_s):
                 return await asyncio.wrap_future(lookup)
         except TimeoutError:
             return earlier if recent else Resolved(error="the resolver does not answer in time")

@@ -17,8 +17,8 @@ from failover.model.checks import Answer
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.text import one_line
 from failover.probes import http
-from failover.probes.addresses import refusal_of
-from failover.probes.by_name import Aim, NameClient, Resolution, by_name_of
+from failover.probes.addresses import why_probe_forbidden
+from failover.probes.by_name import AddressedRequest, NameClient, Resolution, by_name_of
 from failover.probes.classify import DETAIL_MAX, outcome_of_error
 from failover.probes.inferred import send_check
 from failover.probes.names import NameCache
@@ -56,18 +56,22 @@ class ProberSet:
     async def probe(self, definition: ProbeDefinition) -> ProbeResult:
         """Probes all addresses concurrently within the timeout. Never raises for anything that the target does."""
         if definition.by_name is not None:
-            return await self._ask_by_name(definition)
+            return await self._probe_through_dns(definition)
         if definition.probe is not ProbeKind.READYZ and not is_address(definition.address):
-            return await self._probe_name(definition)
+            return await self._probe_host_name(definition)
         return await self._probe_addresses(definition)
 
-    async def _ask_by_name(self, definition: ProbeDefinition) -> ProbeResult:
+    async def _probe_through_dns(self, definition: ProbeDefinition) -> ProbeResult:
         aim = await self.aim(self._client, definition)
-        return aim.completed(await self._probe_address(aim.request)) if isinstance(aim, Aim) else aim
+        return (
+            aim.completed(await self._probe_address(aim.request))
+            if isinstance(aim, AddressedRequest)
+            else aim
+        )
 
-    async def aim(self, client: NameClient, definition: ProbeDefinition) -> Aim | ProbeResult:
+    async def aim(self, client: NameClient, definition: ProbeDefinition) -> AddressedRequest | ProbeResult:
         async def look_up(host: str) -> None:
-            client.learn(definition, host, await self.resolve(host, definition), time.monotonic())
+            client.cache_answer(definition, host, await self.resolve(host, definition), time.monotonic())
 
         for hosts in client.lookups(definition, time.monotonic()):
             await asyncio.gather(*map(look_up, hosts))
@@ -79,10 +83,10 @@ class ProberSet:
     def connection(self, request: ProbeDefinition) -> http.KeptConnection:
         """A connection for a drill. Its caller closes it."""
         return http.KeptConnection(
-            request, self._local_addr, lambda: refusal_of(request.address, self._allow_cidrs)
+            request, self._local_addr, lambda: why_probe_forbidden(request.address, self._allow_cidrs)
         )
 
-    async def _probe_name(self, definition: ProbeDefinition) -> ProbeResult:
+    async def _probe_host_name(self, definition: ProbeDefinition) -> ProbeResult:
         """Resolves a host name and probes its addresses. A failed lookup says nothing about the cluster (I5)."""
         answer = await self._names.resolve(definition.address, definition.timeout_s)
         if not answer.addresses:
@@ -113,7 +117,7 @@ class ProberSet:
 
     async def _probe_address(self, definition: ProbeDefinition) -> ProbeResult:
         if definition.probe is not ProbeKind.READYZ:
-            refusal = refusal_of(definition.address, self._allow_cidrs)
+            refusal = why_probe_forbidden(definition.address, self._allow_cidrs)
             if refusal:
                 return ProbeResult(outcome=Outcome.LOCAL, detail=refusal)
         if definition.inferred:
@@ -143,7 +147,7 @@ class ProberSet:
     async def _probe_http(self, definition: ProbeDefinition) -> ProbeResult:
         async with http.get(self._open(), definition) as response:
             body = await http.read_bounded(response)
-        return http.result_of(definition, response.status, body)
+        return http.classify_response(definition, response.status, body)
 
     def _open(self) -> aiohttp.ClientSession:
         """The session, opened inside the event loop.

@@ -22,7 +22,7 @@ class SelfCheck:
         interval_s: float,
         timeout_s: float,
     ) -> None:
-        self._definitions = [_definition(item, interval_s, timeout_s) for item in references]
+        self._definitions = [_reference_probe(item, interval_s, timeout_s) for item in references]
         self._names = [item.name for item in references]
         self._prober = prober
         self._clock = clock
@@ -37,7 +37,7 @@ class SelfCheck:
         probes = (self._prober.probe(item) for item in self._definitions)
         results = await asyncio.gather(*probes, return_exceptions=True)
         silent = [
-            _named(name, result)
+            _describe_failure(name, result)
             for name, result in zip(self._names, results, strict=True)
             if isinstance(result, BaseException) or not result.outcome.is_success
         ]
@@ -56,14 +56,14 @@ class SelfCheck:
             await self._clock.sleep(self._interval_s)
 
 
-def _named(name: str, result: ProbeResult | BaseException) -> str:
+def _describe_failure(name: str, result: ProbeResult | BaseException) -> str:
     """Returns the name of a failed reference, plus the reason if the fault is local, such as a forbidden address."""
     if isinstance(result, BaseException) or result.outcome is not Outcome.LOCAL:
         return name
     return f"{name}, which was not probed: {result.detail}"
 
 
-def _definition(item: Reference, interval_s: float, timeout_s: float) -> ProbeDefinition:
+def _reference_probe(item: Reference, interval_s: float, timeout_s: float) -> ProbeDefinition:
     return ProbeDefinition(
         subject=Subject(cluster=ClusterName(f"reference/{item.name}")),
         signal=Signal.DATA_PLANE,

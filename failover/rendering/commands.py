@@ -4,34 +4,34 @@ import os
 import shutil
 
 from failover.policy.manifests.kinds import KINDS
-from failover.policy.manifests.sources import RenderOrder, RenderTool
+from failover.policy.manifests.sources import RenderRequest, RenderTool
 
 KUBERNETES_VERSION = "1.34.0"
 """For `.Capabilities`. It is fixed, so that a chart gives the same objects on every machine and for every cluster."""
 
-MISSING = {
+TOOL_MISSING_MESSAGES = {
     RenderTool.HELM: "is a Helm chart, and there is no `helm` on the PATH: install Helm 3 or newer where failover runs",
     RenderTool.KUSTOMIZE: "is a Kustomize folder, and neither `kustomize` nor `kubectl` is on the PATH: install one where failover runs",
 }
 
 
-def command_of(order: RenderOrder) -> list[str] | None:
+def command_of(order: RenderRequest) -> list[str] | None:
     """The command, to be run in the order's folder; None where the program is not installed."""
     if order.tool is RenderTool.HELM:
-        helm = _program("helm")
-        return [helm, *_helm_words(order)] if helm else None
-    if kustomize := _program("kustomize"):
+        helm = _find_program("helm")
+        return [helm, *_helm_arguments(order)] if helm else None
+    if kustomize := _find_program("kustomize"):
         return [kustomize, "build", "."]
-    kubectl = _program("kubectl")
+    kubectl = _find_program("kubectl")
     return [kubectl, "kustomize", "."] if kubectl else None
 
 
-def _program(name: str) -> str | None:
+def _find_program(name: str) -> str | None:
     found = shutil.which(name)
     return os.path.abspath(found) if found else None  # noqa: PTH100 - a shim is a link, and goes by its own name
 
 
-def _helm_words(order: RenderOrder) -> list[str]:
+def _helm_arguments(order: RenderRequest) -> list[str]:
     """Returns Helm's arguments. They list the built-in kinds, which charts test for (`policy/v1/PodDisruptionBudget`).
 
     Without a cluster, Helm itself knows only some API versions.

@@ -15,7 +15,7 @@ RELEASE = NAMESPACE = "failover"
 TIMEOUT_S = 120
 
 
-def rendered(values: Mapping[str, Any]) -> str:
+def render_chart(values: Mapping[str, Any]) -> str:
     """The chart's objects with these values. Raises LocalFault."""
     return _helm("template", RELEASE, str(CHART), "--kube-version=1.34.0", "--values=-", values=values)
 

@@ -10,14 +10,14 @@ from threading import Event, Lock
 
 from failover import programs
 from failover.policy import LoadResult, load
-from failover.policy.manifests.in_force import Before
-from failover.policy.manifests.sources import Rendered, RenderOrder, RenderTool, Sources
+from failover.policy.manifests.effective import LastGoodManifests
+from failover.policy.manifests.sources import RenderOutput, RenderRequest, RenderSources, RenderTool
 from failover.policy.manifests.spelling import BuiltInKinds
 from failover.policy.teams.push import TeamPush
 from failover.programs import ExitCause
-from failover.rendering.commands import MISSING, command_of, environment_of
+from failover.rendering.commands import TOOL_MISSING_MESSAGES, command_of, environment_of
 
-COMPLAINT_MAX = 64 * 1024
+STDERR_MAX = 64 * 1024
 TIMEOUT_S = 30.0
 """The time limit for one run of Helm or Kustomize. The largest public charts take a few seconds."""
 TIMEOUT_VARIABLE = "FAILOVER_RENDER_TIMEOUT"
@@ -26,15 +26,15 @@ RETRY_S = 300.0
 FOLDERS_MAX = 1000
 """The maximum number of cached results. The oldest is evicted first."""
 
-_CHANGED = Rendered(failure="changed while it was rendered: try again")
+_CHANGED = RenderOutput(failure="changed while it was rendered: try again")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Kept:
+class _CachedRendering:
     """A cached result. `retry_mono` is when to retry a failure, or infinity if the result depends only on the files."""
 
-    order: RenderOrder
-    rendered: Rendered
+    order: RenderRequest
+    rendered: RenderOutput
     retry_mono: float
 
 
@@ -42,43 +42,45 @@ class Renderer:
     """Keeps the latest result of each folder and release. Several threads may use it."""
 
     def __init__(self) -> None:
-        self._kept: dict[tuple[Path, str], _Kept] = {}
+        self._kept: dict[tuple[Path, str], _CachedRendering] = {}
         self._lock = Lock()
 
-    def known(self, order: RenderOrder) -> Rendered | None:
+    def known(self, order: RenderRequest) -> RenderOutput | None:
         """The result of this order, if there is one. Starts no program."""
-        kept = self._of(order)
+        kept = self._cache_entry(order)
         return kept.rendered if kept is not None else None
 
-    def is_due(self, order: RenderOrder) -> bool:
+    def is_due(self, order: RenderRequest) -> bool:
         """Whether `render` would look for a program and run it."""
-        kept = self._of(order)
+        kept = self._cache_entry(order)
         return kept is None or kept.retry_mono <= time.monotonic()
 
-    def render(self, order: RenderOrder, stop: Event | None = None) -> Rendered:
+    def render(self, order: RenderRequest, stop: Event | None = None) -> RenderOutput:
         """Blocks until the programs have ended, or `stop` is set. Only the files that were checked for the order are rendered."""
         if not self.is_due(order) and (known := self.known(order)) is not None:
             return known
         command, stop = command_of(order), stop or Event()
         if command is None:
-            return self._keep(order, Rendered(failure=MISSING[order.tool]), 0.0)
-        if not _is_current(order):
+            return self._keep(order, RenderOutput(failure=TOOL_MISSING_MESSAGES[order.tool]), 0.0)
+        if not _sources_unchanged(order):
             return _CHANGED
-        rendered, lasting = _rendered(command, order, stop)
-        if stop.is_set() or not _is_current(order):
+        rendered, lasting = _render_uncached(command, order, stop)
+        if stop.is_set() or not _sources_unchanged(order):
             return _CHANGED
         return self._keep(order, rendered, math.inf if lasting else RETRY_S)
 
-    def _of(self, order: RenderOrder) -> _Kept | None:
+    def _cache_entry(self, order: RenderRequest) -> _CachedRendering | None:
         with self._lock:
             kept = self._kept.get((order.folder, order.release))
         return kept if kept is not None and kept.order == order else None
 
-    def _keep(self, order: RenderOrder, rendered: Rendered, for_s: float) -> Rendered:
+    def _keep(self, order: RenderRequest, rendered: RenderOutput, for_s: float) -> RenderOutput:
         key = (order.folder, order.release)
         with self._lock:
             self._kept.pop(key, None)
-            self._kept[key] = _Kept(order=order, rendered=rendered, retry_mono=time.monotonic() + for_s)
+            self._kept[key] = _CachedRendering(
+                order=order, rendered=rendered, retry_mono=time.monotonic() + for_s
+            )
             if len(self._kept) > FOLDERS_MAX:
                 del self._kept[next(iter(self._kept))]
         return rendered
@@ -92,7 +94,7 @@ def load_rendered(
     directory: Path,
     *,
     look_for_files: bool = False,
-    manifests_before: Before | None = None,
+    manifests_before: LastGoodManifests | None = None,
     all_problems: bool = False,
     kinds: BuiltInKinds | None = None,
     elsewhere: bool = False,
@@ -113,12 +115,12 @@ def load_rendered(
     )
 
 
-def _is_current(order: RenderOrder) -> bool:
-    sources = Sources(order.folders)
+def _sources_unchanged(order: RenderRequest) -> bool:
+    sources = RenderSources(order.folders)
     return not sources.problems and sources.digest() == order.digest
 
 
-def _rendered(command: list[str], order: RenderOrder, stop: Event) -> tuple[Rendered, bool]:
+def _render_uncached(command: list[str], order: RenderRequest, stop: Event) -> tuple[RenderOutput, bool]:
     """Returns the result and whether it can be cached for good. Renders a chart twice to detect random or time-dependent values."""
     first, lasting = _run(command, order, "UTC", stop)
     if first.failure or order.tool is not RenderTool.HELM:
@@ -132,55 +134,55 @@ def _rendered(command: list[str], order: RenderOrder, stop: Event) -> tuple[Rend
     return (first if second.text == first.text else replace(first, again=second.text)), True
 
 
-def _run(command: list[str], order: RenderOrder, timezone: str, stop: Event) -> tuple[Rendered, bool]:
+def _run(command: list[str], order: RenderRequest, timezone: str, stop: Event) -> tuple[RenderOutput, bool]:
     name, timeout_s = f"`{Path(command[0]).name} {command[1]}`", _timeout_s()
     if timeout_s is None:
-        return Rendered(
+        return RenderOutput(
             failure=f"cannot be rendered because the timeout is invalid: set {TIMEOUT_VARIABLE} to a number of seconds, or unset it"
         ), False
     try:
         ran = programs.run(command, order.folder, environment_of(timezone), timeout_s=timeout_s, stop=stop)
     except OSError as error:
-        return Rendered(failure=f"{command[0]} cannot be started ({error.strerror}): reinstall it"), False
+        return RenderOutput(failure=f"{command[0]} cannot be started ({error.strerror}): reinstall it"), False
     if ran.ending is ExitCause.TOO_MUCH:
         limit = programs.OUTPUT_BYTES_MAX >> 20
-        return Rendered(
+        return RenderOutput(
             failure=f"{name} printed more than {limit} MiB and was killed: look for a loop in the templates, or split the application"
         ), True
     if ran.ending is not ExitCause.EXITED:
         remedy = f"run it by hand to see why, or set a longer timeout (in seconds) in {TIMEOUT_VARIABLE}"
-        return Rendered(
+        return RenderOutput(
             failure=f"{name} did not finish within {timeout_s:g} s and was killed: {remedy}"
         ), False
     if ran.code:
-        return _failed(name, ran, order), False
+        return _describe_failure(name, ran, order), False
     try:
-        return Rendered(text=ran.output.decode()), True
+        return RenderOutput(text=ran.output.decode()), True
     except UnicodeDecodeError:
-        return Rendered(
+        return RenderOutput(
             failure=f"{name} printed invalid UTF-8: save the files as UTF-8, and encode binary files"
         ), True
 
 
-def _failed(name: str, ran: programs.Ran, order: RenderOrder) -> Rendered:
-    complaint = ran.complaint[:COMPLAINT_MAX]
+def _describe_failure(name: str, ran: programs.ProgramResult, order: RenderRequest) -> RenderOutput:
+    complaint = ran.complaint[:STDERR_MAX]
     _, lacks, names = complaint.partition("missing in charts/ directory: ")
     if lacks:
         remedy = f"run `helm dependency build {order.folder}`, and keep its charts/ folder"
-        return Rendered(
+        return RenderOutput(
             failure=f"lacks the dependencies {names.splitlines()[0] if names else ''}, and rendering uses no network: {remedy}"
         )
     if "unknown flag: --skip-schema-validation" in complaint:
-        return Rendered(
+        return RenderOutput(
             failure="has a values schema with external references, and rendering uses no network. Only Helm 3.16 "
             "or newer can skip schema validation: install it where failover runs"
         )
     if "out of memory" in complaint or "cannot allocate memory" in complaint:
-        return Rendered(
+        return RenderOutput(
             failure=f"{name} ran out of memory: look for a loop in the templates, or split the application"
         )
     ended = f"was killed by signal {-ran.code}" if ran.code < 0 else f"fails with exit code {ran.code}"
-    return Rendered(failure=f"{name} {ended} (run it by hand to see more)", complaint=complaint)
+    return RenderOutput(failure=f"{name} {ended} (run it by hand to see more)", complaint=complaint)
 
 
 def _timeout_s() -> float | None:

@@ -4,14 +4,14 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from failover.model.verdict import Vote
-from failover.status import of_applications, of_automation, of_controllers, of_fleet, of_members, of_outages
+from failover.status import of_applications, of_automation, of_controllers, of_etcd, of_fleet, of_outages
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import Status
-from failover.status.of_clients import of_failing_clients
-from failover.status.of_databases import of_databases
-from failover.status.of_drills import of_drills, without_drill_echoes
-from failover.status.of_space import of_space
-from failover.status.of_unlisted import of_unlisted
+from failover.status.of_clients import failing_client_conditions
+from failover.status.of_databases import database_conditions
+from failover.status.of_drills import drill_conditions, without_drill_side_effects
+from failover.status.of_space import store_space_conditions
+from failover.status.of_unlisted import unlisted_workload_conditions
 from failover.status.outages import domains_of, outages
 
 SEVERITIES = tuple(Severity)
@@ -23,40 +23,40 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
     found = outages(status)
     merged: dict[tuple[str, str], Condition] = {}
     for one in (
-        *of_fleet.of_later_reading(status, now),
-        *of_automation.of_controller(status, now),
-        *of_members.of_store(status, now),
-        *of_space(status),
-        *of_outages.of_losses(status, found, now),
-        *of_databases(status),
-        *of_failing_clients(status),
-        *of_drills(status),
-        *of_automation.of_runs(status, now),
-        *of_outages.of_refusals(status, found),
-        *of_fleet.of_verdicts(status),
-        *of_fleet.of_unjudged(status),
-        *of_fleet.of_slow_clusters(status),
-        *of_applications.of_set_back(status, found),
-        *of_applications.of_differences(status, found),
-        *of_applications.of_clients(status),
-        *of_fleet.of_blind_spots(status),
-        *of_fleet.of_few_vantages(status),
-        *of_automation.of_notifiers(status),
-        *of_controllers.of_fitness(status),
-        *of_fleet.of_alerts(status, found),
-        *of_applications.of_replicas(status),
-        *of_outages.of_recommendations(status),
-        *of_outages.of_moves(status, now),
-        *of_fleet.of_zones(status),
-        *of_applications.of_promises(status, found),
-        *of_unlisted(status),
-        *of_automation.of_notices(status),
+        *of_fleet.newer_inventory_conditions(status, now),
+        *of_automation.controller_conditions(status, now),
+        *of_etcd.etcd_conditions(status, now),
+        *store_space_conditions(status),
+        *of_outages.outage_conditions(status, found, now),
+        *database_conditions(status),
+        *failing_client_conditions(status),
+        *drill_conditions(status),
+        *of_automation.run_conditions(status, now),
+        *of_outages.refusal_conditions(status, found),
+        *of_fleet.verdict_conditions(status),
+        *of_fleet.no_verdict_conditions(status),
+        *of_fleet.slow_cluster_conditions(status),
+        *of_applications.reverted_scale_conditions(status, found),
+        *of_applications.drift_conditions(status, found),
+        *of_applications.unmanaged_traffic_conditions(status),
+        *of_fleet.blind_spot_conditions(status),
+        *of_fleet.few_vantages_conditions(status),
+        *of_automation.notifier_conditions(status),
+        *of_controllers.unfit_controller_conditions(status),
+        *of_fleet.alert_conditions(status, found),
+        *of_applications.replica_conditions(status),
+        *of_outages.recommendation_conditions(status),
+        *of_outages.failback_conditions(status, now),
+        *of_fleet.zone_conditions(status),
+        *of_applications.survival_and_job_conditions(status, found),
+        *unlisted_workload_conditions(status),
+        *of_automation.notice_conditions(status),
     ):
-        merged[one.key] = _together(merged[one.key], one) if one.key in merged else one
-    return list(without_drill_echoes(status, _without_echoes(status, merged)))
+        merged[one.key] = _merge_conditions(merged[one.key], one) if one.key in merged else one
+    return list(without_drill_side_effects(status, _downgrade_redundant(status, merged)))
 
 
-def _without_echoes(status: Status, merged: Mapping[tuple[str, str], Condition]) -> Iterator[Condition]:
+def _downgrade_redundant(status: Status, merged: Mapping[tuple[str, str], Condition]) -> Iterator[Condition]:
     """Downgrades redundant conditions. For example, a controller, its vantage and its etcd member fail together.
 
     If their region is lost, they need no task of their own. Otherwise they produce only one task.
@@ -106,7 +106,7 @@ def _needs_no_page(status: Status, run_id: str, conditions: Collection[Condition
     return all(one["serves"] for one in clusters) and not failing
 
 
-def _together(first: Condition, second: Condition) -> Condition:
+def _merge_conditions(first: Condition, second: Condition) -> Condition:
     """One condition for two findings about the same thing, such as a verdict and its alert."""
     told, headline = (
         first if first.shown is not Shown.NOWHERE else second,

@@ -246,7 +246,7 @@ class RecordRow(TypedDict):
     ttl: int | None
 
 
-class IntendedName(TypedDict):
+class DesiredName(TypedDict):
     name: str
     type: str
     zone: str
@@ -262,7 +262,7 @@ class StarvedRow(TypedDict):
     stuck: bool
 
 
-class IntendedRow(TypedDict):
+class DesiredRow(TypedDict):
     clusters: list[str]
     version: str
     replicas: int
@@ -272,10 +272,10 @@ class IntendedRow(TypedDict):
     rebalancing_helps: NotRequired[bool]
     lopsided: NotRequired[list[StarvedRow]]
     unclear: NotRequired[list[str]]
-    names: list[IntendedName]
+    names: list[DesiredName]
 
 
-class Owed(TypedDict):
+class Pending(TypedDict):
     cluster: str
     application: str
     lacking: list[str]
@@ -313,8 +313,8 @@ class ApplicationRow(TypedDict):
     unread: NotRequired[list[str]]
     torn: NotRequired[str]
     placement: NotRequired[Details]
-    owed: NotRequired[list[Owed]]
-    intended: NotRequired[IntendedRow | None]
+    owed: NotRequired[list[Pending]]
+    intended: NotRequired[DesiredRow | None]
     service: NotRequired[str]
     service_reason: NotRequired[str]
     failures: NotRequired[list[FailureRow]]
@@ -479,7 +479,7 @@ class Status(TypedDict):
     differences: NotRequired[list[DifferenceRow]]
     unlisted: NotRequired[list[UnlistedRow]]
     moves: NotRequired[list[MoveRow]]
-    owed: NotRequired[list[Owed]]
+    owed: NotRequired[list[Pending]]
     survivability: Details | None
     vantages: list[VantageRow]
     zones: list[ZoneRow]

@@ -18,13 +18,13 @@ def success_text(drill: DrillRow, now: float) -> str:
     return f"{ago(drill['last_success_at'], now)} ago" if drill["last_success_at"] else "none"
 
 
-def promised_text(promise: ObjectiveRow) -> str:
-    return "-" if promise["promised_s"] is None else f"{promise['kind']} {promise['promised_s']:g} s"
+def promised_text(objective: ObjectiveRow) -> str:
+    return "-" if objective["promised_s"] is None else f"{objective['kind']} {objective['promised_s']:g} s"
 
 
-def measured_text(promise: ObjectiveRow, source: str) -> str:
+def measured_text(objective: ObjectiveRow, source: str) -> str:
     """Formats the measurement from `source`, such as `41 s + 12 s predicted`, or "-" if there is none."""
-    one = next((one for one in promise["measured"] if one["source"] == source), None)
+    one = next((one for one in objective["measured"] if one["source"] == source), None)
     if one is None or one["seconds"] is None:
         return "-" if one is None else "unknown"
     predicted = f" + {one['predicted_s']:g} s predicted" * bool(one["predicted_s"])
@@ -33,5 +33,5 @@ def measured_text(promise: ObjectiveRow, source: str) -> str:
     )
 
 
-def is_broken(promise: ObjectiveRow) -> bool:
-    return any(one["kept"] is False for one in promise["measured"])
+def is_broken(objective: ObjectiveRow) -> bool:
+    return any(one["kept"] is False for one in objective["measured"])

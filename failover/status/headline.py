@@ -3,12 +3,12 @@
 from collections.abc import Sequence
 
 from failover.model.checks import ServiceState
-from failover.model.text import capitalised, counted, some
+from failover.model.text import capitalised, counted, join_abbreviated
 from failover.status.condition import Condition, Rank
 from failover.status.document import Status
 from failover.status.outages import reachable
 
-WORDS = {
+STATUS_WORDS = {
     Rank.OUTAGE: "OUTAGE",
     Rank.PAUSED: "PAUSED",
     Rank.RUNNING: "RUNNING",
@@ -18,7 +18,7 @@ WORDS = {
 }
 """The first word; WARNING for every other rank."""
 MOVES_NAMED = 2
-OF_WRITERS = ("no-writer", "writer-stranded", "two-writers", "writer-runs-twice")
+WRITER_OUTAGE_CODES = ("no-writer", "writer-stranded", "two-writers", "writer-runs-twice")
 """Outages of a database or a single writer, which the headline names beside the loss of a region."""
 
 
@@ -27,24 +27,30 @@ def headline_of(status: Status, conditions: Sequence[Condition]) -> tuple[str, s
 
     The sentence always mentions a running drill.
     """
-    word, sentence = _worst(status, conditions)
+    word, sentence = _describe_worst(status, conditions)
     drill = next((one.summary for one in conditions if one.code == "drill"), "")
     return word, sentence if drill in sentence else f"{sentence} {capitalised(drill)}."
 
 
-def _worst(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
+def _describe_worst(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
     ranked = sorted((one for one in conditions if one.rank is not Rank.NONE), key=lambda one: one.rank)
     rank = ranked[0].rank if ranked else Rank.NONE
-    word, moved = WORDS.get(rank, "WARNING"), _moved([one for one in ranked if one.rank is Rank.MOVED])
+    word, moved = (
+        STATUS_WORDS.get(rank, "WARNING"),
+        _describe_moves([one for one in ranked if one.rank is Rank.MOVED]),
+    )
     if rank is Rank.OUTAGE:
-        return word, f"{_outage([one for one in ranked if one.rank is rank])} {capitalised(moved)}".strip()
-    unsteered = some(one.subject for one in conditions if one.code == "no-names")
-    serving, unverified = _counts(status)
+        return (
+            word,
+            f"{_describe_outages([one for one in ranked if one.rank is rank])} {capitalised(moved)}".strip(),
+        )
+    unsteered = join_abbreviated(one.subject for one in conditions if one.code == "no-names")
+    serving, unverified = _serving_counts(status)
     served = "clients are served" if serving else "no failure is known"
     if unsteered:
         served = f"the replicas of {unsteered} have moved, but the traffic is not managed by failover and must be moved separately"
     served += unverified
-    well = f"{served}. {capitalised(moved)}" if moved else _well(status)
+    well = f"{served}. {capitalised(moved)}" if moved else _describe_healthy(status)
     if word == "OK":
         return word, well
     if rank is Rank.PAUSED and not moved:
@@ -55,13 +61,13 @@ def _worst(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
     return word, f"{moved} Also: {worst}" if moved else worst
 
 
-def _outage(found: Sequence[Condition]) -> str:
+def _describe_outages(found: Sequence[Condition]) -> str:
     losses = [one for one in found if one.code == "loss"]
     if not losses:
         return f"{found[0].summary}{f' ({len(found) - 1} more below)' if found[1:] else ''}."
     first, names = losses[0], [one.summary.rpartition(" is ")[0] for one in losses]
     if len(losses) == 1:
-        writer = "".join(f" {capitalised(one.summary)}." for one in found if one.code in OF_WRITERS)
+        writer = "".join(f" {capitalised(one.summary)}." for one in found if one.code in WRITER_OUTAGE_CODES)
         return f"{first.summary}. {first.doing}{writer}"
     done = (
         first.doing
@@ -72,22 +78,22 @@ def _outage(found: Sequence[Condition]) -> str:
     return f"{', '.join(names[:3])}{more} do not serve clients. {done}"
 
 
-def _moved(found: Sequence[Condition]) -> str:
+def _describe_moves(found: Sequence[Condition]) -> str:
     more = f"; {len(found) - MOVES_NAMED} more below" if len(found) > MOVES_NAMED else ""
     return f"{'; '.join(one.summary for one in found[:MOVES_NAMED])}{more}." if found else ""
 
 
-def _well(status: Status) -> str:
+def _describe_healthy(status: Status) -> str:
     clusters = [item for item in status["clusters"] if not item.get("witness")]
     if hidden := [item["name"] for item in clusters if not reachable(item)]:
         who = f"{hidden[0]} has" if len(hidden) == 1 else f"{len(hidden)} clusters have"
-        return f"no failure is known. {who} no endpoint yet (`failover join`){_counts(status)[1]}."
-    serving, unverified = _counts(status)
+        return f"no failure is known. {who} no endpoint yet (`failover join`){_serving_counts(status)[1]}."
+    serving, unverified = _serving_counts(status)
     serve = f" and serve {counted(serving, 'application')}" if serving or not unverified else ""
     return f"all {len(clusters)} clusters are healthy{serve}{unverified}."
 
 
-def _counts(status: Status) -> tuple[int, str]:
+def _serving_counts(status: Status) -> tuple[int, str]:
     """How many applications are seen to serve, and a clause that counts the others: `; 2 applications are unverified`."""
     states = [one.get("service") for one in status["applications"] if not one.get("stopped")]
     serving = states.count(ServiceState.SERVING)

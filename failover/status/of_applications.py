@@ -5,12 +5,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from failover.model.dropped_names import RELEASE_COMMAND
-from failover.model.owned_names import moved_by_others
+from failover.model.owned_names import no_dns_warning
 from failover.model.schedule import CHECKS
 from failover.model.text import counted
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import ApplicationRow, DifferenceRow, ScheduleRow, StarvedRow, Status
-from failover.status.outages import OPEN, OutagePlace
+from failover.status.outages import UNFINISHED_STATES, OutagePlace
 from failover.status.times import seconds_of
 from failover.status.waiting import waiting_notes
 
@@ -19,18 +19,18 @@ FAILING_S = 20.0
 """How long a cluster in DNS may have no ready replica before a page. A normal restart takes less time."""
 PAGE_WHEN_LASTING = ("no-replicas", "writer-runs-twice")
 """These only warn for `FAILING_S`: clusters are read at different moments, so a change by hand can briefly look like them."""
-ANSWERS_LOSS = frozenset({"preparation", "steering", "evacuation"})
+OUTAGE_RUN_KINDS = frozenset({"preparation", "steering", "evacuation"})
 MISSED_JOB_PAGES_S = 900.0
 """How long a scheduled drain, failback, rebalancing or deploy pages after it failed or was missed. Then it warns."""
-DIFFERENCES_SHOWN = 5
+DRIFT_SHOWN_MAX = 5
 _FIRST_CLAUSE_ENDS = re.compile(r"; |(?<=steered): |(?<=be changed): |\. (?![a-z]|(?:A|AAAA|CNAME) )")
 """Finds the end of a message's first clause, ignoring the trailing dot of a DNS name."""
 
 
-MENDED_BY_SYNC = ("too-few-replicas", "misplaced-replicas", "stuck-replicas", "name-lacks")
+FIXED_BY_SYNC = ("too-few-replicas", "misplaced-replicas", "stuck-replicas", "name-lacks")
 
 
-def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
+def drift_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """Yields the drift conditions. Dead addresses give one condition per cluster, however many DNS names contain them.
 
     For a lost cluster, the outage condition reports the rest.
@@ -39,7 +39,9 @@ def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Conditi
         status.get("differences", ()),
         {name: one for one in found if not one.application for name in one.clusters},
     )
-    yield from (_paging_when_lasting(status, one) for one in differences if one["code"] in PAGE_WHEN_LASTING)
+    yield from (
+        _delayed_page_condition(status, one) for one in differences if one["code"] in PAGE_WHEN_LASTING
+    )
     differences = [one for one in differences if one["code"] not in PAGE_WHEN_LASTING]
     dead: dict[str, list[DifferenceRow]] = {}
     for one in sorted(differences, key=lambda one: not _is_dropped(one)):
@@ -51,7 +53,7 @@ def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Conditi
         outage = lost.get(cluster)
         lasting = outage is not None or seconds_of(status["at"]) - seconds_of(first["since"]) >= FAILING_S
         lasting |= cluster in long_empty
-        moving = outage is not None and outage.run is not None and outage.run["state"] in OPEN
+        moving = outage is not None and outage.run is not None and outage.run["state"] in UNFINISHED_STATES
         own = outage is None or (outage.run is not None and not moving and not status["refusals"])
         sentence = first["sentence"] + (
             f"; clients are also sent there by {counted(len(others), 'more DNS name')}" if others else ""
@@ -62,14 +64,14 @@ def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Conditi
             severity=DEFAULT if lasting and not moving else WARN,
             sentence=f"{sentence}.",
             since=first["since"],
-            commands=tuple(dict.fromkeys(one["command"] for one in (first, *others)))[:DIFFERENCES_SHOWN],
+            commands=tuple(dict.fromkeys(one["command"] for one in (first, *others)))[:DRIFT_SHOWN_MAX],
             shown=DEFAULT if own or _is_dropped(first) else Shown.NOWHERE,
             rank=Rank.NONE if outage is not None else DEFAULT,
             summary=sentence,
         )
     rest = [one for one in differences if not one["failing"]]
     for number, one in enumerate(rest, 1):
-        last = number == DIFFERENCES_SHOWN < len(rest)
+        last = number == DRIFT_SHOWN_MAX < len(rest)
         more = (
             f" Run `failover sync --dry-run` to see the remaining drift ({len(rest) - number} more)."
             if last
@@ -82,7 +84,7 @@ def of_differences(status: Status, found: list[OutagePlace]) -> Iterator[Conditi
             sentence=f"{one['sentence']}.{more}",
             since=one["since"],
             commands=(one["command"],),
-            shown=DEFAULT if number <= DIFFERENCES_SHOWN else Shown.NOWHERE,
+            shown=DEFAULT if number <= DRIFT_SHOWN_MAX else Shown.NOWHERE,
             summary=_FIRST_CLAUSE_ENDS.split(one["sentence"])[0],
         )
 
@@ -102,7 +104,7 @@ def _only_awaits_failback(status: Status, difference: DifferenceRow) -> bool:
     )
 
 
-def _paging_when_lasting(status: Status, difference: DifferenceRow) -> Condition:
+def _delayed_page_condition(status: Status, difference: DifferenceRow) -> Condition:
     """Returns a drift condition that pages only after `FAILING_S`, and only once newer inventories have confirmed the drift."""
     since = seconds_of(difference["since"])
     confirmed = all(
@@ -125,7 +127,7 @@ def _is_dropped(difference: DifferenceRow) -> bool:
     return difference["command"].startswith(RELEASE_COMMAND)
 
 
-def of_clients(status: Status) -> Iterator[Condition]:
+def unmanaged_traffic_conditions(status: Status) -> Iterator[Condition]:
     """Reports traffic outside failover's control: to a disabled routing record, or of a moved application without DNS names."""
     places = [
         (record["name"], place)
@@ -153,13 +155,13 @@ def of_clients(status: Status) -> Iterator[Condition]:
     for name in sorted(
         unnamed.intersection(one for move in status.get("moves", ()) for one in move["applications"])
     ):
-        yield Condition.of("no-names", name, sentence=moved_by_others(name))
+        yield Condition.of("no-names", name, sentence=no_dns_warning(name))
 
 
-def of_set_back(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
+def reverted_scale_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """Reports replica counts that a run set and somebody else reverted. Reverted replacement replicas need an operator."""
     lost = any(not one.idle for one in found)
-    answers = list(_open_answers(status)) if lost else []
+    answers = list(_outage_response_runs(status)) if lost else []
     rows = [
         (cluster, number, text)
         for cluster in status["clusters"]
@@ -185,17 +187,17 @@ def of_set_back(status: Status, found: list[OutagePlace]) -> Iterator[Condition]
         )
 
 
-def _open_answers(status: Status) -> Iterator[str]:
+def _outage_response_runs(status: Status) -> Iterator[str]:
     """Yields the ids of runs that responded to an outage, unless their domain has failed back since."""
     returned = set()
     for run in reversed(status["runs"]):
         if (run["run_kind"], run["state"]) == ("failback", "done"):
             returned.add(run["domain"])
-        elif run["run_kind"] in ANSWERS_LOSS and run["domain"] not in returned:
+        elif run["run_kind"] in OUTAGE_RUN_KINDS and run["domain"] not in returned:
             yield run["id"]
 
 
-def of_replicas(status: Status) -> Iterator[Condition]:
+def replica_conditions(status: Status) -> Iterator[Condition]:
     """Replicas that are not ready, cannot start, or are too few for the clients of their cluster."""
     running = any(run["state"] == "running" for run in status["runs"])
     for item in status["applications"]:
@@ -208,10 +210,10 @@ def of_replicas(status: Status) -> Iterator[Condition]:
                 ready=item["ready"],
                 wanted=item["wanted"],
             )
-        intended = item.get("intended")
-        if starved := intended.get("starved") if intended else None:
-            yield _too_few_for_their_clients(status, item, starved, running=running)
-        elif (lopsided := intended.get("lopsided") if intended else None) and not running:
+        desired = item.get("intended")
+        if starved := desired.get("starved") if desired else None:
+            yield _shortage_condition(status, item, starved, running=running)
+        elif (lopsided := desired.get("lopsided") if desired else None) and not running:
             places = ", ".join(f"{one['cluster']} ({one['ready']} of {one['needed']})" for one in lopsided)
             yield Condition.of(
                 "uneven",
@@ -223,7 +225,7 @@ def of_replicas(status: Status) -> Iterator[Condition]:
                 summary="",
                 rank=Rank.NONE,
             )
-        for number, text in enumerate(intended.get("unclear", ()) if intended else (), 1):
+        for number, text in enumerate(desired.get("unclear", ()) if desired else (), 1):
             yield Condition.of("unclear-replicas", f"{name}/{number}", sentence=text)
         for number, text in enumerate(waiting_notes([item]), 1):
             yield Condition.of("cannot-start", f"{name}/{number}", sentence=text)
@@ -231,15 +233,15 @@ def of_replicas(status: Status) -> Iterator[Condition]:
         yield Condition.of("owed", f"{row['application']}@{row['cluster']}", sentence=row["sentence"])
 
 
-def _too_few_for_their_clients(
+def _shortage_condition(
     status: Status, item: ApplicationRow, starved: list[StarvedRow], *, running: bool
 ) -> Condition:
     """Returns the condition for clusters with too few replicas. Suggests `sync` or `rebalance` only if that would help."""
-    name, intended = item["name"], item.get("intended")
+    name, desired = item["name"], item.get("intended")
     sync = f"failover sync {name}"
-    if any(one["command"] == sync and one["code"] in MENDED_BY_SYNC for one in status.get("differences", ())):
+    if any(one["command"] == sync and one["code"] in FIXED_BY_SYNC for one in status.get("differences", ())):
         advice, command = "", sync
-    elif intended and intended.get("rebalancing_helps") and not running:
+    elif desired and desired.get("rebalancing_helps") and not running:
         advice, command = (
             " Scale the application up there, or redistribute its replicas according to the placement:",
             f"failover rebalance --application {name}",
@@ -264,7 +266,7 @@ def _failed_back_since(status: Status, at: str | None) -> bool:
     return any(seconds_of(end) > seconds_of(at) for end in ends)
 
 
-def _is_past(status: Status, job: ScheduleRow) -> bool:
+def _is_result_outdated(status: Status, job: ScheduleRow) -> bool:
     """Whether a scheduled job's result is no longer relevant.
 
     The scheduler repeats a check until it passes, so a missed check needs no operator. Suspended jobs and jobs that change the
@@ -276,7 +278,7 @@ def _is_past(status: Status, job: ScheduleRow) -> bool:
     return changes and abs(seconds_of(status["at"]) - seconds_of(job.get("at"))) >= MISSED_JOB_PAGES_S
 
 
-def of_promises(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
+def survival_and_job_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """Reports `survives` objectives that the loss of a domain would miss, and scheduled jobs that did not succeed."""
     asked = status.get("survivability") or {}
     outdated = _failed_back_since(status, asked.get("at"))
@@ -306,7 +308,7 @@ def of_promises(status: Status, found: list[OutagePlace]) -> Iterator[Condition]
             away = bool(found or status.get("moves")) or _failed_back_since(status, item.get("at"))
             # A guard has refused it, a time window tries again by itself, or a region was away.
             excused = result in ("unknown (refused)", "unknown (waits)") or away
-            excused |= _is_past(status, item)
+            excused |= _is_result_outdated(status, item)
             severity = INFO if not result.startswith("unknown") else WARN if excused else DEFAULT
             yield Condition.of(
                 "schedule", item["name"], severity=severity, sentence=sentence, since=item.get("at")

@@ -5,17 +5,17 @@ from collections.abc import Iterator
 from failover.model.text import capitalised, counted
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
 from failover.status.document import ApplicationRow, ClusterRow, PauseRow, RunRow, Status
-from failover.status.of_members import copy_trouble
-from failover.status.outages import MOVES_AWAY, OPEN, domains_of
+from failover.status.of_etcd import local_copy_problem
+from failover.status.outages import MOVES_AWAY, UNFINISHED_STATES, domains_of
 from failover.status.table import UNLISTED_NOTICE
 from failover.status.times import ago, is_current, seconds_of
 
 PAGE, WARN, INFO = Severity.PAGE, Severity.WARN, Severity.INFO
 PARTIAL_S = 900.0
 """How long a run that ended incomplete is a condition, unless a later run takes up its applications."""
-READ_S = 30.0
-TOLD_S = 60.0
-RESTORING = ("evacuation", "steering", "sync", "deploy", "rebalance", "repair")
+INVENTORY_DELAY_S = 30.0
+MANUAL_RUN_GRACE_S = 60.0
+RESTORING_RUN_KINDS = ("evacuation", "steering", "sync", "deploy", "rebalance", "repair")
 """The kinds of run whose incomplete work shows up as missing replicas or drift."""
 HARMLESS_IF_INCOMPLETE = ("failback", "prune", "deletion")
 """After an incomplete failback, clients are still served where they are. A prune or deletion only leaves objects behind."""
@@ -26,10 +26,10 @@ RESUME = ("failover resume",)
 
 def paused_by(pause: PauseRow) -> str:
     """Describes a pause, for example `by ada@desk since 2026-01-01 16:49:03 UTC: drill`."""
-    return f"by {pause['by']} since {pause['at'][:19].replace('T', ' ')} UTC{because(pause)}"
+    return f"by {pause['by']} since {pause['at'][:19].replace('T', ' ')} UTC{reason_suffix(pause)}"
 
 
-def because(said: PauseRow) -> str:
+def reason_suffix(said: PauseRow) -> str:
     """`: reason`, or nothing where none was given."""
     return f": {said['reason']}" if said["reason"] else ""
 
@@ -40,7 +40,7 @@ def progress_of(run: RunRow) -> str:
 
 def stale_sentence(status: Status, now: float) -> str:
     """Explains why the status is out of date, for example because no controller leads."""
-    if copy_trouble(status, now):
+    if local_copy_problem(status, now):
         return (
             "this controller cannot use etcd, so it cannot make changes. The status "
             f"below is from {ago(status['at'], now)} ago."
@@ -51,7 +51,7 @@ def stale_sentence(status: Status, now: float) -> str:
     return f"{old} and no leader is known; start a controller with `failover run`."
 
 
-def of_controller(status: Status, now: float) -> Iterator[Condition]:
+def controller_conditions(status: Status, now: float) -> Iterator[Condition]:
     """Yields the conditions that hold automation back, such as a missing leader, a freeze or a pause."""
     if not is_current(status):
         sentence = stale_sentence(status, now)
@@ -59,7 +59,7 @@ def of_controller(status: Status, now: float) -> Iterator[Condition]:
             "no-controller",
             sentence=sentence,
             since=status["at"],
-            commands=() if copy_trouble(status, now) else ("failover run",),
+            commands=() if local_copy_problem(status, now) else ("failover run",),
         )
     if status["doubt"]:
         yield Condition.of("doubt", sentence=f"JOURNAL UNVERIFIED: {status['doubt']}", commands=RESUME)
@@ -74,11 +74,11 @@ def of_controller(status: Status, now: float) -> Iterator[Condition]:
         yield Condition.of(
             "warm-up", since=warm.get("since"), ready=warm["vantages_ready"], quorum=warm["quorum"]
         )
-    if not copy_trouble(status, now):
-        yield from _of_store(status)
+    if not local_copy_problem(status, now):
+        yield from _store_and_policy_conditions(status)
 
 
-def _of_store(status: Status) -> Iterator[Condition]:
+def _store_and_policy_conditions(status: Status) -> Iterator[Condition]:
     if trouble := status["leader"].get("trouble"):
         sentence = f"The journal cannot be written, so failover cannot make any changes: {trouble}"
         yield Condition.of("journal", sentence=sentence)
@@ -96,9 +96,9 @@ def _of_store(status: Status) -> Iterator[Condition]:
         )
 
 
-def of_notices(status: Status) -> Iterator[Condition]:
+def notice_conditions(status: Status) -> Iterator[Condition]:
     """Yields notices, which describe past events and never page. `run.gives-way` is reported only until the run ends."""
-    ended = {run["id"] for run in status["runs"] if run["state"] not in OPEN}
+    ended = {run["id"] for run in status["runs"] if run["state"] not in UNFINISHED_STATES}
     for one in status.get("notices", ()):
         if one["code"] == "run.gives-way" and one["subject"] in ended:
             continue
@@ -107,7 +107,7 @@ def of_notices(status: Status) -> Iterator[Condition]:
         )
 
 
-def of_notifiers(status: Status) -> Iterator[Condition]:
+def notifier_conditions(status: Status) -> Iterator[Condition]:
     """Notifiers whose messages do not arrive, and secret files that others may read."""
     for one in status.get("notifiers", ()):
         name = one["name"]
@@ -130,21 +130,21 @@ def of_notifiers(status: Status) -> Iterator[Condition]:
             yield Condition.of("notifier-file", name, sentence=sentence)
 
 
-def of_runs(status: Status, now: float) -> Iterator[Condition]:
+def run_conditions(status: Status, now: float) -> Iterator[Condition]:
     """Approvals, halted runs, runs under way, and those that ended incomplete."""
     for number, run in enumerate(status["runs"]):
         if run["state"] in ("awaiting-approval", "halted"):
-            yield _waiting(run)
+            yield _waiting_run_condition(run)
         elif run["state"] == "running":
-            yield _running(run, carried_on=is_current(status))
+            yield _running_run_condition(run, carried_on=is_current(status))
         elif (
             _is_incomplete(run)
             and now - seconds_of(run["closed_at"]) < PARTIAL_S
             and not any(_supersedes(one, run) for one in status["runs"][number + 1 :])
         ):
-            needs_a_person = _needs_a_person(status, run, now)
+            needs_a_person = _should_page(status, run, now)
             # After a drain, OK would invite the maintenance of a cluster that is not empty.
-            leads = _is_unread(run, now) or (needs_a_person and run["run_kind"] == "drain")
+            leads = _awaits_inventory(run, now) or (needs_a_person and run["run_kind"] == "drain")
             yield Condition.of(
                 "run-partial",
                 run["id"],
@@ -157,24 +157,24 @@ def of_runs(status: Status, now: float) -> Iterator[Condition]:
             )
 
 
-def _needs_a_person(status: Status, run: RunRow, now: float) -> bool:
+def _should_page(status: Status, run: RunRow, now: float) -> bool:
     """Whether an incomplete run pages.
 
     The user of a manual command has just seen its result, so the run pages only once clients fail or the clusters have had time
     to show what is missing. An incomplete deploy only warns while all replicas are ready and no client fails.
     """
-    typed = run["actor"] != "automation" and run["run_kind"] in RESTORING
+    typed = run["actor"] != "automation" and run["run_kind"] in RESTORING_RUN_KINDS
     applications = [one for one in status["applications"] if one["name"] in run["applications"]]
     failing = any(one.get("failures") for one in applications)
     if run["run_kind"] == "deploy" and not failing and all(map(_has_its_replicas, applications)):
         return False
-    just_told = typed and not failing and now - seconds_of(run["closed_at"]) < TOLD_S
-    return not (run["run_kind"] in HARMLESS_IF_INCOMPLETE or just_told or _is_mended(status, run))
+    just_told = typed and not failing and now - seconds_of(run["closed_at"]) < MANUAL_RUN_GRACE_S
+    return not (run["run_kind"] in HARMLESS_IF_INCOMPLETE or just_told or _is_resolved(status, run))
 
 
 def _has_its_replicas(application: ApplicationRow) -> bool:
-    intended = application.get("intended")
-    wanted = max(application["wanted"], intended["replicas"] if intended else 0)
+    desired = application.get("intended")
+    wanted = max(application["wanted"], desired["replicas"] if desired else 0)
     return application["ready"] >= wanted and not application.get("unread")
 
 
@@ -194,12 +194,12 @@ def _title(run: RunRow) -> str:
     return f"{run['run_kind']} of {run['domain']}"
 
 
-def _was_left(cluster: ClusterRow, run: RunRow) -> bool:
+def _is_source_cluster(cluster: ClusterRow, run: RunRow) -> bool:
     """Whether the run moved away from this cluster. When it answers again, it has no fresh inventory at first."""
     return run["run_kind"] in MOVES_AWAY and run["domain"] in domains_of(cluster)
 
 
-def _is_mended(status: Status, run: RunRow) -> bool:
+def _is_resolved(status: Status, run: RunRow) -> bool:
     """Whether later inventories show that the applications of an incomplete run lack nothing any more.
 
     An incomplete drain or deletion leaves too much rather than too little, so it never counts as resolved.
@@ -208,18 +208,18 @@ def _is_mended(status: Status, run: RunRow) -> bool:
         return _has_one_writer(status, run["domain"].removeprefix("database/"))
     names, ended = set(run["applications"]), seconds_of(run["closed_at"])
     applications = [one for one in status["applications"] if one["name"] in names]
-    if run["run_kind"] not in RESTORING or len(applications) < len(names):
+    if run["run_kind"] not in RESTORING_RUN_KINDS or len(applications) < len(names):
         return False
     places = {place["cluster"] for one in applications for place in one["clusters"]}
     read = all(
-        one["inventory_fresh"] and seconds_of(one["inventory_at"]) > ended + READ_S
+        one["inventory_fresh"] and seconds_of(one["inventory_at"]) > ended + INVENTORY_DELAY_S
         for one in status["clusters"]
-        if one["serves"] and one["name"] in places and not _was_left(one, run)
+        if one["serves"] and one["name"] in places and not _is_source_cluster(one, run)
     )
     complete = all(
         one["ready"] >= one["wanted"]
         and not (one.get("owed") or one.get("unread"))
-        and not ((intended := one.get("intended")) and intended.get("starved"))
+        and not ((desired := one.get("intended")) and desired.get("starved"))
         for one in applications
     )
     dns_is_known = all(
@@ -238,9 +238,9 @@ def _has_one_writer(status: Status, name: str) -> bool:
     )
 
 
-def _is_unread(run: RunRow, now: float) -> bool:
+def _awaits_inventory(run: RunRow, now: float) -> bool:
     """Whether a deploy or sync ended so recently that its remaining drift may not have been detected yet."""
-    return run["run_kind"] in ("deploy", "sync") and now - seconds_of(run["closed_at"]) < READ_S
+    return run["run_kind"] in ("deploy", "sync") and now - seconds_of(run["closed_at"]) < INVENTORY_DELAY_S
 
 
 def _is_incomplete(run: RunRow) -> bool:
@@ -249,7 +249,7 @@ def _is_incomplete(run: RunRow) -> bool:
     return run["run_kind"] != "preparation" and (failed or "partial" in (run["state"], run.get("outcome")))
 
 
-def _waiting(run: RunRow) -> Condition:
+def _waiting_run_condition(run: RunRow) -> Condition:
     what, name, why = _title(run), run["id"], run["halted"]
     passes = why is not None and why["code"] in AWAITS_PROBES
     if run["state"] == "halted":
@@ -269,7 +269,7 @@ def _waiting(run: RunRow) -> Condition:
     )
 
 
-def _running(run: RunRow, *, carried_on: bool) -> Condition:
+def _running_run_condition(run: RunRow, *, carried_on: bool) -> Condition:
     what, progress = _title(run), progress_of(run)
     if not carried_on:
         sentence = (

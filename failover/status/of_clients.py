@@ -2,27 +2,27 @@
 
 from collections.abc import Iterator
 
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
 from failover.status.document import FailureRow, Status
 
-TOLD_OTHERWISE = ("verdict", "no-replica")
+REPORTED_ELSEWHERE = ("verdict", "no-replica")
 """Causes that the conditions `loss`, `dead-address` and `no-replicas` already report."""
 ENDS_BY_ITSELF = "old-answers"
 """Resolvers still give the address of a lost cluster that has left DNS. Its loss has paged, and nobody can shorten a TTL."""
 FAILURES_NAMED = 3
 
 
-def of_failing_clients(status: Status) -> Iterator[Condition]:
+def failing_client_conditions(status: Status) -> Iterator[Condition]:
     """One condition for each failing application. It warns at once, and pages after a minute."""
     for application in status["applications"]:
-        failures = [one for one in application.get("failures", ()) if one["cause"] not in TOLD_OTHERWISE]
+        failures = [one for one in application.get("failures", ()) if one["cause"] not in REPORTED_ELSEWHERE]
         if not failures:
             continue
         name = application["name"]
         pages = any(one["lasting"] and one["cause"] != ENDS_BY_ITSELF for one in failures)
-        clusters = some((one["cluster"] for one in failures if one["cluster"]), FAILURES_NAMED)
-        causes = " ".join(map(_sentence, failures[:FAILURES_NAMED]))
+        clusters = join_abbreviated((one["cluster"] for one in failures if one["cluster"]), FAILURES_NAMED)
+        causes = " ".join(map(_describe_failure, failures[:FAILURES_NAMED]))
         yield Condition.of(
             "clients-fail",
             name,
@@ -35,7 +35,7 @@ def of_failing_clients(status: Status) -> Iterator[Condition]:
         )
 
 
-def _sentence(failure: FailureRow) -> str:
+def _describe_failure(failure: FailureRow) -> str:
     if failure["cause"] == ENDS_BY_ITSELF:
         return f"DNS resolvers still send some clients to {failure['cluster']}, until the old TTL has passed."
     return (

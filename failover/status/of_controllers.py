@@ -3,18 +3,18 @@
 from collections.abc import Iterator, Mapping, Sequence
 
 from failover.model.fitness import CLUSTER, DATABASE, NOTIFIER, ZONE
-from failover.model.text import capitalised, some
+from failover.model.text import capitalised, join_abbreviated
 from failover.status.condition import DEFAULT, Condition, Severity
 from failover.status.document import ControllerRow, LackRow, Status
 
-USED = (ZONE, CLUSTER, DATABASE, NOTIFIER)
+DEPENDENCY_KINDS = (ZONE, CLUSTER, DATABASE, NOTIFIER)
 
 
 def name_of(controller: ControllerRow) -> str:
     return controller["vantage"] or controller["holder"]
 
 
-def of_fitness(status: Status) -> Iterator[Condition]:
+def unfit_controller_conditions(status: Status) -> Iterator[Condition]:
     """Yields one condition per controller with a problem, and one for the problems that all controllers share.
 
     A failed read by the leader has its own condition, which also covers the standby controllers.
@@ -28,12 +28,13 @@ def of_fitness(status: Status) -> Iterator[Condition]:
         if lack["plain"]
     }
     lacking = {
-        name_of(one): [lack for lack in one.get("lacks", ()) if not _is_told(lack, told)] for one in living
+        name_of(one): [lack for lack in one.get("lacks", ()) if not _is_reported_by_leader(lack, told)]
+        for one in living
     }
     everywhere = [
         lack
         for lack in next(iter(lacking.values()), ())
-        if lack["kind"] in USED and all(lack in others for others in lacking.values())
+        if lack["kind"] in DEPENDENCY_KINDS and all(lack in others for others in lacking.values())
     ]
     if everywhere:
         yield _condition("", "no controller can use", everywhere)
@@ -42,7 +43,7 @@ def of_fitness(status: Status) -> Iterator[Condition]:
             yield _condition(name, f"controller {name} cannot use", own)
 
 
-def _is_told(lack: LackRow, told: Mapping[tuple[str, str], bool]) -> bool:
+def _is_reported_by_leader(lack: LackRow, told: Mapping[tuple[str, str], bool]) -> bool:
     """Whether the leader's condition covers this problem. A warning does not cover a standby controller's problem that pages."""
     return _target(lack) in told and told[_target(lack)] >= lack.get("pages", False)
 
@@ -55,8 +56,8 @@ def standby_problems(status: Status) -> Iterator[str]:
             yield f"{who} is not reporting"
         elif one["state"] != "stands by":
             yield f"{who} cannot lead: {one['state']}"
-        elif unusable := [lack for lack in one.get("lacks", ()) if lack["kind"] in USED]:
-            names = some((" ".join(_target(lack)) for lack in unusable), 3)
+        elif unusable := [lack for lack in one.get("lacks", ()) if lack["kind"] in DEPENDENCY_KINDS]:
+            names = join_abbreviated((" ".join(_target(lack)) for lack in unusable), 3)
             yield f"{who} cannot use {names}: {unusable[0]['sentence']}".rstrip(".: ")
         elif not one.get("checked"):
             yield f"{who} has not finished checking whether it could take over as leader"
@@ -67,10 +68,18 @@ def _target(lack: LackRow) -> tuple[str, str]:
 
 
 def _condition(subject: str, cannot_use: str, lacks: Sequence[LackRow]) -> Condition:
-    unusable = [one for one in lacks if one["kind"] in USED]
+    unusable = [one for one in lacks if one["kind"] in DEPENDENCY_KINDS]
     urgent_first = sorted(lacks, key=lambda one: not one.get("pages"))
-    others = [f"controller {subject}: {one['sentence']}" for one in urgent_first if one["kind"] not in USED]
-    summary = f"{cannot_use} {some((' '.join(_target(one)) for one in unusable), 3)}" if unusable else ""
+    others = [
+        f"controller {subject}: {one['sentence']}"
+        for one in urgent_first
+        if one["kind"] not in DEPENDENCY_KINDS
+    ]
+    summary = (
+        f"{cannot_use} {join_abbreviated((' '.join(_target(one)) for one in unusable), 3)}"
+        if unusable
+        else ""
+    )
     sentences = [*([f"{summary}: {unusable[0]['sentence']}"] if unusable else []), *others[:2]]
     return Condition.of(
         "controller-unfit",

@@ -6,7 +6,7 @@ from failover.status.condition import DEFAULT, Condition, Rank, Severity
 from failover.status.document import Status
 
 
-def of_databases(status: Status) -> Iterator[Condition]:
+def database_conditions(status: Status) -> Iterator[Condition]:
     for database in status.get("databases", ()):
         for one in database["findings"]:
             yield Condition.of(

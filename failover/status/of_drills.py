@@ -3,18 +3,18 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from failover.model.drills import DRILL_PREFIX, DrillOutcome, How
+from failover.model.drills import DRILL_PREFIX, DrillMethod, DrillOutcome
 from failover.status.condition import DEFAULT, Condition, Severity, Shown
 from failover.status.document import Status
 from failover.status.drill_rows import DrillRow, Drills, PlayedDrill
 
-UNPLAYED_MAX = 2
-NAMED = 3
-OF_A_MOVE = ("drained", "moved", "returned")
-OF_A_DRAIN = ("surplus-replicas", "misplaced-replicas", "name-lacks")
+SKIPPED_STARTS_MAX = 2
+LISTED_MAX = 3
+MOVE_CODES = ("drained", "moved", "returned")
+DRAIN_DRIFT_CODES = ("surplus-replicas", "misplaced-replicas", "name-lacks")
 
 
-def of_drills(status: Status) -> Iterator[Condition]:
+def drill_conditions(status: Status) -> Iterator[Condition]:
     if (drills := status.get("drills")) is None:
         return
     if (one := drills["under_way"]) is not None:
@@ -32,11 +32,11 @@ def of_drills(status: Status) -> Iterator[Condition]:
         )
     stranded = {one["id"] for one in drills["stranded"]}
     for drill in drills["schedule"]:
-        yield from _of_the_past(drill, stranded)
-    yield from _of_promises(drills)
+        yield from _past_drill_conditions(drill, stranded)
+    yield from _objective_conditions(drills)
 
 
-def _of_the_past(drill: DrillRow, stranded: set[str]) -> Iterator[Condition]:
+def _past_drill_conditions(drill: DrillRow, stranded: set[str]) -> Iterator[Condition]:
     name, played, last = drill["name"], drill["last_played"], drill["last"]
     if played is not None and played["outcome"] != DrillOutcome.PASSED:
         command = f"failover drill report {played['id']}"
@@ -48,7 +48,7 @@ def _of_the_past(drill: DrillRow, stranded: set[str]) -> Iterator[Condition]:
             commands=(command,),
             shown=Shown.NOWHERE if played["id"] in stranded else DEFAULT,
         )
-    if last is not None and drill["unplayed"] >= UNPLAYED_MAX:
+    if last is not None and drill["unplayed"] >= SKIPPED_STARTS_MAX:
         unplayed = Condition.of(
             "drill-unplayed",
             name,
@@ -61,7 +61,7 @@ def _of_the_past(drill: DrillRow, stranded: set[str]) -> Iterator[Condition]:
         )
 
 
-def _of_promises(drills: Drills) -> Iterator[Condition]:
+def _objective_conditions(drills: Drills) -> Iterator[Condition]:
     """Reports missed objectives. An `rto` that is too short only warns, because a page would block the drill that remeasures it."""
     if (incident := drills["incident"]) is not None and incident["broken"]:
         domain, day = incident["domain"], incident["began_at"][:10]
@@ -69,7 +69,7 @@ def _of_promises(drills: Drills) -> Iterator[Condition]:
         yield Condition.of(
             "promise-missed",
             incident["run"],
-            sentence=f"a recovery objective was missed in the outage of {domain} on {day}: {_first(incident['broken'])} (`{command}`)",
+            sentence=f"a recovery objective was missed in the outage of {domain} on {day}: {_join_first_few(incident['broken'])} (`{command}`)",
             since=incident["began_at"],
             commands=(command,),
             domain=domain,
@@ -78,24 +78,28 @@ def _of_promises(drills: Drills) -> Iterator[Condition]:
     if drills["too_short"]:
         yield Condition.of(
             "promise-too-short",
-            sentence=f"{_first([one['sentence'] for one in drills['too_short']])} (`failover survivability`)",
+            sentence=f"{_join_first_few([one['sentence'] for one in drills['too_short']])} (`failover survivability`)",
             commands=("failover survivability",),
         )
 
 
-def _first(sentences: list[str]) -> str:
-    return "; ".join(sentences[:NAMED]) + f"; and {len(sentences) - NAMED} more" * (len(sentences) > NAMED)
+def _join_first_few(sentences: list[str]) -> str:
+    return "; ".join(sentences[:LISTED_MAX]) + f"; and {len(sentences) - LISTED_MAX} more" * (
+        len(sentences) > LISTED_MAX
+    )
 
 
 def _is_undone_by(drill: PlayedDrill, condition: Condition) -> bool:
     """Whether a drain leaves this kind of drift, and the drill has drained this application."""
     syncs = (
-        {(f"failover sync {name}",) for name in drill["applications"]} if condition.code in OF_A_DRAIN else ()
+        {(f"failover sync {name}",) for name in drill["applications"]}
+        if condition.code in DRAIN_DRIFT_CODES
+        else ()
     )
-    return drill["how"] != How.PLAN and condition.commands in syncs
+    return drill["how"] != DrillMethod.PLAN and condition.commands in syncs
 
 
-def without_drill_echoes(status: Status, conditions: Iterable[Condition]) -> Iterator[Condition]:
+def without_drill_side_effects(status: Status, conditions: Iterable[Condition]) -> Iterator[Condition]:
     """Drops or downgrades conditions caused by a drill's own runs, because the drill reports them, even after it ends.
 
     A run halted by anything but a pause needs an operator, and still pages.
@@ -105,7 +109,7 @@ def without_drill_echoes(status: Status, conditions: Iterable[Condition]) -> Ite
     under_way, away = (drills["under_way"], drills["holds_away"]) if drills else (None, "")
     told = {("run-partial", run["id"]) for run in own}
     if under_way is not None:
-        told |= {(code, away) for code in OF_A_MOVE} | {("running", run["id"]) for run in own}
+        told |= {(code, away) for code in MOVE_CODES} | {("running", run["id"]) for run in own}
         told |= {
             ("run-halted", run["id"]) for run in own if run["halted"] and run["halted"]["code"] == "paused"
         }
@@ -122,5 +126,5 @@ def without_drill_echoes(status: Status, conditions: Iterable[Condition]) -> Ite
             )
             continue
         # With one domain away on purpose, the loss of another is a second loss, which no policy promises to survive.
-        excused = one.code == "promise" and under_way is not None and under_way["how"] != How.PLAN
+        excused = one.code == "promise" and under_way is not None and under_way["how"] != DrillMethod.PLAN
         yield replace(one, severity=Severity.INFO) if excused else one

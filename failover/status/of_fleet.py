@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from failover.model.text import capitalised, some, without_name
+from failover.model.text import capitalised, join_abbreviated, without_name
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import AlertRow, ClusterRow, Status
 from failover.status.outages import OutagePlace, failed_before_takeover, reachable
@@ -23,12 +23,12 @@ NOT_JUDGED_S = 30.0
 """A cluster that stays UNKNOWN for this long needs an operator's attention."""
 CATCHING_UP_S = 60.0
 """How long a name server may differ from its zone: a change takes time to reach it, and to be read by us."""
-FIRST_CAUSES = ("start", "leadership")
+FIRST_START_CAUSES = ("start", "leadership")
 """Why the warm-up of a fleet's very first controller begins."""
 PROBE = ("failover probe",)
 
 
-def of_verdicts(status: Status) -> Iterator[Condition]:
+def verdict_conditions(status: Status) -> Iterator[Condition]:
     """Clusters and applications that are neither healthy nor lost."""
     failing = [item for item in status["alerts"] if item["code"] == "intermittent"]
     for alert in failing:
@@ -70,7 +70,7 @@ def of_verdicts(status: Status) -> Iterator[Condition]:
                 )
 
 
-def of_unjudged(status: Status) -> Iterator[Condition]:
+def no_verdict_conditions(status: Status) -> Iterator[Condition]:
     """Regions that automation cannot judge now: only a person can find out whether clients are served."""
     unclear = [
         item
@@ -126,7 +126,7 @@ def _starts_for_the_first_time(status: Status) -> bool:
     """Whether the fleet has never had a leader before, so that no run can be in progress."""
     epoch, warm = status["leader"].get("epoch"), status["warm_up"]
     before = status["leader"].get("journal_head") if epoch is None else epoch > 1
-    return warm is not None and warm["cause"] in FIRST_CAUSES and not before
+    return warm is not None and warm["cause"] in FIRST_START_CAUSES and not before
 
 
 def _is_overdue(status: Status, cluster: ClusterRow) -> bool:
@@ -139,10 +139,10 @@ def _unknown_for_s(status: Status, cluster: ClusterRow) -> float:
     return seconds_of(status["at"]) - seconds_of(since) if since else 0.0
 
 
-def of_few_vantages(status: Status) -> Iterator[Condition]:
+def few_vantages_conditions(status: Status) -> Iterator[Condition]:
     """Yields one warning for all clusters that serve traffic but have too few votes for a verdict."""
     if reached := [item for item in status["clusters"] if item.get("reached")]:
-        names = some(item["name"] for item in reached)
+        names = join_abbreviated(item["name"] for item in reached)
         yield Condition.of(
             "loss-unseen",
             sentence=f"Clients are served in {names}, but too few vantages vote to confirm an outage if one occurs there.",
@@ -152,7 +152,7 @@ def of_few_vantages(status: Status) -> Iterator[Condition]:
         )
 
 
-def of_slow_clusters(status: Status) -> Iterator[Condition]:
+def slow_cluster_conditions(status: Status) -> Iterator[Condition]:
     """Reports clusters that serve slowly or with errors while others serve well. Automation does not move their traffic."""
     for cluster, applications, all_there in badly_served(status):
         only = "" if all_there else "".join(f" --application {name}" for name in applications)
@@ -175,7 +175,7 @@ def _is_blind_spot(item: AlertRow) -> bool:
     return bool(item.get("remedy")) or item["code"] == "loss-unseen"
 
 
-def of_blind_spots(status: Status) -> Iterator[Condition]:
+def blind_spot_conditions(status: Status) -> Iterator[Condition]:
     """Yields the monitoring gaps. The first condition of each code lists the others, so that all fit on one screen."""
     kinds: dict[str, list[AlertRow]] = {}
     for item in status["alerts"]:
@@ -203,7 +203,7 @@ def of_blind_spots(status: Status) -> Iterator[Condition]:
             )
 
 
-def of_alerts(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
+def alert_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """Yields the remaining alerts and the unavailable vantages, except those that an outage explains.
 
     These conditions never set the headline. The verdict or monitoring gap with the same code does.
@@ -251,7 +251,7 @@ def of_alerts(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
             )
 
 
-def of_zones(status: Status) -> Iterator[Condition]:
+def zone_conditions(status: Status) -> Iterator[Condition]:
     """Zones that cannot be read, records that somebody changed, name servers that differ, and old answers in resolvers."""
     for zone in status["zones"]:
         name = zone["name"]
@@ -287,7 +287,7 @@ def of_zones(status: Status) -> Iterator[Condition]:
             )
 
 
-def of_later_reading(status: Status, now: float) -> Iterator[Condition]:
+def newer_inventory_conditions(status: Status, now: float) -> Iterator[Condition]:
     if not is_current(status) and seconds_of(inspected_at(status)) > seconds_of(status["at"]):
         sentence = (
             "The replica counts and DNS records shown are newer than the rest of this status: a "

@@ -3,42 +3,42 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from failover.model.text import capitalised, some
+from failover.model.text import capitalised, join_abbreviated
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import MoveRow, RefusalRow, Status
+from failover.status.failback_readiness import SERVING, failback_blockers, failback_wait_reason
 from failover.status.of_automation import progress_of
 from failover.status.outages import (
     MOVED,
     NO_RUN_YET,
-    OPEN,
+    UNFINISHED_STATES,
     OutagePlace,
+    describe_outage_end,
     failed_before_takeover,
-    how_it_ended,
-    names_wait,
     refusals_of,
+    waits_for_dns_zone,
 )
-from failover.status.returning import SERVING, return_lacks, unfit_places
 from failover.status.times import ago, is_current, seconds_of
 
 OVERRIDES = ("regions-at-once", "capacity-floor")
 """Guards that also apply to manual commands, and that an operator may reasonably override in a disaster."""
-EXPECTED = frozenset({"busy", "mode", "no-writer"})
+EXPLAINED_REFUSALS = frozenset({"busy", "mode", "no-writer"})
 """Refusals that other conditions explain."""
 OVERDUE_S = 30.0
 """A confirmation this late pages, because disagreeing or flapping vantages can delay it indefinitely."""
 COMMANDS = {"evacuation": "evacuate", "drain": "drain", "failback": "failback"}
 
 
-def of_losses(status: Status, found: list[OutagePlace], now: float) -> Iterator[Condition]:
+def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> Iterator[Condition]:
     """Yields a condition per outage. If confirmed or overdue for confirmation, an outage pages until it ends, even after a
     failover.
     """
     since = {one["name"]: one["since"] for one in status["clusters"]}
     for outage in found:
-        doing = "" if outage.over else what_is_done(status, outage)
-        state = f"{outage.verdict} and {how_it_ended(outage, now)}" if outage.over else outage.verdict
+        doing = "" if outage.over else describe_response(status, outage)
+        state = f"{outage.verdict} and {describe_outage_end(outage, now)}" if outage.over else outage.verdict
         # A controller that restarts judges anew; the run that is open tells that the loss is older.
-        opened = [outage.run["opened_at"]] if outage.run and outage.run["state"] in OPEN else []
+        opened = [outage.run["opened_at"]] if outage.run and outage.run["state"] in UNFINISHED_STATES else []
         pages = (outage.confirmed or _is_overdue(status, outage)) and not outage.unused
         loss = Condition.of(
             "loss",
@@ -47,7 +47,7 @@ def of_losses(status: Status, found: list[OutagePlace], now: float) -> Iterator[
             since=None
             if outage.application
             else min(filter(None, (since[outage.clusters[0]], *opened)), default=None),
-            commands=() if outage.over or outage.run is not None else (_evacuate(outage),),
+            commands=() if outage.over or outage.run is not None else (_response_command(outage),),
             rank=Rank.NONE if outage.idle else Rank.MOVED if outage.over else DEFAULT,
             doing=doing,
             place=outage.name,
@@ -71,19 +71,19 @@ def _subject(outage: OutagePlace) -> str:
     return f"{outage.application}@{outage.clusters[0]}" if outage.application else outage.domain
 
 
-def _evacuate(outage: OutagePlace) -> str:
+def _response_command(outage: OutagePlace) -> str:
     """Returns the command that responds to an outage: `evacuate`, or `drain --application` if only one application fails."""
     if outage.application:
         return f"failover drain {outage.domain} --application {outage.application}"
     return f"failover evacuate {outage.domain}"
 
 
-def what_is_done(status: Status, outage: OutagePlace) -> str:
+def describe_response(status: Status, outage: OutagePlace) -> str:
     """What happens about an outage at the moment, as one sentence."""
     run = outage.run
     if "copy" in status["leader"] and status["leader"]["copy"]["trouble"]:
         return "Nothing can be moved while the store is unavailable."
-    if run is not None and run["state"] in OPEN:
+    if run is not None and run["state"] in UNFINISHED_STATES:
         return {
             "running": f"The {run['run_kind']} is running: {progress_of(run)}.",
             "awaiting-approval": f"The {run['run_kind']} waits for your approval.",
@@ -92,23 +92,23 @@ def what_is_done(status: Status, outage: OutagePlace) -> str:
     words = ("waits for an operator", "is frozen", "is paused", "is still warming up")
     causes = (status["doubt"], status["freeze"], status["pause"], status["warm_up"])
     if held := next((word for word, cause in zip(words, causes, strict=True) if cause), ""):
-        by_hand = f" To move traffic now, run `{_evacuate(outage)}`." if held == words[-1] else ""
+        by_hand = f" To move traffic now, run `{_response_command(outage)}`." if held == words[-1] else ""
         return f"Automation {held}, so nothing is moved.{by_hand}"
     if not outage.confirmed:
         return (
-            f"Nothing is moved until the outage is confirmed{_prepared(status, outage)}. "
-            f"To move traffic now, run `{_evacuate(outage)}`."
+            f"Nothing is moved until the outage is confirmed{_pre_scaling_clause(status, outage)}. "
+            f"To move traffic now, run `{_response_command(outage)}`."
         )
     if any(item["domain"] == outage.domain for item in status["recommendations"]):
         return "Automation only recommends a move; you must start it yourself."
-    if names_wait(status, outage):
+    if waits_for_dns_zone(status, outage):
         return "The DNS records will be updated as soon as their zone can be read."
     if any(item["code"] == "no-writer" for item in refusals_of(status, outage)):
         return (
             "The DNS records of applications that run `beside` a database stay "
             "unchanged until the database's writer has moved."
         )
-    if run is not None and _failure(status, outage):
+    if run is not None and _last_run_error(status, outage):
         return f"The {run['run_kind']} failed, and automation will try again."
     if refusals := refusals_of(status, outage):
         return (
@@ -118,10 +118,10 @@ def what_is_done(status: Status, outage: OutagePlace) -> str:
         )
     if run is not None:
         return f"The {run['run_kind']} ended as {run['state']}; not everything was moved."
-    return f"{NO_RUN_YET} To move traffic now, run `{_evacuate(outage)}`."
+    return f"{NO_RUN_YET} To move traffic now, run `{_response_command(outage)}`."
 
 
-def _failure(status: Status, outage: OutagePlace) -> str:
+def _last_run_error(status: Status, outage: OutagePlace) -> str:
     """The error of the last run, while automation waits before its next attempt; "" at other times."""
     run = outage.run
     waits = any(item["code"] == "retry-later" for item in refusals_of(status, outage))
@@ -130,7 +130,7 @@ def _failure(status: Status, outage: OutagePlace) -> str:
     return run.get("missing") or run["sentence"]
 
 
-def _prepared(status: Status, outage: OutagePlace) -> str:
+def _pre_scaling_clause(status: Status, outage: OutagePlace) -> str:
     """Returns a clause about pre-scaling, such as `; 4 replacement replicas are being prepared elsewhere`, or ""."""
     number = sum(
         row["replicas"]
@@ -144,7 +144,7 @@ def _prepared(status: Status, outage: OutagePlace) -> str:
     )
 
 
-def of_refusals(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
+def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
     """Outages that automation must not handle, each with the rule that forbids it."""
     held = bool(status["pause"] or status["freeze"] or status["doubt"] or not is_current(status))
     told: list[RefusalRow] = []
@@ -152,31 +152,33 @@ def of_refusals(status: Status, found: list[OutagePlace]) -> Iterator[Condition]
         if (
             not outage.over
             and (outage.confirmed or held)
-            and not (outage.run and outage.run["state"] in OPEN)
+            and not (outage.run and outage.run["state"] in UNFINISHED_STATES)
         ):
             refusals = refusals_of(status, outage)
             told += refusals
-            yield from _not_moved(status, outage, refusals, held=held)
+            yield from _not_moved_conditions(status, outage, refusals, held=held)
     others = [item for item in status["refusals"] if item not in told]
-    if (reasons := _reasons(status, others)) and any(item["code"] != "zone-unreadable" for item in others):
+    if (reasons := _format_refusals(status, others)) and any(
+        item["code"] != "zone-unreadable" for item in others
+    ):
         codes = {item["code"] for item in others}
         waits = codes == {"busy"}  # automation tries again once that run has ended
         yield Condition.of(
             "refused",
-            severity=Severity.INFO if waits else Severity.WARN if codes <= EXPECTED else DEFAULT,
+            severity=Severity.INFO if waits else Severity.WARN if codes <= EXPLAINED_REFUSALS else DEFAULT,
             sentence=f"Automation did not act: {'; '.join(reasons)}",
-            commands=tuple(f"failover uncordon {target}" for target in _cordons_in_the_way(status, others)),
+            commands=tuple(f"failover uncordon {target}" for target in _blocking_cordons(status, others)),
             shown=Shown.NOTE if waits else DEFAULT,
         )
 
 
-def _not_moved(
+def _not_moved_conditions(
     status: Status, outage: OutagePlace, refusals: list[RefusalRow], *, held: bool
 ) -> Iterator[Condition]:
-    reasons, codes = _reasons(status, refusals), {item["code"] for item in refusals}
-    pages = outage.confirmed and not outage.unused and not (codes and codes <= EXPECTED)
+    reasons, codes = _format_refusals(status, refusals), {item["code"] for item in refusals}
+    pages = outage.confirmed and not outage.unused and not (codes and codes <= EXPLAINED_REFUSALS)
     base = Condition.of("not-moved", _subject(outage), severity=DEFAULT if pages else Severity.WARN)
-    if names_wait(status, outage) and not held:
+    if waits_for_dns_zone(status, outage) and not held:
         sentence = (
             f"Clients of {', '.join(outage.published)} may still get the address of "
             f"{outage.name}: a DNS zone cannot be read. The DNS records are updated "
@@ -185,14 +187,16 @@ def _not_moved(
         yield replace(base, sentence=sentence, commands=("failover validate --live",))
     elif reasons or held:
         named = "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)
-        named += " --override cordoned" if _cordons_in_the_way(status, refusals) else ""
+        named += " --override cordoned" if _blocking_cordons(status, refusals) else ""
         sentence = f"Automation does not move {outage.name}{': ' + '; '.join(reasons) if reasons else ''}. To move it yourself:"
-        if failure := _failure(status, outage):
+        if failure := _last_run_error(status, outage):
             sentence = f"{capitalised(failure)}. {sentence.removesuffix('To move it yourself:')}Once the cause is removed:"
         if "single-writer" in codes:
             sentence = f"{sentence.removesuffix(':')} (a single-writer workload is not moved unless you add `--override single-writer`):"
         summary = f"Automation does not move {outage.name}"
-        yield replace(base, sentence=sentence, summary=summary, commands=(f"{_evacuate(outage)}{named}",))
+        yield replace(
+            base, sentence=sentence, summary=summary, commands=(f"{_response_command(outage)}{named}",)
+        )
     elif (
         "no-writer" not in codes
         and (run := outage.run) is not None
@@ -203,11 +207,11 @@ def _not_moved(
             base,
             severity=Severity.WARN,
             sentence=sentence,
-            commands=(f"failover report {run['id']}", _evacuate(outage)),
+            commands=(f"failover report {run['id']}", _response_command(outage)),
         )
 
 
-def _cordons_in_the_way(status: Status, refusals: list[RefusalRow]) -> list[str]:
+def _blocking_cordons(status: Status, refusals: list[RefusalRow]) -> list[str]:
     """The cordons on clusters that serve, and that could take replicas for which there is no other place."""
     unplaced = {item["application"] for item in refusals if item["code"] == "no-target"}
     places = {
@@ -221,7 +225,7 @@ def _cordons_in_the_way(status: Status, refusals: list[RefusalRow]) -> list[str]
     )
 
 
-def _reasons(status: Status, refusals: list[RefusalRow]) -> list[str]:
+def _format_refusals(status: Status, refusals: list[RefusalRow]) -> list[str]:
     """Formats the refusals without duplicates, because several applications may be refused in the same words."""
     found = (
         f"{item['application'] + ': ' if item['application'] else ''}{item['sentence']} (rule `{item['code']}`)"
@@ -232,7 +236,7 @@ def _reasons(status: Status, refusals: list[RefusalRow]) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def of_recommendations(status: Status) -> Iterator[Condition]:
+def recommendation_conditions(status: Status) -> Iterator[Condition]:
     for item in status["recommendations"]:
         verb = COMMANDS.get(item["run_kind"], "plan")
         yield Condition.of(
@@ -243,25 +247,27 @@ def of_recommendations(status: Status) -> Iterator[Condition]:
         )
 
 
-def of_moves(status: Status, now: float) -> Iterator[Condition]:
+def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
     """Yields a condition for each domain that awaits failback and whose clusters serve, with the failback command."""
     returning = {
-        run["domain"] for run in status["runs"] if run["run_kind"] == "failback" and run["state"] in OPEN
+        run["domain"]
+        for run in status["runs"]
+        if run["run_kind"] == "failback" and run["state"] in UNFINISHED_STATES
     }
     serving = {one["name"] for one in status["clusters"] if one["serves"]}
     seen = {one["name"] for one in status["clusters"] if one["verdict"] in SERVING or one.get("reached")}
-    back = dict(_back_again(status))
+    back = dict(_recovered_domains(status))
     for move in status.get("moves", ()):
         domain, name = move["domain"], move["domain"].replace("/", " ")
         if domain in returning or not serving.issuperset(move["clusters"]):
             continue
         summary = f"{name} was {MOVED[move['run_kind']]} {ago(move['since'], now)} ago"
-        summary += _left_by_drain(status, move)
+        summary += _undrained_clause(status, move)
         stops = ""
         if kept := move.get("keep_running"):
-            summary = f"{name} was drained of its clients {ago(move['since'], now)} ago, and keeps running {some(kept)}"
+            summary = f"{name} was drained of its clients {ago(move['since'], now)} ago, and keeps running {join_abbreviated(kept)}"
             stops = f", and `failover drain {domain}` stops the replicas there"
-        waits, _ = return_lacks(status, domain, now, may_ack=False)
+        waits, _ = failback_wait_reason(status, domain, now, may_ack=False)
         failback = f"{waits}{', ' if waits else ''}`failover failback {domain}`"
         if move.get("used_again"):
             yield Condition.of(
@@ -276,9 +282,11 @@ def of_moves(status: Status, now: float) -> Iterator[Condition]:
             )
             continue
         planned = move["run_kind"] == "drain" and domain not in back
-        if not planned and (failing := [one for one in unfit_places(status, domain) if one.fails]):
+        if not planned and (failing := [one for one in failback_blockers(status, domain) if one.fails]):
             back.pop(domain, None)
-            places = some((f"{one.application} fails its check in {one.cluster}" for one in failing), 3)
+            places = join_abbreviated(
+                (f"{one.application} fails its check in {one.cluster}" for one in failing), 3
+            )
             yield Condition.of(
                 "moved",
                 domain,
@@ -321,7 +329,7 @@ def of_moves(status: Status, now: float) -> Iterator[Condition]:
             )
 
 
-def _left_by_drain(status: Status, move: MoveRow) -> str:
+def _undrained_clause(status: Status, move: MoveRow) -> str:
     """Returns a clause such as `, except for blog` for applications that a drain left out and that DNS still sends there."""
     staying = [
         one["name"]
@@ -329,7 +337,7 @@ def _left_by_drain(status: Status, move: MoveRow) -> str:
         if one["name"] not in move["applications"]
         and any(place["cluster"] in move["clusters"] and place.get("published") for place in one["clusters"])
     ]
-    return f", except for {some(staying, 3)}" if staying and move["run_kind"] == "drain" else ""
+    return f", except for {join_abbreviated(staying, 3)}" if staying and move["run_kind"] == "drain" else ""
 
 
 def _has_recovered(status: Status, domain: str) -> bool:
@@ -337,10 +345,10 @@ def _has_recovered(status: Status, domain: str) -> bool:
     had_failed = all(
         one.get("had_failed", True) for one in status.get("moves", ()) if one["domain"] == domain
     )
-    return had_failed and not any(one.fails for one in unfit_places(status, domain))
+    return had_failed and not any(one.fails for one in failback_blockers(status, domain))
 
 
-def _back_again(status: Status) -> Iterator[tuple[str, str]]:
+def _recovered_domains(status: Status) -> Iterator[tuple[str, str]]:
     """Yields (domain, sentence) for recovered clusters that get no traffic yet, or whose replicas also have replacements
     elsewhere.
     """

@@ -3,17 +3,17 @@
 from collections.abc import Iterator
 
 from failover.model.reasons import SUGGEST_COMMAND
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.status.condition import Condition
 from failover.status.document import Status
 
 
-def of_unlisted(status: Status) -> Iterator[Condition]:
+def unlisted_workload_conditions(status: Status) -> Iterator[Condition]:
     """One note for the whole fleet, so that many of them do not push other notes off the screen."""
     if workloads := [one["workload"] for one in status.get("unlisted", ())]:
         yield Condition.of(
             "workload-unlisted",
-            sentence=f"No application lists {some(workloads, 3)}, so a failover would not move "
+            sentence=f"No application lists {join_abbreviated(workloads, 3)}, so a failover would not move "
             f"{'them' if workloads[1:] else 'it'}. `{SUGGEST_COMMAND}` prints the lines to add to "
             "the policy; use `ignoreWorkloads` to silence this note.",
             commands=(SUGGEST_COMMAND,),

@@ -10,7 +10,7 @@ NOT_SERVING = ("DOWN", "DATA_PLANE_DOWN", "ISOLATED")
 MOVES_AWAY = ("evacuation", "steering", "drain")
 MOVED = {"evacuation": "evacuated", "steering": "taken out of DNS", "drain": "drained"}
 NO_RUN_YET = "No run has started yet."
-OPEN = ("awaiting-approval", "running", "halted")
+UNFINISHED_STATES = ("awaiting-approval", "running", "halted")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,7 +71,7 @@ def verdict_shown(cluster: ClusterRow) -> str:
     return "SERVING" if cluster.get("reached") else cluster["verdict"]
 
 
-def how_it_ended(outage: OutagePlace, now: float) -> str:
+def describe_outage_end(outage: OutagePlace, now: float) -> str:
     """`was evacuated 3 min ago`, for an outage that is over."""
     if outage.run is None or outage.run["state"] != "done":
         return "has nothing left to move"
@@ -88,7 +88,7 @@ def outages(status: Status) -> list[OutagePlace]:
             found.append(_outage(status, f"region/{region}", here))
         else:
             found += [_outage(status, f"cluster/{item['name']}", [item]) for item in here]
-    return found + list(_of_applications(status, {item["name"] for item in lost}))
+    return found + list(_application_outages(status, {item["name"] for item in lost}))
 
 
 def _outage(status: Status, domain: str, clusters: Sequence[ClusterRow]) -> OutagePlace:
@@ -115,13 +115,14 @@ def _outage(status: Status, domain: str, clusters: Sequence[ClusterRow]) -> Outa
         verdict=clusters[0]["verdict"],
         confirmed=all(item["confirmed"] for item in clusters),
         clusters=names,
-        run=_foremost([run for run in runs if run is not None]),
-        over=not published and all(_moved(run, item) for run, item in zip(runs, hosted, strict=True)),
+        run=_run_to_report([run for run in runs if run is not None]),
+        over=not published
+        and all(_is_fully_moved(run, item) for run, item in zip(runs, hosted, strict=True)),
         published=published,
     )
 
 
-def _of_applications(status: Status, lost: set[str]) -> Iterator[OutagePlace]:
+def _application_outages(status: Status, lost: set[str]) -> Iterator[OutagePlace]:
     """Yields an outage for each application that fails in a cluster that is not itself lost."""
     clusters = {item["name"]: item for item in status["clusters"]}
     for item in status["applications"]:
@@ -135,10 +136,10 @@ def _of_applications(status: Status, lost: set[str]) -> Iterator[OutagePlace]:
                     confirmed=one.get("confirmed", True),
                     clusters=(one["cluster"],),
                     run=run,
-                    over=_moved(run, item) and not one.get("published"),
+                    over=_is_fully_moved(run, item) and not one.get("published"),
                     application=item["name"],
                     idle=item.get("stopped", False)
-                    or (not one.get("published") and _is_expected(status, item["name"], one, run)),
+                    or (not one.get("published") and _is_failure_expected(status, item["name"], one, run)),
                     unused=_is_unused(status, item, one, run),
                 )
 
@@ -148,7 +149,7 @@ def _is_unused(status: Status, application: ApplicationRow, place: PlaceRow, run
 
     An example is a standby cluster in which somebody has started only one of the application's workloads.
     """
-    steering = run is not None and run["run_kind"] == "steering" and run["state"] in OPEN
+    steering = run is not None and run["run_kind"] == "steering" and run["state"] in UNFINISHED_STATES
     return (
         place.get("published") is False
         and any(one.get("published") for one in application["clusters"])
@@ -156,7 +157,7 @@ def _is_unused(status: Status, application: ApplicationRow, place: PlaceRow, run
     )
 
 
-def _is_expected(status: Status, application: str, place: PlaceRow, run: RunRow | None) -> bool:
+def _is_failure_expected(status: Status, application: str, place: PlaceRow, run: RunRow | None) -> bool:
     """Whether the probe of an application has to fail in a cluster: it does not run there, or its database's writer is elsewhere."""
     regions = {one["name"]: one["region"] for one in status["clusters"]}
     writers = (one["writer"] for one in status.get("databases", ()) if application in one["beside"])
@@ -164,7 +165,7 @@ def _is_expected(status: Status, application: str, place: PlaceRow, run: RunRow 
         return True
     if place["wanted"]:  # a run is starting its first replicas there, and the verdict still dates from before
         return not _is_steered_away(status, application, place) and any(
-            one["state"] in OPEN
+            one["state"] in UNFINISHED_STATES
             and one["run_kind"] != "steering"
             and application in one["applications"]
             and seconds_of(place.get("since")) <= seconds_of(one["opened_at"])
@@ -173,7 +174,7 @@ def _is_expected(status: Status, application: str, place: PlaceRow, run: RunRow 
     if run is None or run["run_kind"] != "steering":
         return True
     # Its replicas may have been removed by mistake, and that is why its clients were steered away.
-    return run["state"] not in OPEN and not any(
+    return run["state"] not in UNFINISHED_STATES and not any(
         place["cluster"] in move["clusters"] and application in move["applications"]
         for move in status.get("moves", ())
     )
@@ -198,7 +199,7 @@ def refusals_of(status: Status, outage: OutagePlace) -> list[RefusalRow]:
     ]
 
 
-def names_wait(status: Status, outage: OutagePlace) -> bool:
+def waits_for_dns_zone(status: Status, outage: OutagePlace) -> bool:
     """Whether an unreadable DNS zone is the only reason that DNS still points to the failed place."""
     codes = {item["code"] for item in refusals_of(status, outage)}
     return bool(outage.published) and codes == {"zone-unreadable"}
@@ -215,13 +216,13 @@ def _latest_run(status: Status, domains: set[str], application: str) -> RunRow |
     return None
 
 
-def _moved(run: RunRow | None, application: ApplicationRow) -> bool:
+def _is_fully_moved(run: RunRow | None, application: ApplicationRow) -> bool:
     """Whether nothing is left to move: a run has done it, or enough replicas are ready elsewhere."""
-    if run is not None and run["state"] in OPEN:
+    if run is not None and run["state"] in UNFINISHED_STATES:
         return False
     return (run is not None and run["state"] == "done") or application["ready"] >= application["wanted"]
 
 
-def _foremost(runs: Sequence[RunRow]) -> RunRow | None:
+def _run_to_report(runs: Sequence[RunRow]) -> RunRow | None:
     """Picks the run to report: an unfinished run if there is one, and otherwise the latest."""
-    return max(runs, key=lambda run: (run["state"] in OPEN, run["opened_at"]), default=None)
+    return max(runs, key=lambda run: (run["state"] in UNFINISHED_STATES, run["opened_at"]), default=None)

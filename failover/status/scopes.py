@@ -7,9 +7,9 @@ from failover.status.condition import Condition
 from failover.status.document import Status
 from failover.status.outages import domains_of
 
-OF_APPLICATIONS = frozenset({"clients-fail", "not-ready", "uneven", "cannot-start", "unclear-replicas"})
+APPLICATION_CODES = frozenset({"clients-fail", "not-ready", "uneven", "cannot-start", "unclear-replicas"})
 """Codes whose subject starts with an application name."""
-OF_NO_PLACE = (
+FLEET_WIDE_PREFIXES = (
     "vantage",
     "self-suspect",
     "reference-unasked",
@@ -21,7 +21,7 @@ OF_NO_PLACE = (
     "controller-",
 )
 """Prefixes of codes whose subject is not a cluster, even if it has a cluster's name."""
-OF_ZONES = ("zone", "key-unreadable", "name-server", "dns.")
+ZONE_CODE_PREFIXES = ("zone", "key-unreadable", "name-server", "dns.")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,7 +59,7 @@ class Scopes:
 
     def of_domain(self, domain: str) -> Scope:
         """Returns the scope of a domain, written as in commands, such as `region/north`."""
-        return self._of_clusters(self._domains.get(domain, []))
+        return self._cluster_scope(self._domains.get(domain, []))
 
     def of(self, condition: Condition) -> Scope:
         code, subject = condition.key
@@ -69,20 +69,20 @@ class Scopes:
         database, _, member = subject.partition("@")
         if (users := self._databases.get((code, database))) is not None:
             return replace(self.of_domain(f"cluster/{member}"), applications=users)
-        if condition.key in self._differences or code in OF_APPLICATIONS:
-            return _only([self._differences.get(condition.key, first)])
+        if condition.key in self._differences or code in APPLICATION_CODES:
+            return _application_scope([self._differences.get(condition.key, first)])
         if code == "refused":
-            return _only(one["application"] for one in self._status["refusals"])
+            return _application_scope(one["application"] for one in self._status["refusals"])
         if code == "promise":
-            return _only(
+            return _application_scope(
                 one["application"] for one in (self._status.get("survivability") or {}).get(subject, ())
             )
-        if code.startswith(OF_ZONES):
+        if code.startswith(ZONE_CODE_PREFIXES):
             applications = self._status["applications"]
-            return _only(
+            return _application_scope(
                 one["name"] for one in applications if any(row["zone"] == first for row in one["records"])
             )
-        if code.startswith(OF_NO_PLACE):
+        if code.startswith(FLEET_WIDE_PREFIXES):
             return Scope()
         if "@" in subject:
             application, _, cluster = subject.partition("@")
@@ -91,7 +91,7 @@ class Scopes:
             return self.of_domain(subject)
         return self.of_domain(f"region/{subject}" if code == "not-judged" else f"cluster/{first}")
 
-    def _of_clusters(self, clusters: list[str]) -> Scope:
+    def _cluster_scope(self, clusters: list[str]) -> Scope:
         return Scope(
             clusters=tuple(clusters),
             regions=tuple(dict.fromkeys(self._region[name] for name in clusters)),
@@ -99,5 +99,5 @@ class Scopes:
         )
 
 
-def _only(applications: Iterable[str]) -> Scope:
+def _application_scope(applications: Iterable[str]) -> Scope:
     return Scope(applications=tuple(sorted(set(applications) - {""})))

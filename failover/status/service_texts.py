@@ -1,7 +1,7 @@
 """The words for whether an application serves its clients, shared by `status`, `explain`, the live page and the metrics."""
 
 from failover.model.checks import ServiceState
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.status.document import ApplicationRow, PlaceRow
 
 EMPTY = "empty"
@@ -31,7 +31,7 @@ def clusters_text(application: ApplicationRow) -> str:
         groups.setdefault(service_of(one), []).append(one["cluster"])
     counted = (ServiceState.SERVING,) if has_exceptions(application) else WORST_FIRST
     return "; ".join(
-        f"{len(names) if state in counted else some(names, NAMED_MAX)} {state}"
+        f"{len(names) if state in counted else join_abbreviated(names, NAMED_MAX)} {state}"
         for state, names in groups.items()
         if names
     )

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from failover.status.document import Status
-from failover.status.outages import OPEN, domains_of
+from failover.status.outages import UNFINISHED_STATES, domains_of
 from failover.status.times import seconds_of
 
 SETTLING_S = 120.0
@@ -26,7 +26,7 @@ def badly_served(status: Status) -> Iterator[BadlyServed]:
 
     Skips clusters with an unfinished run, a recent failback or a recommended move.
     """
-    moving = {run["domain"] for run in status["runs"] if run["state"] in OPEN}
+    moving = {run["domain"] for run in status["runs"] if run["state"] in UNFINISHED_STATES}
     moving |= {item["domain"] for item in status["recommendations"]}
     moving |= {
         run["domain"]
@@ -34,7 +34,7 @@ def badly_served(status: Status) -> Iterator[BadlyServed]:
         if run["run_kind"] == "failback"
         and seconds_of(status["at"]) - seconds_of(run["closed_at"]) < SETTLING_S
     }
-    slow = _slow(status)
+    slow = _degraded_pairs(status)
     serving = {item["name"] for item in status["clusters"] if item["verdict"] in ("HEALTHY", "DEGRADED")}
     given = {
         item["name"]: {row["cluster"] for row in item["clusters"] if row.get("published")} & serving
@@ -53,7 +53,7 @@ def badly_served(status: Status) -> Iterator[BadlyServed]:
             yield BadlyServed(cluster=name, applications=found, all_there=len(found) == len(here))
 
 
-def _slow(status: Status) -> set[tuple[str, str]]:
+def _degraded_pairs(status: Status) -> set[tuple[str, str]]:
     """(application, cluster) where requests fail or take too long."""
     told = {item["subject"] for item in status["alerts"] if item["code"] == "degraded"}
     told |= {item["name"] for item in status["clusters"] if item["verdict"] == "DEGRADED"}

@@ -17,7 +17,7 @@ def waiting_notes(applications: Iterable[ApplicationRow]) -> Iterator[str]:
             count = sum(row["replicas"] for _, row in found)
             places = ", ".join(dict.fromkeys(name for name, _ in found))
             noun = "replica" if count == 1 else "replicas"
-            yield f"{item['name']}: {count} {noun} cannot start in {places}: {quoted(found[0][1])}"
+            yield f"{item['name']}: {count} {noun} cannot start in {places}: {kubernetes_reason(found[0][1])}"
         for cluster in item["clusters"]:
             for one in cluster.get("rollouts", ()) if cluster["serves"] else ():
                 yield f"{item['name']}: {one['workload']} in {cluster['cluster']}: {one['progress']}: {one['detail']}"
@@ -28,10 +28,10 @@ def waiting_in(cluster: PlaceRow, now: float) -> Iterator[str]:
     for row in cluster.get("waiting", ()):
         yield (
             f"{row['replicas']} replica{'' if row['replicas'] == 1 else 's'} unable to "
-            f"start for {ago(row['since'], now)}: {quoted(row)}"
+            f"start for {ago(row['since'], now)}: {kubernetes_reason(row)}"
         )
 
 
-def quoted(row: WaitingRow) -> str:
+def kubernetes_reason(row: WaitingRow) -> str:
     """The reason in the words of the scheduler, the kubelet or the API server."""
     return ": ".join(text for text in (row["reason"], row["message"]) if text) or str(row["cause"])

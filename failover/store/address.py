@@ -63,7 +63,7 @@ def _is_loopback(host: str) -> bool:
         return False
 
 
-def noted_address(state: Path) -> EtcdAddress | None:
+def saved_address(state: Path) -> EtcdAddress | None:
     """Returns the address last given to `failover run`, or None. Raises StoreError."""
     try:
         data = json.loads((state / ADDRESS_FILE).read_bytes())
@@ -79,7 +79,7 @@ def noted_address(state: Path) -> EtcdAddress | None:
         ) from None
 
 
-def note_address(state: Path, address: EtcdAddress) -> None:
+def save_address(state: Path, address: EtcdAddress) -> None:
     """Saves the address in the state directory. Raises OSError."""
     state.mkdir(mode=0o700, parents=True, exist_ok=True)
     (draft := state / f".{ADDRESS_FILE}").write_text(json.dumps(asdict(address)))

@@ -23,16 +23,16 @@ from failover.store.opening import (
     install_id_of,
     refuse_newer,
     sync_directory,
+    to_store_error,
     transaction,
-    translated,
 )
 from failover.store.retention import begin_after
 from failover.store.schema import FILE_NAME, version_of
-from failover.store.segments import SealedSegment, keep_segment, one_moment, unpacked
+from failover.store.segments import SealedSegment, read_snapshot, save_segment, unpack_segment
 
 T = TypeVar("T")
 NAME = re.compile(r"\d{8}T\d{6}Z(-.+)?")
-PAGE = 500
+PAGE_SIZE = 500
 
 
 def new_name() -> str:
@@ -63,7 +63,7 @@ def verified_head(directory: Path) -> int:
         if (found := store.execute("PRAGMA quick_check(1)").fetchone()[0]) != "ok":
             raise StoreDoubt(f"the database file is damaged: {one_line(found)}")
         chain = ChainCheck(install_id_of(store))
-        if fault := chain.fault_in(lambda after: segments.select_lines(store, after, None, PAGE)):
+        if fault := chain.fault_in(lambda after: segments.select_lines(store, after, None, PAGE_SIZE)):
             raise StoreDoubt(f"the journal is damaged: {fault}")
         return chain.head
 
@@ -71,7 +71,7 @@ def verified_head(directory: Path) -> int:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Contents:
+class StoreContents:
     """A snapshot of a store without its journal, taken when the journal ended at entry `head`. `epoch` is the highest epoch."""
 
     install_id: str
@@ -81,13 +81,13 @@ class Contents:
     documents: Mapping[str, str]
 
 
-def contents_of(connection: sqlite3.Connection) -> Contents:
-    with one_moment(connection):
+def contents_of(connection: sqlite3.Connection) -> StoreContents:
+    with read_snapshot(connection):
         last = connection.execute(
             "SELECT sequence, hash, epoch FROM journal ORDER BY sequence DESC LIMIT 1"
         ).fetchone()
         head, digest, epoch = last or (0, "", 0)
-        return Contents(
+        return StoreContents(
             install_id=install_id_of(connection),
             head=head,
             hash=digest,
@@ -106,11 +106,11 @@ def read_from(state: Path, read: Callable[[sqlite3.Connection], T]) -> T:
         ) as connection:
             return read(connection)
     except sqlite3.Error as error:
-        raise translated(error, state / backend.marker) from None
+        raise to_store_error(error, state / backend.marker) from None
 
 
 def write_backup(
-    target: Path, contents: Contents, segment_after: Callable[[int], SealedSegment | None]
+    target: Path, contents: StoreContents, segment_after: Callable[[int], SealedSegment | None]
 ) -> None:
     """Atomically writes a complete store without a leader into `target`. Raises UsageError, StoreError."""
     if not contents.install_id:
@@ -131,13 +131,13 @@ def write_backup(
             draft.rename(target / FILE_NAME)
         sync_directory(target)
     except sqlite3.Error as error:
-        raise translated(error, target / FILE_NAME) from None
+        raise to_store_error(error, target / FILE_NAME) from None
     except OSError as error:
         raise StoreUnavailable(f"{target} cannot be written: {error.strerror}") from None
 
 
 def _write_journal(
-    store: sqlite3.Connection, contents: Contents, segment_after: Callable[[int], SealedSegment | None]
+    store: sqlite3.Connection, contents: StoreContents, segment_after: Callable[[int], SealedSegment | None]
 ) -> None:
     last, digest = 0, genesis(contents.install_id)
     while last < contents.head:
@@ -146,14 +146,18 @@ def _write_journal(
             begin_after(store, segment, genesis(contents.install_id))
             last, digest = segment.last, segment.hash
             continue
-        lines = [one for one in unpacked(segment) if last < one.sequence <= contents.head] if segment else []
+        lines = (
+            [one for one in unpack_segment(segment) if last < one.sequence <= contents.head]
+            if segment
+            else []
+        )
         if segment is None or not lines:
             raise StoreDoubt(f"the controller no longer has journal entry {last + 1}")
         if fault := verify(lines, first_previous=digest, first_sequence=last + 1):
             raise StoreDoubt(f"the controller's journal is damaged: {fault.sentence}")
         is_old = segment.last <= contents.head - segments.RECENT_ENTRIES
         if is_old and segment.first == segments.sealed_end(store)[0] + 1:
-            keep_segment(store, segment, {one.run for one in unpacked(segment)} - {""})
+            save_segment(store, segment, {one.run for one in unpack_segment(segment)} - {""})
         else:
             insert_lines(store, lines)
         last, digest = lines[-1].sequence, lines[-1].hash

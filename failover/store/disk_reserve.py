@@ -41,11 +41,11 @@ class DiskReserve:
             if self._path.exists() and self._path.stat().st_size == self.size:
                 self.warning = ""
                 return
-        free = self._free()
+        free = self._free_bytes()
         if free >= 2 * self.size and self._make():
             self.warning = ""
         else:
-            self.warning = self._sentence(free)
+            self.warning = self._disk_full_warning(free)
 
     def write(self, connection: sqlite3.Connection, function: Callable[[], T]) -> T:
         """Runs a transaction. If the disk is full, retries it with the space of the reserve and the write-ahead log."""
@@ -54,20 +54,20 @@ class DiskReserve:
         except sqlite3.Error as error:
             if not is_full(error):
                 raise
-        let_go = self.let_go()
-        reuse_log(connection)
+        let_go = self.release_space()
+        checkpoint_wal(connection)
         result = function()
         if let_go:
-            claim(connection, self.size)
+            preallocate(connection, self.size)
         return result
 
-    def let_go(self) -> bool:
+    def release_space(self) -> bool:
         """Delete the file, because the disk is full. Returns False if there is none."""
         try:
             self._path.unlink()
         except OSError:
             return False
-        self.warning = self._sentence(0)
+        self.warning = self._disk_full_warning(0)
         return True
 
     def _make(self) -> bool:
@@ -83,14 +83,14 @@ class DiskReserve:
             return False
         return True
 
-    def _free(self) -> int:
+    def _free_bytes(self) -> int:
         try:
             disk = os.statvfs(self._path.parent)
         except OSError:
             return 0
         return disk.f_bavail * disk.f_frsize
 
-    def _sentence(self, free: int) -> str:
+    def _disk_full_warning(self, free: int) -> str:
         return (
             f"the disk of {self._path.parent} is full ({free >> 20} MiB free) and the journal uses its "
             f"reserved space: free up at least {2 * self.size >> 20} MiB there"
@@ -118,7 +118,7 @@ def is_full(error: sqlite3.Error) -> bool:
     return name.startswith(("SQLITE_FULL", "SQLITE_IOERR_SHM"))
 
 
-def claim(connection: sqlite3.Connection, size: int) -> None:
+def preallocate(connection: sqlite3.Connection, size: int) -> None:
     """Grows the database by three quarters of `size`, by writing and deleting dummy documents. Does nothing without free space.
 
     SQLite reuses deleted pages and never returns them to the disk. Writing in small pieces keeps its log small.
@@ -128,14 +128,14 @@ def claim(connection: sqlite3.Connection, size: int) -> None:
         for key in pieces:
             text = "x" * (size // 8)
             connection.execute("INSERT OR REPLACE INTO documents VALUES (?, 0, ?)", (*key, text))
-            reuse_log(connection)
+            checkpoint_wal(connection)
     for key in pieces:
         with contextlib.suppress(sqlite3.Error):
             connection.execute("DELETE FROM documents WHERE key = ?", key)
-            reuse_log(connection)
+            checkpoint_wal(connection)
 
 
-def reuse_log(connection: sqlite3.Connection) -> None:
+def checkpoint_wal(connection: sqlite3.Connection) -> None:
     """Copy the write-ahead log into the database, so that the next entries are written over it."""
     with contextlib.suppress(sqlite3.Error):
         connection.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()

@@ -13,7 +13,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, TypeVar
 
-from failover.execution.runs.hash_chain import Line, genesis, verify
+from failover.execution.runs.hash_chain import StoredJournalLine, genesis, verify
 from failover.model.errors import StoreDoubt, StoreUnavailable
 from failover.model.store_space import Space
 from failover.store.disk_reserve import DiskReserve, volume_of
@@ -126,7 +126,7 @@ class LocalCopy:
             lambda database: database.executemany("INSERT OR IGNORE INTO meta VALUES (?, ?)", rows)
         )
 
-    async def add_lines(self, lines: Sequence[Line]) -> None:
+    async def add_lines(self, lines: Sequence[StoredJournalLine]) -> None:
         """Appends the lines that the copy lacks. Raises StoreDoubt if they do not continue its hash chain."""
 
         def add(database: sqlite3.Connection) -> None:
@@ -148,7 +148,7 @@ class LocalCopy:
             )
         )
 
-    async def note_state(self, state: dict[str, Any], lease: tuple[Any, ...] | None = None) -> None:
+    async def record_sync_state(self, state: dict[str, Any], lease: tuple[Any, ...] | None = None) -> None:
         """Records the copy's sync state for readers, and optionally a row of the table `leadership`."""
 
         def note(database: sqlite3.Connection) -> None:

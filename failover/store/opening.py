@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TypeVar
 
-from failover.execution.runs.hash_chain import Line, genesis, verify
+from failover.execution.runs.hash_chain import StoredJournalLine, genesis, verify
 from failover.model.errors import StoreDoubt, StoreError, StoreUnavailable
 from failover.store.schema import (
     APPLICATION_ID,
@@ -38,7 +38,7 @@ def open_file(path: Path, *, busy_timeout_ms: int) -> sqlite3.Connection:
         raise StoreDoubt(f"{path} is empty: its content was lost; {_RESTORE}")
     connection = connect(path, busy_timeout_ms)
     try:
-        _check(connection, path)
+        _check_database(connection, path)
     except BaseException:
         connection.close()
         raise
@@ -65,7 +65,7 @@ def create_if_missing(path: Path, statements: Sequence[str] = ()) -> None:
         draft = path.with_name(f".{path.name}.{os.getpid()}.{uuid.uuid4().hex[:8]}")
         os.close(os.open(draft, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600))
         try:
-            _fill(draft, statements)
+            _initialize_database(draft, statements)
             _publish(draft, path)
         finally:
             draft.unlink(missing_ok=True)
@@ -74,7 +74,7 @@ def create_if_missing(path: Path, statements: Sequence[str] = ()) -> None:
         raise StoreUnavailable(f"the state directory {path.parent} is not usable: {error}") from None
 
 
-def _fill(draft: Path, statements: Sequence[str]) -> None:
+def _initialize_database(draft: Path, statements: Sequence[str]) -> None:
     connection = connect(draft, 1000)
     try:
         connection.execute("PRAGMA journal_mode = WAL")
@@ -107,7 +107,7 @@ def sync_directory(directory: Path) -> None:
         os.close(handle)
 
 
-def _check(connection: sqlite3.Connection, path: Path) -> None:
+def _check_database(connection: sqlite3.Connection, path: Path) -> None:
     mark = connection.execute("PRAGMA application_id").fetchone()[0]
     if mark == COPY_ID:
         raise StoreDoubt(
@@ -124,7 +124,7 @@ def _check(connection: sqlite3.Connection, path: Path) -> None:
         raise StoreUnavailable(
             f"{path} cannot have a write-ahead log: use a local disk instead of a network share"
         )
-    _check_ends(connection, path)
+    _check_journal_ends(connection, path)
 
 
 def refuse_newer(connection: sqlite3.Connection, path: Path) -> None:
@@ -141,7 +141,7 @@ def install_id_of(connection: sqlite3.Connection) -> str:
     return str(row[0]) if row else ""
 
 
-def _check_ends(connection: sqlite3.Connection, path: Path) -> None:
+def _check_journal_ends(connection: sqlite3.Connection, path: Path) -> None:
     """Check that the journal starts with this installation's own first entry, and that the hash chain at its end is
     intact.
 
@@ -169,7 +169,7 @@ def _check_ends(connection: sqlite3.Connection, path: Path) -> None:
         raise StoreDoubt(f"{path}: the journal's hash chain is broken: {fault.sentence}; {_RESTORE}")
 
 
-def insert_lines(connection: sqlite3.Connection, lines: Sequence[Line]) -> None:
+def insert_lines(connection: sqlite3.Connection, lines: Sequence[StoredJournalLine]) -> None:
     rows = [
         (one.sequence, one.epoch, one.at, one.run, one.text, one.previous_hash, one.hash) for one in lines
     ]
@@ -203,10 +203,10 @@ async def in_store_thread(thread: Executor, function: Callable[[], T], path: Pat
     try:
         return await future
     except sqlite3.Error as error:
-        raise translated(error, path) from None
+        raise to_store_error(error, path) from None
 
 
-def translated(error: sqlite3.Error, path: Path) -> StoreError:
+def to_store_error(error: sqlite3.Error, path: Path) -> StoreError:
     """Converts a SQLite error into a StoreError that says what is wrong and what to do."""
     name = getattr(error, "sqlite_errorname", "") or ""
     if name.startswith(("SQLITE_BUSY", "SQLITE_LOCKED")):

@@ -8,7 +8,7 @@ from datetime import datetime
 
 from failover.model.errors import StoreDoubt
 from failover.store.schema import SCHEMA_VERSION, migrate
-from failover.store.segments import SealedSegment, segment_after, unpacked
+from failover.store.segments import SealedSegment, segment_after, unpack_segment
 
 SEGMENTS_AT_ONCE = 10
 """Limits each deletion, so that a clock that is wrong for an hour cannot erase the whole journal."""
@@ -27,7 +27,7 @@ def expired_until(connection: sqlite3.Connection, before: datetime, at_most: int
         segment = segment_after(connection, found or after)
         if segment is None or segment.last > at_most:
             break
-        if max(datetime.fromisoformat(one.at) for one in unpacked(segment)) >= before:
+        if max(datetime.fromisoformat(one.at) for one in unpack_segment(segment)) >= before:
             break
         found = segment.last
     return found

@@ -16,7 +16,7 @@ from functools import lru_cache, partial
 from itertools import islice
 from typing import Any
 
-from failover.execution.runs.hash_chain import Line, hash_of, verify
+from failover.execution.runs.hash_chain import StoredJournalLine, hash_of, verify
 from failover.model.errors import StoreDoubt
 from failover.store.schema import SCHEMA_VERSION, migrate, version_of
 
@@ -46,7 +46,7 @@ class SealedSegment:
         return self.first == 1 and not self.data
 
 
-def packed(lines: Sequence[Line]) -> SealedSegment:
+def pack_segment(lines: Sequence[StoredJournalLine]) -> SealedSegment:
     """Compresses lines into a segment. Raises StoreDoubt if they break the hash chain or cannot be read back."""
     first, last = lines[0], lines[-1]
     if fault := verify(lines, first_previous=first.previous_hash, first_sequence=first.sequence):
@@ -54,21 +54,21 @@ def packed(lines: Sequence[Line]) -> SealedSegment:
     text = json.dumps([(one.epoch, one.at, one.run, one.text) for one in lines], separators=(",", ":"))
     data = lzma.compress(text.encode(), preset=PRESET)
     segment = SealedSegment(first.sequence, last.sequence, first.previous_hash, last.hash, data)
-    unpacked(segment)
+    unpack_segment(segment)
     return segment
 
 
 @lru_cache(maxsize=1)  # readers ask for smaller pages than a segment
-def unpacked(segment: SealedSegment) -> tuple[Line, ...]:
+def unpack_segment(segment: SealedSegment) -> tuple[StoredJournalLine, ...]:
     """Decompresses and verifies a segment. Raises StoreDoubt."""
     if segment.is_deleted:
         return ()
-    lines, previous = list[Line](), segment.previous_hash
+    lines, previous = list[StoredJournalLine](), segment.previous_hash
     try:
         for number, (epoch, at, run, text) in enumerate(
             json.loads(lzma.decompress(segment.data)), segment.first
         ):
-            line = Line(
+            line = StoredJournalLine(
                 sequence=number, epoch=epoch, at=at, run=run, text=text, previous_hash=previous, hash=""
             )
             previous = hash_of(line)
@@ -87,7 +87,7 @@ def text_of_segment(segment: SealedSegment) -> str:
     return json.dumps([segment.first, segment.last, segment.previous_hash, segment.hash, data])
 
 
-def segment_in(text: str) -> SealedSegment:
+def parse_segment(text: str) -> SealedSegment:
     """Parses the output of `text_of_segment`. Raises StoreDoubt."""
     try:
         first, last, previous_hash, digest, data = json.loads(text)
@@ -99,17 +99,19 @@ def segment_in(text: str) -> SealedSegment:
 # -- reading -----------------------------------------------------------------------------------------------------------
 
 
-def line_of_row(row: tuple[int, int, str, str, str, str, str]) -> Line:
+def line_of_row(row: tuple[int, int, str, str, str, str, str]) -> StoredJournalLine:
     """A row of the table `journal` as the hash chain uses it."""
     sequence, epoch, at, run, text, previous_hash, digest = row
-    return Line(
+    return StoredJournalLine(
         sequence=sequence, epoch=epoch, at=at, run=run, text=text, previous_hash=previous_hash, hash=digest
     )
 
 
-def select_lines(connection: sqlite3.Connection, after: int, run: str | None, limit: int) -> list[Line]:
+def select_lines(
+    connection: sqlite3.Connection, after: int, run: str | None, limit: int
+) -> list[StoredJournalLine]:
     """The entries of one run or of all, sealed or not. Raises StoreDoubt."""
-    with one_moment(connection):
+    with read_snapshot(connection):
         found = list(islice(_sealed_lines(connection, after, run), limit))
         where, names = ("", ()) if run is None else ("AND run = ? AND run <> ''", (run,))
         sql = f"SELECT * FROM journal WHERE sequence > ? {where} ORDER BY sequence LIMIT ?"  # noqa: S608
@@ -117,7 +119,7 @@ def select_lines(connection: sqlite3.Connection, after: int, run: str | None, li
 
 
 @contextmanager
-def one_moment(connection: sqlite3.Connection) -> Iterator[None]:
+def read_snapshot(connection: sqlite3.Connection) -> Iterator[None]:
     """Reads from one snapshot, so that entries cannot move into a segment between two queries."""
     begins = not connection.in_transaction
     if begins:
@@ -129,9 +131,9 @@ def one_moment(connection: sqlite3.Connection) -> Iterator[None]:
             connection.execute("ROLLBACK")
 
 
-def _sealed_lines(connection: sqlite3.Connection, after: int, run: str | None) -> Iterator[Line]:
+def _sealed_lines(connection: sqlite3.Connection, after: int, run: str | None) -> Iterator[StoredJournalLine]:
     while (segment := segment_after(connection, after, run)) is not None:
-        yield from (one for one in unpacked(segment) if one.sequence > after and run in (None, one.run))
+        yield from (one for one in unpack_segment(segment) if one.sequence > after and run in (None, one.run))
         after = segment.last
 
 
@@ -159,9 +161,9 @@ def sealed_end(connection: sqlite3.Connection) -> tuple[int, str]:
     return (row[0], row[1]) if row else (0, "")
 
 
-def stretch_after(connection: sqlite3.Connection, after: int) -> list[Line]:
+def next_segment_lines(connection: sqlite3.Connection, after: int) -> list[StoredJournalLine]:
     """Returns the entries that follow `after`, up to the size of one segment."""
-    lines, size = list[Line](), 0
+    lines, size = list[StoredJournalLine](), 0
     while page := select_lines(connection, lines[-1].sequence if lines else after, None, ROWS_AT_ONCE):
         for line in page:
             lines.append(line)
@@ -174,9 +176,9 @@ def stretch_after(connection: sqlite3.Connection, after: int) -> list[Line]:
 def next_segment(connection: sqlite3.Connection, after: int) -> SealedSegment | None:
     """Returns the entries that follow `after` as a segment for another machine, sealed here or not. Raises StoreDoubt."""
     if (segment := segment_after(connection, after)) is not None:
-        unpacked(segment)  # a damaged copy leaves the answer to another controller
+        unpack_segment(segment)  # a damaged copy leaves the answer to another controller
         return segment
-    return packed(lines) if (lines := stretch_after(connection, after)) else None
+    return pack_segment(lines) if (lines := next_segment_lines(connection, after)) else None
 
 
 # -- sealing -----------------------------------------------------------------------------------------------------------
@@ -186,19 +188,23 @@ async def seal_oldest(read: RunInDatabase, write: RunInDatabase) -> bool:
     """Seals one segment, if enough entries are old. Compressing it holds up no write. Raises StoreError."""
     if not (lines := await read(_oldest_if_due)):
         return False
-    segment = await asyncio.to_thread(packed, lines)
-    await write(partial(keep_segment, segment=segment, runs={one.run for one in lines} - {""}))
+    segment = await asyncio.to_thread(pack_segment, lines)
+    await write(partial(save_segment, segment=segment, runs={one.run for one in lines} - {""}))
     return True
 
 
-def _oldest_if_due(connection: sqlite3.Connection) -> list[Line]:
-    with one_moment(connection):
+def _oldest_if_due(connection: sqlite3.Connection) -> list[StoredJournalLine]:
+    with read_snapshot(connection):
         sealed = sealed_end(connection)[0]
         head = connection.execute("SELECT max(sequence) FROM journal").fetchone()[0] or 0
-        return stretch_after(connection, sealed) if head - sealed >= RECENT_ENTRIES + SEGMENT_ENTRIES else []
+        return (
+            next_segment_lines(connection, sealed)
+            if head - sealed >= RECENT_ENTRIES + SEGMENT_ENTRIES
+            else []
+        )
 
 
-def keep_segment(connection: sqlite3.Connection, segment: SealedSegment, runs: set[str]) -> None:
+def save_segment(connection: sqlite3.Connection, segment: SealedSegment, runs: set[str]) -> None:
     """Replaces entries with their segment, within one transaction to be crash-safe. The first segment also migrates the file."""
     migrate(connection, SCHEMA_VERSION)
     last, digest = sealed_end(connection)

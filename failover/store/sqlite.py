@@ -23,7 +23,7 @@ from failover.model.journal import Entry, JournalEntry
 from failover.model.ports import Clock, Lease
 from failover.model.store_space import Space
 from failover.store.disk_reserve import RESERVE_BYTES, DiskReserve, volume_of
-from failover.store.journal_lines import chained, entry_of
+from failover.store.journal_lines import chain_entries, entry_of
 from failover.store.opening import (
     connect,
     in_store_thread,
@@ -130,7 +130,7 @@ class SQLiteStore:
         """(version, JSON text) of a document, or None."""
 
         def read() -> tuple[int, str] | None:
-            row = self._for_reading.execute(
+            row = self._read_connection.execute(
                 "SELECT version, value FROM documents WHERE key = ?", (key,)
             ).fetchone()
             return (row[0], row[1]) if row else None
@@ -143,7 +143,7 @@ class SQLiteStore:
         """
 
         def write() -> int:
-            database = self._for_writing
+            database = self._write_connection
             with transaction(database):
                 if epoch is not None:
                     self._require_epoch(database, epoch)
@@ -179,7 +179,7 @@ class SQLiteStore:
         """Appends that wait at the same time share one transaction. Each has its own epoch checked."""
 
         def write() -> list[_Appended]:
-            database, results, new_lines = self._for_writing, list[_Appended](), []
+            database, results, new_lines = self._write_connection, list[_Appended](), []
             with transaction(database):
                 head, require_epoch = self._head(database), cache(partial(self._require_epoch, database))
                 for epoch, at, entries in appends:
@@ -188,7 +188,7 @@ class SQLiteStore:
                     except StaleEpoch as error:
                         results.append(error)
                         continue
-                    written, lines = chained(entries, epoch, at, head)
+                    written, lines = chain_entries(entries, epoch, at, head)
                     head = (written[-1].sequence, written[-1].hash) if written else head
                     results.append(written)
                     new_lines += lines
@@ -202,36 +202,36 @@ class SQLiteStore:
     ) -> tuple[JournalEntry, ...]:
         """Entries after a sequence number, of one run or of all."""
         return await self._read(
-            lambda: tuple(map(entry_of, select_lines(self._for_reading, after, run, limit)))
+            lambda: tuple(map(entry_of, select_lines(self._read_connection, after, run, limit)))
         )
 
     async def head(self) -> tuple[int, str]:
         """(sequence, hash) of the last entry; (0, genesis) for an empty journal. Vantages remember it (I28)."""
-        return await self._read(lambda: self._head(self._for_reading))
+        return await self._read(lambda: self._head(self._read_connection))
 
     async def volume(self) -> Space:
-        return await self._read(lambda: volume_of(self._for_reading, self._path.parent))
+        return await self._read(lambda: volume_of(self._read_connection, self._path.parent))
 
     async def seal(self) -> bool:
         return await seal_oldest(
-            lambda work: self._read(lambda: work(self._for_reading)), self._change_segments
+            lambda work: self._read(lambda: work(self._read_connection)), self._change_segments
         )
 
     async def _change_segments(self, work: Callable[[sqlite3.Connection], object]) -> None:
         def write() -> None:
-            with transaction(self._for_writing):
-                work(self._for_writing)
+            with transaction(self._write_connection):
+                work(self._write_connection)
 
         await self._write(write)
 
     async def expired_until(self, before: datetime, at_most: int) -> int:
-        return await self._read(lambda: expired_until(self._for_reading, before, at_most))
+        return await self._read(lambda: expired_until(self._read_connection, before, at_most))
 
     async def delete_until(self, until: int) -> None:
         await self._change_segments(lambda database: delete_until(database, until))
 
     async def sealed_until(self) -> int:
-        return await self._read(lambda: sealed_end(self._for_reading)[0])
+        return await self._read(lambda: sealed_end(self._read_connection)[0])
 
     # -- leadership ----------------------------------------------------------------------------------------------------
 
@@ -253,7 +253,7 @@ class SQLiteStore:
         now = self._clock.now()
 
         def write() -> SQLiteLease:
-            database = self._for_writing
+            database = self._write_connection
             with transaction(database):
                 row = _leadership(database)
                 highest = database.execute(
@@ -284,7 +284,7 @@ class SQLiteStore:
         now = self._clock.now()
 
         def write() -> SQLiteLease:
-            database = self._for_writing
+            database = self._write_connection
             with transaction(database):
                 row = _leadership(database)
                 if row is None or row["epoch"] != lease.epoch or row["released"]:
@@ -307,8 +307,8 @@ class SQLiteStore:
         """End the lease early, so that a successor need not wait. Does nothing if another holder has taken over."""
 
         def write() -> None:
-            with transaction(self._for_writing):
-                self._for_writing.execute(
+            with transaction(self._write_connection):
+                self._write_connection.execute(
                     "UPDATE leadership SET released = 1 WHERE epoch = ?", (int(lease.epoch),)
                 )
 
@@ -318,7 +318,7 @@ class SQLiteStore:
         """The current lease, expired or not. None before the first leader and after a release."""
 
         def read() -> SQLiteLease | None:
-            row = _leadership(self._for_reading)
+            row = _leadership(self._read_connection)
             if row is None or row["released"]:
                 return None
             return SQLiteLease(
@@ -348,13 +348,13 @@ class SQLiteStore:
     # -- internals -----------------------------------------------------------------------------------------------------
 
     @property
-    def _for_writing(self) -> sqlite3.Connection:
+    def _write_connection(self) -> sqlite3.Connection:
         if self._writer is None:
             raise StoreUnavailable("the store is closed")
         return self._writer
 
     @property
-    def _for_reading(self) -> sqlite3.Connection:
+    def _read_connection(self) -> sqlite3.Connection:
         if self._reader is None:
             raise StoreUnavailable("the store is closed")
         return self._reader

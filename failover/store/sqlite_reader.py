@@ -50,7 +50,7 @@ class SQLiteReader:
     def document(self, key: str) -> Any:
         """A document's JSON data, or None."""
         row = self._query("SELECT value FROM documents WHERE key = ?", (key,))
-        return self._plain(row[0][0], f"document {key}") if row else None
+        return self._parse_json(row[0][0], f"document {key}") if row else None
 
     def leader(self) -> dict[str, Any] | None:
         """Returns the leader's holder, epoch, process, wall-clock expiry, whether it released the lease, and whether it is gone."""
@@ -65,7 +65,7 @@ class SQLiteReader:
             self._query("SELECT value FROM meta WHERE key = ?", (COPY_STATE_KEY,)) if self._is_copy else []
         )
         return {
-            **({"copy": self._plain(copied[0][0], "the local copy's sync state")} if copied else {}),
+            **({"copy": self._parse_json(copied[0][0], "the local copy's sync state")} if copied else {}),
             "epoch": epoch,
             "holder": holder,
             "process": process,
@@ -86,7 +86,7 @@ class SQLiteReader:
         names = ("sequence", "epoch", "at", "run", "text", "previous_hash", "hash")
         return [
             {name: getattr(one, name) for name in names}
-            | {"entry": self._plain(one.text, f"journal entry {one.sequence}")}
+            | {"entry": self._parse_json(one.text, f"journal entry {one.sequence}")}
             for one in lines
         ]
 
@@ -108,7 +108,7 @@ class SQLiteReader:
         """Close the connection."""
         self._connection.close()
 
-    def _plain(self, text: object, what: str) -> Any:
+    def _parse_json(self, text: object, what: str) -> Any:
         """The JSON data that a column holds; a damaged page may hold anything there."""
         try:
             return json.loads(str(text))
@@ -134,7 +134,9 @@ def _connect(path: Path) -> sqlite3.Connection:
     last: sqlite3.DatabaseError | None = None
     for option in options:
         try:
-            connection = sqlite3.connect(f"file:{_quoted(path)}?{option}", uri=True, timeout=TIMEOUT_S)
+            connection = sqlite3.connect(
+                f"file:{_escape_for_uri(path)}?{option}", uri=True, timeout=TIMEOUT_S
+            )
             connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
             return connection
         except sqlite3.DatabaseError as error:
@@ -142,6 +144,6 @@ def _connect(path: Path) -> sqlite3.Connection:
     raise NoStore(f"{path} cannot be read: {last}")
 
 
-def _quoted(path: Path) -> str:
+def _escape_for_uri(path: Path) -> str:
     """A path inside an SQLite URI."""
     return str(path).replace("%", "%25").replace("?", "%3f").replace("#", "%23")

@@ -22,7 +22,7 @@ SCHEMA = 1
 
 
 @contextmanager
-def of_this_version() -> Iterator[None]:
+def explain_status_errors() -> Iterator[None]:
     """Turns the errors of an incomplete status, which another version may have written, into a sentence. Raises NoStore."""
     try:
         yield
@@ -40,19 +40,19 @@ def status_in(reader: "StoreReader", now: float) -> Status:
         raise NoStore(f"{sentence}; `failover history` and `failover report last` read the journal") from None
     if document is None:
         raise NoStore("no controller has written a status yet; it may be warming up or standing by")
-    with of_this_version():
+    with explain_status_errors():
         if document["schema"] != SCHEMA:
             raise ValueError(f"found schema {document['schema']}, expected schema {SCHEMA}")
         age_s = max(0.0, now - seconds_of(document["at"]))
         document["age_s"] = round(age_s, 1)
-        document["controller"] = _controller_word(document["leader"], leader, age_s, now)
+        document["controller"] = _controller_state(document["leader"], leader, age_s, now)
         document["leader"] = {**document["leader"], **(leader or {})}
         found = cast(Status, document)
         found["conditions"] = [one.row() for one in conditions_of(found, now)]
     return found
 
 
-def _controller_word(writer: dict[str, Any], leader: dict[str, Any] | None, age_s: float, now: float) -> str:
+def _controller_state(writer: dict[str, Any], leader: dict[str, Any] | None, age_s: float, now: float) -> str:
     """`acting` where the status is current; else what is wrong with the controller."""
     if leader is not None and leader.get("copy", {}).get("trouble"):
         return "no word from any leader without etcd"

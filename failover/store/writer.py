@@ -17,14 +17,14 @@ async def _open_sqlite(directory: Path, clock: "Clock") -> "Store":
 
 async def _open_etcd(directory: Path, clock: "Clock") -> "Store":
     from failover.model.errors import StoreUnavailable
-    from failover.store.address import noted_address
+    from failover.store.address import saved_address
+    from failover.store.conversion import finish_detach
     from failover.store.etcd.store import EtcdStore
-    from failover.store.moving import finish_detach
 
     finish_detach(directory)
     if backend_of(directory) is SQLITE:
         return await _open_sqlite(directory, clock)
-    if (address := noted_address(directory)) is None:
+    if (address := saved_address(directory)) is None:
         raise StoreUnavailable(
             f"{directory} has a local copy of a store on etcd, but the etcd address "
             "is unknown: start `failover run` with --store"

@@ -3,6 +3,6 @@
 The `controller` package decides which events exist and which of them page.
 """
 
-from failover.telemetry.sinks import Fan, LogSink, MetricsSink
+from failover.telemetry.sinks import FanOutSink, LogSink, MetricsSink
 
-__all__ = ["Fan", "LogSink", "MetricsSink"]
+__all__ = ["FanOutSink", "LogSink", "MetricsSink"]

@@ -16,7 +16,7 @@ SURVIVES_PREFIX = "survives:"
 """Fields of this event with one domain each. They become metrics, and are too many for a log line."""
 QUOTA, LEFT_PREFIX = "zone.quota", "left:"
 """The event about the quotas of a DNS provider, and its fields with what is left of each."""
-BLIND, SEES_AGAIN, LED_NO_MORE = "blind", "blind.over", "leader.lost"
+BLIND, BLIND_ENDED, LEADER_LOST = "blind", "blind.over", "leader.lost"
 """Events for the start and end of a monitoring gap, and for lost leadership, after which the new leader reports the gaps."""
 UNKNOWN = "unknown"
 SECRET_WORDS = ("token", "secret", "password", "key", "authorization")
@@ -28,7 +28,7 @@ class Sink(Protocol):
     def emit(self, event: TelemetryEvent) -> None: ...
 
 
-class Fan:
+class FanOutSink:
     """Passes events on to several sinks."""
 
     def __init__(self, sinks: Sequence[Sink]) -> None:
@@ -75,7 +75,7 @@ class LogSink:
             )
 
 
-class LateGauge:
+class LazyGauge:
     """A gauge that appears with its first value: a 0 that was never measured would be misread."""
 
     def __init__(self, name: str, about: str, registry: CollectorRegistry) -> None:
@@ -117,22 +117,22 @@ class MetricsSink:
             ["domain"],
             registry=self.registry,
         )
-        self._broken = LateGauge(
+        self._broken = LazyGauge(
             "failover_promises_broken",
             "Number of survives objectives that would be missed after the loss of some domain",
             self.registry,
         )
-        self._unshown = LateGauge(
+        self._unshown = LazyGauge(
             "failover_promises_unshown",
             "Number of survives objectives for which it is unknown whether they would be met after the loss of some domain",
             self.registry,
         )
-        self._headroom = LateGauge(
+        self._headroom = LazyGauge(
             "failover_survivability_headroom_percent",
             "Lowest headroom of the scarcest resource after the loss of any one domain, in percent",
             self.registry,
         )
-        self._asked = LateGauge(
+        self._asked = LazyGauge(
             "failover_survivability_timestamp_seconds",
             "Unix time of the last survivability check",
             self.registry,
@@ -150,7 +150,7 @@ class MetricsSink:
             registry=self.registry,
         )
         self._counted: dict[str, frozenset[str]] = {}
-        self._last = LateGauge(
+        self._last = LazyGauge(
             "failover_last_event_timestamp_seconds", "Unix time of the last event", self.registry
         )
 
@@ -164,18 +164,18 @@ class MetricsSink:
             self._pages.labels(event.counts_as or event.name).inc()
         self._last.set(event.at.timestamp())
         if event.name == SURVIVABILITY:
-            self._survivability(event)
+            self._update_survivability(event)
         elif event.name == QUOTA:
-            self._quota(event)
+            self._update_quotas(event)
         elif event.name == BLIND:
             self._blind.labels(**dict(event.fields)).set(1)
-        elif event.name == SEES_AGAIN:
+        elif event.name == BLIND_ENDED:
             told = dict(event.fields)
             self._blind.remove(told["code"], told["subject"])
-        elif event.name == LED_NO_MORE:
+        elif event.name == LEADER_LOST:
             self._blind.clear()
 
-    def _quota(self, event: TelemetryEvent) -> None:
+    def _update_quotas(self, event: TelemetryEvent) -> None:
         """One gauge for each quota of a zone. A quota that the event no longer has is removed."""
         told = dict(event.fields)
         zone = told["zone"]
@@ -188,7 +188,7 @@ class MetricsSink:
             self._left.labels(zone, what).set(float(value))
         self._counted[zone] = frozenset(left)
 
-    def _survivability(self, event: TelemetryEvent) -> None:
+    def _update_survivability(self, event: TelemetryEvent) -> None:
         """One gauge for each domain: would the fleet survive its loss now? Domains that are gone from the fleet are
         removed.
         """

@@ -4,7 +4,7 @@ from prometheus_client import CollectorRegistry, Gauge
 
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 
-OF_DRILLS = {
+DRILL_GAUGES = {
     "drill_success": (
         "drill_last_success_timestamp_seconds",
         "Unix time when the drill last passed; 0 if not within a year",
@@ -96,7 +96,7 @@ class StateGauges:
                 "database",
                 "member",
             ),
-            **{key: gauge(*words) for key, words in OF_DRILLS.items()},
+            **{key: gauge(*words) for key, words in DRILL_GAUGES.items()},
         }
         self._severities: dict[tuple[str, str], str] = {}
         self._figures: dict[str, str] = {}

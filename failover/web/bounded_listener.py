@@ -24,15 +24,15 @@ from aiohttp.http_exceptions import HttpProcessingError
 
 from failover.supervision import cancel_and_wait, start_task
 
-STRANGERS_MAX = 256
-NEIGHBOUR_MAX = 64
+UNAUTHENTICATED_MAX = 256
+PER_ADDRESS_MAX = 64
 """The most unauthenticated connections per address. Both limits also cap new connections per second, as TLS handshakes cost CPU."""
 FILES_SHARE = 8
 """Unauthenticated connections get at most the file descriptor limit divided by this number."""
 HANDSHAKE_S = 5.0
-STRANGER_S = 10.0
+AUTH_TIMEOUT_S = 10.0
 """The time that a new connection has to present a valid token."""
-GUEST_MAX = 8
+PER_TOKEN_MAX = 8
 """The most connections per token. A vantage uses two."""
 IDLE_S = 75.0
 """A vantage closes its own idle connections after 15 s."""
@@ -41,9 +41,9 @@ LINGERING_S = 2.0
 SHUTDOWN_S = 2.0
 BACKLOG = 1024
 SWEEP_S = 1.0
-CROWD_MIN, CROWD_S = 100, 60.0
+FLOOD_MIN, FLOOD_WINDOW_S = 100, 60.0
 """Rejecting this many unauthenticated connections in a minute is reported."""
-NEIGHBOURS_COUNTED = 1000
+ADDRESSES_COUNTED = 1000
 
 Protocol = Any
 """aiohttp's protocol of one connection. Its `transport` is None before the handshake is done and after the end."""
@@ -71,13 +71,15 @@ class BoundedListener:
             keepalive_timeout=IDLE_S,
             lingering_time=LINGERING_S,
             shutdown_timeout=SHUTDOWN_S,
-            logger=_log_of_defects(),
+            logger=_server_error_logger(),
         )
         self._tls = tls
         files = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
         limited = files != resource.RLIM_INFINITY
-        self._strangers_max = min(STRANGERS_MAX, files // FILES_SHARE) if limited else STRANGERS_MAX
-        self._neighbour_max = min(NEIGHBOUR_MAX, self._strangers_max)
+        self._strangers_max = (
+            min(UNAUTHENTICATED_MAX, files // FILES_SHARE) if limited else UNAUTHENTICATED_MAX
+        )
+        self._neighbour_max = min(PER_ADDRESS_MAX, self._strangers_max)
         self._connections: dict[Protocol, _Connection] = {}
         self._lately: Counter[str] = Counter()
         """New connections since the last sweep, by neighbour."""
@@ -93,10 +95,10 @@ class BoundedListener:
         return int(self._sockets[0].getsockname()[1])
 
     @property
-    def crowded_by(self) -> str:
+    def flooded_by(self) -> str:
         """The address with the most rejected unauthenticated connections, if many were rejected recently; otherwise ""."""
         since, neighbour = self._crowd
-        return neighbour if asyncio.get_running_loop().time() - since < CROWD_S else ""
+        return neighbour if asyncio.get_running_loop().time() - since < FLOOD_WINDOW_S else ""
 
     async def start(self, host: str, port: int) -> None:
         """Bind and listen. Raises OSError."""
@@ -117,7 +119,7 @@ class BoundedListener:
                 self._drop(protocol)
         await self._runner.cleanup()
 
-    def welcome(self, protocol: Protocol, guest: str, places: int = GUEST_MAX) -> None:
+    def mark_authenticated(self, protocol: Protocol, guest: str, places: int = PER_TOKEN_MAX) -> None:
         """Note that a connection has shown a valid token, and may stay."""
         connection = self._connections.get(protocol)
         if connection is None:
@@ -139,40 +141,40 @@ class BoundedListener:
             except ConnectionError:
                 continue
             except OSError:  # no file or memory is left: what strangers hold is needed for probes
-                for protocol in self._strangers():
+                for protocol in self._unauthenticated():
                     self._drop(protocol)
                 await asyncio.sleep(SWEEP_S)
                 continue
-            self._admit(made, _neighbour(address[0]))
+            self._admit(made, _address_key(address[0]))
             await asyncio.sleep(0)  # one at a time: `sock_accept` does not wait while others queue
 
     def _admit(self, made: socket.socket, neighbour: str) -> None:
         if self._lately[neighbour] >= self._neighbour_max or self._lately.total() >= self._strangers_max:
-            self._note_turned_away(neighbour)
+            self._count_rejection(neighbour)
             made.close()
             return
         self._lately[neighbour] += 1
-        self._make_room(neighbour)
+        self._evict_if_full(neighbour)
         assert self._runner.server is not None
         protocol = self._runner.server()
-        greeting = asyncio.create_task(self._greet(made, protocol))
+        greeting = asyncio.create_task(self._handshake(made, protocol))
         greeting.add_done_callback(lambda _: None if _is_open(protocol) else made.close())
         now = asyncio.get_running_loop().time()
         self._connections[protocol] = _Connection(neighbour, now, greeting)
 
-    def _make_room(self, neighbour: str) -> None:
+    def _evict_if_full(self, neighbour: str) -> None:
         """At a limit, closes the oldest unauthenticated connection from this address, or else from the address that has the most."""
-        strangers = self._strangers()
+        strangers = self._unauthenticated()
         counts = Counter(self._connections[item].neighbour for item in strangers)
         if counts[neighbour] < self._neighbour_max:
             if len(strangers) < self._strangers_max:
                 return
             neighbour = counts.most_common(1)[0][0]
         oldest = next(item for item in strangers if self._connections[item].neighbour == neighbour)
-        self._note_turned_away(neighbour)
+        self._count_rejection(neighbour)
         self._drop(oldest)
 
-    async def _greet(self, made: socket.socket, protocol: Protocol) -> None:
+    async def _handshake(self, made: socket.socket, protocol: Protocol) -> None:
         """The TLS handshake. Afterwards aiohttp reads requests."""
         loop = asyncio.get_running_loop()
         try:
@@ -191,7 +193,7 @@ class BoundedListener:
         """Connections that have not ended, in the order in which they came."""
         return [item for item, one in self._connections.items() if not one.greeting.done() or _is_open(item)]
 
-    def _strangers(self) -> list[Protocol]:
+    def _unauthenticated(self) -> list[Protocol]:
         return [item for item in self._open() if not self._connections[item].guest]
 
     def _drop(self, protocol: Protocol) -> None:
@@ -203,8 +205,8 @@ class BoundedListener:
             with suppress(AttributeError):
                 protocol.transport.abort()
 
-    def _note_turned_away(self, neighbour: str) -> None:
-        if neighbour in self._turned_away or len(self._turned_away) < NEIGHBOURS_COUNTED:
+    def _count_rejection(self, neighbour: str) -> None:
+        if neighbour in self._turned_away or len(self._turned_away) < ADDRESSES_COUNTED:
             self._turned_away[neighbour] += 1
 
     async def _sweep(self) -> None:
@@ -213,14 +215,14 @@ class BoundedListener:
         while True:
             await asyncio.sleep(SWEEP_S)
             now = loop.time()
-            for protocol in self._strangers():
-                if now - self._connections[protocol].last_mono > STRANGER_S:
+            for protocol in self._unauthenticated():
+                if now - self._connections[protocol].last_mono > AUTH_TIMEOUT_S:
                     self._drop(protocol)
             self._connections = {item: self._connections[item] for item in self._open()}
             self._lately.clear()
-            if self._turned_away.total() >= CROWD_MIN:
+            if self._turned_away.total() >= FLOOD_MIN:
                 self._crowd = (now, self._turned_away.most_common(1)[0][0])
-            if now - self._counted_since >= CROWD_S:
+            if now - self._counted_since >= FLOOD_WINDOW_S:
                 self._turned_away.clear()
                 self._counted_since = now
 
@@ -228,14 +230,14 @@ class BoundedListener:
 LISTENER = web.AppKey("listener", BoundedListener)
 
 
-def welcome(request: web.Request, guest: str, places: int = GUEST_MAX) -> None:
+def mark_authenticated(request: web.Request, guest: str, places: int = PER_TOKEN_MAX) -> None:
     """Marks a request's connection as authenticated by `guest`, who may keep up to `places` connections."""
     listener = request.app.get(LISTENER)
     if listener is not None:
-        listener.welcome(request.protocol, guest, places)
+        listener.mark_authenticated(request.protocol, guest, places)
 
 
-def _log_of_defects() -> logging.Logger:
+def _server_error_logger() -> logging.Logger:
     """aiohttp's log without the errors of clients that speak no HTTP: each would be a stack trace."""
     log = logging.getLogger("failover.web")
     log.addFilter(_is_defect)
@@ -250,7 +252,7 @@ def _is_open(protocol: Protocol) -> bool:
     return protocol.transport is not None and not protocol.transport.is_closing()
 
 
-def _neighbour(address: str) -> str:
+def _address_key(address: str) -> str:
     """Returns the key for per-address limits: the IPv4 address, or the IPv6 /64 that a single machine gets."""
     ip = ipaddress.ip_address(address.partition("%")[0])
     if ip.version == 6 and ip.ipv4_mapped is None:

@@ -6,7 +6,7 @@ Verdicts need no common time. But TLS does: to a clock that is a year ahead, eve
 from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime, parsedate_to_datetime
 
-TOLERATED = timedelta(minutes=5)
+SKEW_MAX = timedelta(minutes=5)
 NONE = timedelta(0)
 
 
@@ -15,7 +15,7 @@ def date_header(now: datetime) -> str:
     return format_datetime(now.astimezone(UTC), usegmt=True)
 
 
-def ahead_of_us(header: str, now: datetime) -> timedelta:
+def clock_offset(header: str, now: datetime) -> timedelta:
     """Returns how far the sender's clock is ahead, or zero without a valid `Date` header."""
     try:
         return parsedate_to_datetime(header).astimezone(UTC) - now
@@ -23,12 +23,12 @@ def ahead_of_us(header: str, now: datetime) -> timedelta:
         return NONE
 
 
-def is_off(ahead: timedelta) -> bool:
+def is_skewed(ahead: timedelta) -> bool:
     """Whether two clocks differ by more than a slow network explains."""
-    return abs(ahead) > TOLERATED
+    return abs(ahead) > SKEW_MAX
 
 
-def difference(ahead: timedelta) -> str:
+def format_offset(ahead: timedelta) -> str:
     """Formats a clock offset, such as `365 days ahead of` or `2.0 h behind`."""
     size = abs(ahead)
     days, hours = size / timedelta(days=1), size / timedelta(hours=1)
@@ -36,6 +36,6 @@ def difference(ahead: timedelta) -> str:
     return f"{length} {'ahead of' if ahead > NONE else 'behind'}"
 
 
-def is_about_time(error: str) -> bool:
+def may_be_clock_error(error: str) -> bool:
     """Whether a TLS error may come from a wrong clock."""
     return "certificate has expired" in error or "certificate is not yet valid" in error

@@ -37,7 +37,7 @@ class CredentialFiles(VantageCredentials):
         self._token_file, self._ca_file, self._tell = token_file, ca_file, tell
         self._files = [file for file in (token_file, ca_file) if file is not None]
         self._seen, self._checked = fingerprint(self._files), time.monotonic()
-        super().__init__(read_token(token_file), trust(ca_file))
+        super().__init__(read_token(token_file), load_tls_context(ca_file))
 
     def refresh(self) -> None:
         now = time.monotonic()
@@ -49,7 +49,7 @@ class CredentialFiles(VantageCredentials):
             return
         self._seen = seen
         try:
-            token, tls = read_token(self._token_file), trust(self._ca_file)
+            token, tls = read_token(self._token_file), load_tls_context(self._ca_file)
         except LocalFault as error:
             self._tell(f"the old token stays in use: {error}")
             return
@@ -72,7 +72,7 @@ def read_token(file: Path) -> str:
     return token
 
 
-def trust(ca_file: Path | None) -> ssl.SSLContext:
+def load_tls_context(ca_file: Path | None) -> ssl.SSLContext:
     """A context that verifies the controller's certificate. Raises LocalFault."""
     try:
         return ssl.create_default_context(cafile=str(ca_file) if ca_file else None)

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
-STILL_S = 30.0
+STALL_MAX_S = 30.0
 """The health checks fail once the event loop has stalled for this long, which exceeds any normal stall in the largest fleet."""
 REQUEST_S = 1.0
 
@@ -24,7 +24,7 @@ class Health:
         still_s = time.monotonic() - self.turned_at
         if path not in ("/livez", "/readyz"):
             return 404, "not found: use /livez or /readyz"
-        if still_s > STILL_S:
+        if still_s > STALL_MAX_S:
             return 503, f"the event loop has been blocked for {still_s:.0f} s"
         return (200, "ok") if self.ready or path == "/livez" else (503, "starting")
 

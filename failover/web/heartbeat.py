@@ -11,7 +11,7 @@ from collections.abc import Callable
 import aiohttp
 
 from failover.model.codec import canonical_json
-from failover.model.connections import why_it_broke
+from failover.model.connections import why_connection_failed
 from failover.model.ids import ClusterName
 from failover.model.ports import Clock
 from failover.model.text import one_line
@@ -56,7 +56,7 @@ class HeartbeatSender:
         sequence = 0
         while True:
             sequence += 1
-            self._note(url, await self._send(session, url, sequence))
+            self._log_if_changed(url, await self._send(session, url, sequence))
             await self._clock.sleep(self._every_s)
 
     async def _send(self, session: aiohttp.ClientSession, url: str, sequence: int) -> str:
@@ -70,9 +70,9 @@ class HeartbeatSender:
                     return ""
                 return f"{url} answers the heartbeat with HTTP {response.status}: {(await response.text())[:200]}"
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            return f"cannot reach {url}: {why_it_broke(error)}"
+            return f"cannot reach {url}: {why_connection_failed(error)}"
 
-    def _note(self, url: str, sentence: str) -> None:
+    def _log_if_changed(self, url: str, sentence: str) -> None:
         sentence = one_line(sentence)
         if sentence != self._problems.get(url, ""):
             self._problems[url] = sentence

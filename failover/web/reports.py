@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 from failover.model.codec import DecodeError, from_newer
 from failover.model.observation import Observation, VantageReport
 from failover.model.text import one_line
-from failover.probes.classify import in_plain_words
+from failover.probes.classify import readable_detail
 from failover.web.protocol import DETAIL_MAX, OBSERVATIONS_PER_REPORT_MAX, Heartbeat
 
 T = TypeVar("T")
@@ -29,7 +29,7 @@ SHARE = 0.2
 def report_from(data: Any) -> VantageReport:
     """The report in a request's body, with its texts on one line. Raises DecodeError."""
     report: VantageReport = from_newer(VantageReport, data)
-    _check_number(report.boot_id, report.sequence)
+    _check_boot_and_sequence(report.boot_id, report.sequence)
     if not 0 <= report.journal_head <= NUMBER_MAX:
         raise DecodeError("journal_head is out of range")
     if (
@@ -42,31 +42,31 @@ def report_from(data: Any) -> VantageReport:
         generation=one_line(report.generation, DETAIL_MAX),
         suspect=one_line(report.suspect, DETAIL_MAX),
         journal_mark=one_line(report.journal_mark, DETAIL_MAX),
-        observations=tuple(_observation(item) for item in report.observations),
-        by_name=tuple(_observation(item) for item in report.by_name),
-        kept=tuple(_observation(item) for item in report.kept),
-        checks=tuple(_observation(item) for item in report.checks),
+        observations=tuple(_validate_observation(item) for item in report.observations),
+        by_name=tuple(_validate_observation(item) for item in report.by_name),
+        kept=tuple(_validate_observation(item) for item in report.kept),
+        checks=tuple(_validate_observation(item) for item in report.checks),
     )
 
 
 def heartbeat_from(data: Any) -> Heartbeat:
     """The heartbeat in a request's body. Raises DecodeError."""
     beat: Heartbeat = from_newer(Heartbeat, data)
-    _check_number(beat.boot_id, beat.sequence)
+    _check_boot_and_sequence(beat.boot_id, beat.sequence)
     return beat
 
 
-def _observation(item: Observation) -> Observation:
-    _check_number(item.boot_id, item.sequence)
+def _validate_observation(item: Observation) -> Observation:
+    _check_boot_and_sequence(item.boot_id, item.sequence)
     if not (math.isfinite(item.latency_ms) and math.isfinite(item.started_age_s)):
         raise DecodeError("latency_ms or started_age_s is not a finite number")
     if item.kept and not all(0 <= one <= NUMBER_MAX for one in (item.kept.succeeded, item.kept.failed)):
         raise DecodeError("a request count of a keep-alive connection (`kept`) is out of range")
-    detail = in_plain_words(item.outcome, one_line(item.detail, DETAIL_MAX))
+    detail = readable_detail(item.outcome, one_line(item.detail, DETAIL_MAX))
     return item if detail is item.detail else replace(item, detail=detail)
 
 
-def _check_number(boot_id: str, sequence: int) -> None:
+def _check_boot_and_sequence(boot_id: str, sequence: int) -> None:
     """Validates `boot_id` and `sequence`, which the journal and status quote as evidence."""
     if not _ID.fullmatch(boot_id):
         raise DecodeError("boot_id must be 1 to 64 printable ASCII characters without spaces")
@@ -75,7 +75,7 @@ def _check_number(boot_id: str, sequence: int) -> None:
 
 
 @dataclass(slots=True)
-class _Place:
+class _TokenBudget:
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
     free_at: float = 0.0
 
@@ -84,11 +84,11 @@ class FairShare:
     """Runs the work of requests, so that each token gets at most its share of the event loop's time."""
 
     def __init__(self) -> None:
-        self._places: dict[str, _Place] = {}
+        self._places: dict[str, _TokenBudget] = {}
 
     async def run(self, guest: str, work: Callable[[], T]) -> T:
         """Carry out the work of one request, after a pause if this token has used up its share."""
-        place = self._places.setdefault(guest, _Place())
+        place = self._places.setdefault(guest, _TokenBudget())
         async with place.turn:
             await asyncio.sleep(max(0.0, place.free_at - time.monotonic()))
             began = time.thread_time()

@@ -13,12 +13,12 @@ from aiohttp import web
 from failover.controller.clock import SystemClock
 from failover.model.errors import FailoverError, StoreError
 from failover.store.address import EtcdAddress
+from failover.store.conversion import detached_from
 from failover.store.errors import NoStore
-from failover.store.moving import detached_from
 from failover.store.opening import sync_directory
 from failover.store.reader import has_store, open_reader
 from failover.store.schema import FILE_NAME
-from failover.web.bounded_listener import BoundedListener, welcome
+from failover.web.bounded_listener import BoundedListener, mark_authenticated
 from failover.web.protocol import SEED_PATH
 from failover.web.served_certificate import ServedCertificate
 from failover.web.tokens import bearer_in
@@ -41,7 +41,7 @@ class Seeding:
         self, host: str, port: int, certificate: ServedCertificate, ready: Callable[[], None]
     ) -> None:
         """Listens until a store arrives, or returns immediately if one exists. Raises OSError."""
-        if self._has_followed():
+        if self._is_initialized():
             return
         self._state.mkdir(mode=0o700, parents=True, exist_ok=True)
         app = web.Application()
@@ -50,14 +50,14 @@ class Seeding:
         try:
             await listener.start(host, port)
             ready()
-            while why := await self._lacking():
+            while why := await self._wait_reason():
                 if why != told:
                     self._log(told := why)
                 await asyncio.sleep(EVERY_S)
         finally:
             await listener.close()
 
-    def _has_followed(self) -> bool:
+    def _is_initialized(self) -> bool:
         if (self._state / FILE_NAME).exists():
             return self._store is None or bool(detached_from(self._state))
         if not has_store(self._state):
@@ -66,7 +66,7 @@ class Seeding:
             return bool(reader.install_id())
         return True  # the start names the trouble
 
-    async def _lacking(self) -> str:
+    async def _wait_reason(self) -> str:
         """Why the controller cannot start yet; "" once it can."""
         waiting, own = (
             "there is no store yet: waiting for `failover install` to send the initial store",
@@ -95,17 +95,17 @@ class Seeding:
                 },
                 status=503,
             )
-        welcome(request, "seed")
+        mark_authenticated(request, "seed")
         if request.method != "PUT":
             return web.json_response({"waiting": not (self._state / FILE_NAME).exists()})
         try:
             async with self._taking:
-                await self._take(request)
+                await self._receive_store(request)
         except (FailoverError, NoStore, OSError) as error:
             return web.json_response({"error": str(error)}, status=409)
         return web.json_response({"waiting": False})
 
-    async def _take(self, request: web.Request) -> None:
+    async def _receive_store(self, request: web.Request) -> None:
         if (self._state / FILE_NAME).exists():
             raise StoreError("this controller has a store already")
         with tempfile.TemporaryDirectory(dir=self._state, prefix=".seed-") as name:

@@ -8,16 +8,16 @@ from pathlib import Path
 
 from failover.fingerprints import fingerprint
 from failover.model.errors import LocalFault
-from failover.model.expiry import ExpiryStage, ending
+from failover.model.expiry import ExpiryStage, expiry_stage
 from failover.secret_files import read_private_file
 
 CHECK_EVERY_S = 1.0
-PATIENCE_S = 10.0
+MISMATCH_GRACE_S = 10.0
 """Certificate and key are written one after the other; for a moment they do not match."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Pair:
+class _LoadedCertificate:
     context: ssl.SSLContext
     begins: datetime
     ends: datetime
@@ -48,17 +48,20 @@ class ServedCertificate:
         self.context()
         served = self._served
         ends = f"{served.ends:%Y-%m-%d %H:%M} UTC"
-        if self._refusal and time.monotonic() - self._refused_since >= PATIENCE_S:
+        if self._refusal and time.monotonic() - self._refused_since >= MISMATCH_GRACE_S:
             return (
                 f"the renewed certificate is not served, and the old one expires on {ends}: {self._refusal}"
             )
         if served.ends <= now:
             return f"the certificate {self._files[0]} expired on {ends}, so vantages cannot connect"
-        return _ending(self._files[0], served.begins, served.ends, now)
+        return _expiry_warning(self._files[0], served.begins, served.ends, now)
 
     def pages(self, now: datetime) -> bool:
         """Whether the served certificate expires soon enough to page."""
-        return ending(self._served.ends - now, self._served.ends - self._served.begins) is ExpiryStage.PAGES
+        return (
+            expiry_stage(self._served.ends - now, self._served.ends - self._served.begins)
+            is ExpiryStage.PAGES
+        )
 
     def _follow(self, now: float) -> None:
         seen = fingerprint(self._files)
@@ -75,21 +78,21 @@ class ServedCertificate:
 
 
 def warning_of(file: Path, now: datetime, *, bundle: bool = False) -> str:
-    """Returns the warning about a certificate file that we do not serve; "" if there is none. `bundle`: see `_life_of`."""
-    life = _life_of(file, bundle=bundle)
+    """Returns the warning about a certificate file that we do not serve; "" if there is none. `bundle`: see `_validity_period`."""
+    life = _validity_period(file, bundle=bundle)
     return (
-        _ending(file, *life, now)
+        _expiry_warning(file, *life, now)
         if life
         else f"{file} holds no certificate that can be read, so the expiry date is unknown"
     )
 
 
-def pages_for(file: Path, now: datetime, *, bundle: bool = False) -> bool:
-    life = _life_of(file, bundle=bundle)
-    return life is not None and ending(life[1] - now, life[1] - life[0]) is ExpiryStage.PAGES
+def is_expiry_urgent(file: Path, now: datetime, *, bundle: bool = False) -> bool:
+    life = _validity_period(file, bundle=bundle)
+    return life is not None and expiry_stage(life[1] - now, life[1] - life[0]) is ExpiryStage.PAGES
 
 
-def _life_of(file: Path, *, bundle: bool) -> tuple[datetime, datetime] | None:
+def _validity_period(file: Path, *, bundle: bool) -> tuple[datetime, datetime] | None:
     """Returns the validity period of the file's first certificate, or None if unreadable.
 
     For a `bundle` of CAs, uses the CA that expires last, because the old CA stays in the file during a rotation.
@@ -104,13 +107,13 @@ def _life_of(file: Path, *, bundle: bool) -> tuple[datetime, datetime] | None:
     return one.not_valid_before_utc, one.not_valid_after_utc
 
 
-def _ending(file: Path, begins: datetime, ends: datetime, now: datetime) -> str:
-    if not ending(ends - now, ends - begins):
+def _expiry_warning(file: Path, begins: datetime, ends: datetime, now: datetime) -> str:
+    if not expiry_stage(ends - now, ends - begins):
         return ""
     return f"the certificate {file} {'expired' if ends <= now else 'expires'} on {ends:%Y-%m-%d %H:%M} UTC"
 
 
-def _load(certificate: Path, key: Path) -> _Pair:
+def _load(certificate: Path, key: Path) -> _LoadedCertificate:
     from cryptography.x509 import load_pem_x509_certificate
 
     read_private_file(key)
@@ -121,4 +124,6 @@ def _load(certificate: Path, key: Path) -> _Pair:
         found = load_pem_x509_certificate(certificate.read_bytes())
     except (ssl.SSLError, OSError, ValueError) as error:
         raise LocalFault(f"{certificate} and {key} cannot be used: {error}") from None
-    return _Pair(context=context, begins=found.not_valid_before_utc, ends=found.not_valid_after_utc)
+    return _LoadedCertificate(
+        context=context, begins=found.not_valid_before_utc, ends=found.not_valid_after_utc
+    )

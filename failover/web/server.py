@@ -23,8 +23,8 @@ from failover.model.kept_connections import KeptOrder
 from failover.model.observation import ProbeDefinition, VantageReport
 from failover.model.packed_checks import PackedChecks
 from failover.model.policy import Policy, VantageEntry
-from failover.web.bounded_listener import BoundedListener, welcome
-from failover.web.clocks import ahead_of_us, difference, is_off
+from failover.web.bounded_listener import BoundedListener, mark_authenticated
+from failover.web.clocks import clock_offset, format_offset, is_skewed
 from failover.web.protocol import (
     CHECKS_HEADER,
     CLUSTER_HEADER,
@@ -46,7 +46,7 @@ from failover.web.user_api import UserApi, local_handler
 T = TypeVar("T")
 
 SOCKET_NAME = "control.sock"
-BODY_S = 10.0
+BODY_TIMEOUT_S = 10.0
 """Time for the body of a request."""
 
 
@@ -89,9 +89,9 @@ def vantage_app(controller: ControllerLike) -> web.Application:
     app[CONTROLLER] = controller
     app[SHARES] = FairShare()
     app[CLOCKS] = {}
-    app.router.add_get(PROBES_PATH, _probes)
-    app.router.add_post(REPORT_PATH, _report)
-    app.router.add_post(HEARTBEAT_PATH, _heartbeat)
+    app.router.add_get(PROBES_PATH, _handle_probe_list)
+    app.router.add_post(REPORT_PATH, _handle_report)
+    app.router.add_post(HEARTBEAT_PATH, _handle_heartbeat)
     return app
 
 
@@ -100,35 +100,35 @@ def command_app(controller: ControllerLike) -> web.Application:
     app = web.Application(client_max_size=REPORT_BYTES_MAX)
     app[CONTROLLER] = controller
     app.router.add_get("/", _ping)
-    app.router.add_post(COMMAND_PATH, _command)
+    app.router.add_post(COMMAND_PATH, _handle_command)
     for route in ROUTES.values():
         if route.method == "POST":
             app.router.add_post(route.path, local_handler(route, lambda request: controller.command(request)))
     return app
 
 
-def _vantage_of(request: web.Request) -> VantageEntry:
+def _authenticate_vantage(request: web.Request) -> VantageEntry:
     name = request.headers.get(VANTAGE_HEADER, "")
     entry = authenticate(request.app[CONTROLLER].policy, name, request.headers.get("Authorization", ""))
     if entry is None:
         raise web.HTTPUnauthorized(text="unknown vantage or wrong token")
-    welcome(request, f"vantage/{entry.name}")
+    mark_authenticated(request, f"vantage/{entry.name}")
     return entry
 
 
-async def _body(request: web.Request) -> bytes:
+async def _read_body(request: web.Request) -> bytes:
     try:
-        async with asyncio.timeout(BODY_S):
+        async with asyncio.timeout(BODY_TIMEOUT_S):
             return await request.read()
     except TimeoutError:
         raise web.HTTPRequestTimeout(
-            text=f"the request body took more than {BODY_S:.0f} s to arrive"
+            text=f"the request body took more than {BODY_TIMEOUT_S:.0f} s to arrive"
         ) from None
     except web.RequestPayloadError as error:
         raise web.HTTPBadRequest(text=f"the body cannot be read: {error}"[:300]) from None
 
 
-def _read(body: bytes, read: Callable[[Any], T], what: str) -> T:
+def _parse_body(body: bytes, read: Callable[[Any], T], what: str) -> T:
     """Parses a JSON request body with `read`. Raises HTTP 400 with an explanation."""
     try:
         return read(json.loads(body))
@@ -136,8 +136,8 @@ def _read(body: bytes, read: Callable[[Any], T], what: str) -> T:
         raise web.HTTPBadRequest(text=f"the request body is not a valid {what}: {error}"[:300]) from None
 
 
-async def _probes(request: web.Request) -> web.Response:
-    controller, entry = request.app[CONTROLLER], _vantage_of(request)
+async def _handle_probe_list(request: web.Request) -> web.Response:
+    controller, entry = request.app[CONTROLLER], _authenticate_vantage(request)
 
     def answer() -> str:
         fleet, sends_checks = controller.policy.fleet, CHECKS_HEADER in request.headers
@@ -162,15 +162,15 @@ async def _probes(request: web.Request) -> web.Response:
     return web.json_response(text=text)
 
 
-async def _report(request: web.Request) -> web.Response:
-    controller, entry = request.app[CONTROLLER], _vantage_of(request)
-    request.app[CLOCKS][entry.name] = ahead_of_us(request.headers.get("Date", ""), datetime.now(UTC))
-    body = await _body(request)
+async def _handle_report(request: web.Request) -> web.Response:
+    controller, entry = request.app[CONTROLLER], _authenticate_vantage(request)
+    request.app[CLOCKS][entry.name] = clock_offset(request.headers.get("Date", ""), datetime.now(UTC))
+    body = await _read_body(request)
     if LEADER_HEADER in request.headers:
         controller.hear_of_leader(entry.name)
 
     def answer() -> ReportReceipt:
-        report = _read(body, report_from, "report")
+        report = _parse_body(body, report_from, "report")
         if report.vantage != entry.name:
             raise web.HTTPForbidden(
                 text="the report names another vantage: a vantage may only report for itself"
@@ -187,17 +187,17 @@ async def _report(request: web.Request) -> web.Response:
     return web.json_response(to_plain(await request.app[SHARES].run(f"vantage/{entry.name}", answer)))
 
 
-async def _heartbeat(request: web.Request) -> web.Response:
+async def _handle_heartbeat(request: web.Request) -> web.Response:
     controller = request.app[CONTROLLER]
     name = request.headers.get(CLUSTER_HEADER, "")
     entry = authenticate_cluster(controller.policy, name, request.headers.get("Authorization", ""))
     if entry is None:
         raise web.HTTPUnauthorized(text="unknown cluster or wrong token")
-    welcome(request, f"cluster/{entry.name}")
-    body = await _body(request)
+    mark_authenticated(request, f"cluster/{entry.name}")
+    body = await _read_body(request)
 
     def answer() -> bool:
-        beat = _read(body, heartbeat_from, "heartbeat")
+        beat = _parse_body(body, heartbeat_from, "heartbeat")
         return controller.beat(entry.name, beat.boot_id, beat.sequence)
 
     return web.json_response({"taken": await request.app[SHARES].run(f"cluster/{entry.name}", answer)})
@@ -208,10 +208,10 @@ async def _ping(request: web.Request) -> web.Response:
     return web.json_response({"first_readings": request.app[CONTROLLER].first_readings}, status=404)
 
 
-async def _command(request: web.Request) -> web.Response:
+async def _handle_command(request: web.Request) -> web.Response:
     if request.content_type != "application/json":
         raise web.HTTPUnsupportedMediaType(text="Content-Type must be application/json")
-    body = _read(await _body(request), _object, "command")
+    body = _parse_body(await _read_body(request), _require_object, "command")
     try:
         result = await request.app[CONTROLLER].command(body)
     except Refused as error:
@@ -228,7 +228,7 @@ async def _command(request: web.Request) -> web.Response:
     return web.json_response(result)
 
 
-def _object(data: Any) -> dict[str, Any]:
+def _require_object(data: Any) -> dict[str, Any]:
     if not isinstance(data, dict):
         raise DecodeError("expected an object")
     return data
@@ -239,7 +239,7 @@ def metrics_app(registry: CollectorRegistry) -> web.Application:
     show = make_aiohttp_handler(registry)
 
     async def metrics(request: web.Request) -> web.StreamResponse:
-        welcome(request, f"address/{request.remote}")
+        mark_authenticated(request, f"address/{request.remote}")
         return await show(request)
 
     app = web.Application()
@@ -305,15 +305,15 @@ class Listeners:
     def causes(self, now: datetime) -> Iterator[Cause]:
         """Yields problems that hinder vantages now or soon: clock skew, a flooded port or an expiring certificate."""
         for name, ahead in self._clocks.items():
-            if is_off(ahead):
+            if is_skewed(ahead):
                 yield Cause(
                     code="vantage-clock",
                     subject=name,
-                    sentence=f"the clock of vantage {name} is {difference(ahead)} the controller's, and valid certificates may look "
+                    sentence=f"the clock of vantage {name} is {format_offset(ahead)} the controller's, and valid certificates may look "
                     "expired there",
                     remedy="Check both clocks, and correct the wrong one.",
                 )
-        crowd = self._vantages.crowded_by if self._vantages is not None else ""
+        crowd = self._vantages.flooded_by if self._vantages is not None else ""
         if crowd:
             yield Cause(
                 code="port-crowded",

@@ -18,7 +18,7 @@ from failover.store.backups import contents_of, read_from
 from failover.store.reader import open_reader
 from failover.store.segments import next_segment, text_of_segment
 
-SHARED_S = 0.2
+CACHE_S = 0.2
 """Polling clients share one cached read for this long."""
 
 
@@ -37,13 +37,13 @@ class StoreReads:
         async def read() -> bytes:
             return (await self._store.get("status") or (0, "null"))[1].encode()
 
-        return await self._share("status", head, read)
+        return await self._cached_read("status", head, read)
 
     async def standing(self, head: int) -> bytes:
         def read(reader: StoreReader) -> dict[str, Any]:
             return {"leader": reader.leader(), "head": reader.head(), "install_id": reader.install_id()}
 
-        return await self._share("standing", head, lambda: self._in_thread(self._quick, read))
+        return await self._cached_read("standing", head, lambda: self._in_thread(self._quick, read))
 
     async def journal(self, page: Page) -> bytes:
         def read(reader: StoreReader) -> dict[str, Any]:
@@ -73,9 +73,9 @@ class StoreReads:
     async def checkpoint(self) -> bytes:
         return b'{"checkpoint":%b}' % (await self._store.get(CHECKPOINT_KEY) or (0, "null"))[1].encode()
 
-    async def _share(self, name: str, head: int, read: Callable[[], Any]) -> bytes:
+    async def _cached_read(self, name: str, head: int, read: Callable[[], Any]) -> bytes:
         at, known, found = self._shared.get(name, (0.0, -1, None))
-        if found is None or known != head or time.monotonic() - at > SHARED_S:
+        if found is None or known != head or time.monotonic() - at > CACHE_S:
             found = asyncio.ensure_future(read())
             found.add_done_callback(lambda done: done.cancelled() or done.exception())
             self._shared[name] = (time.monotonic(), head, found)

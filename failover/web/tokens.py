@@ -25,7 +25,7 @@ def token_digest(token: str) -> str:
 def authenticate(policy: Policy, name: str, header: str) -> VantageEntry | None:
     """The vantage with this name, if the `Authorization` header has a token of it."""
     found = next((entry for entry in policy.fleet.vantages if entry.name == VantageName(name)), None)
-    if found is None or not _presents(header, (found.token_sha256, *found.more_token_sha256)):
+    if found is None or not _has_valid_token(header, (found.token_sha256, *found.more_token_sha256)):
         return None
     return found
 
@@ -33,12 +33,12 @@ def authenticate(policy: Policy, name: str, header: str) -> VantageEntry | None:
 def authenticate_cluster(policy: Policy, name: str, header: str) -> ClusterEntry | None:
     """The cluster with this name, if the `Authorization` header has a heartbeat token of it."""
     found = next((entry for entry in policy.fleet.clusters if entry.name == ClusterName(name)), None)
-    if found is None or not _presents(header, (found.heartbeat_sha256, *found.more_heartbeat_sha256)):
+    if found is None or not _has_valid_token(header, (found.heartbeat_sha256, *found.more_heartbeat_sha256)):
         return None
     return found
 
 
-def user_with(users: Iterable[User], token: str) -> User | None:
+def find_user_by_token(users: Iterable[User], token: str) -> User | None:
     """The user who has this token, also if it has expired. Compares in constant time."""
     shown = token_digest(token.strip())
     return next(
@@ -57,7 +57,7 @@ def bearer_in(header: str) -> str:
     return token if scheme.lower() == "bearer" else ""
 
 
-def _presents(header: str, digests: Iterable[str]) -> bool:
+def _has_valid_token(header: str, digests: Iterable[str]) -> bool:
     """True if the header has a token with one of these digests. Compares in constant time."""
     if not (token := bearer_in(header)):
         return False

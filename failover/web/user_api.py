@@ -14,7 +14,7 @@ import msgspec
 from aiohttp import web
 
 from failover.controller.decisions.permissions import require_route
-from failover.controller.decisions.remote_commands import without_store
+from failover.controller.decisions.remote_commands import store_outage_text
 from failover.controller.decisions.verbs import read_request
 from failover.model import api, api_answers
 from failover.model.codec import to_plain
@@ -32,9 +32,9 @@ from failover.model.errors import (
 from failover.model.text import one_line
 from failover.model.user import Role, User
 from failover.store.errors import NoStore
-from failover.web.bounded_listener import welcome
+from failover.web.bounded_listener import mark_authenticated
 from failover.web.store_reads import StoreReads
-from failover.web.tokens import bearer_in, user_with
+from failover.web.tokens import bearer_in, find_user_by_token
 
 if TYPE_CHECKING:
     from failover.controller.app import Controller
@@ -42,13 +42,13 @@ if TYPE_CHECKING:
 CONNECTIONS_PER_USER = 128
 COMMANDS_PER_USER = 8
 """The most concurrent commands per user. Commands are expensive, because each plan reads every cluster."""
-BODY_S = 120.0
+BODY_TIMEOUT_S = 120.0
 DISCARDED_BYTES_MAX = 8 * api.LARGE_BYTES
 COMPRESSED_FROM = 256 * 1024
 _REQUEST_ID = re.compile(r"[A-Za-z0-9_-]{8,64}")
 
 WINDOW_S = 10.0
-FREE = 10
+UNTHROTTLED_MAX = 10
 """Refusals of one sender in a window that are logged and answered at once."""
 LOGGED_MAX = 50
 SENDERS_MAX = 1000
@@ -76,16 +76,16 @@ class RefusedRequests:
             self._counts, self._began = Counter(), time.monotonic()
         sender = sender if sender in self._counts or len(self._counts) < SENDERS_MAX else "others"
         self._counts[sender] += 1
-        if self._counts[sender] <= FREE and self._counts.total() - self._unlogged <= LOGGED_MAX:
+        if self._counts[sender] <= UNTHROTTLED_MAX and self._counts.total() - self._unlogged <= LOGGED_MAX:
             self._log(f"{sender}: {sentence}")
             return False
         if not self._unlogged:
-            asyncio.get_running_loop().call_later(WINDOW_S, self._sum_up)
+            asyncio.get_running_loop().call_later(WINDOW_S, self._log_summary)
         self._unlogged += 1
         await asyncio.sleep(DELAY_S)
         return True
 
-    def _sum_up(self) -> None:
+    def _log_summary(self) -> None:
         self._log(
             f"{self._unlogged} more requests were refused in {WINDOW_S:g} s, most from {self._counts.most_common(1)[0][0]}"
         )
@@ -115,7 +115,9 @@ class UserApi:
             app.router.add_route(route.method, route.path, partial(self._handle, route), name=route.name)
 
     async def _handle(self, route: api.Route[Any], request: web.Request) -> web.Response:
-        user = user_with(self._controller.policy.users, bearer_in(request.headers.get("Authorization", "")))
+        user = find_user_by_token(
+            self._controller.policy.users, bearer_in(request.headers.get("Authorization", ""))
+        )
         if user is None or user.has_expired(datetime.now(UTC)):
             sentence = (
                 "the token is unknown, or was revoked"
@@ -125,10 +127,10 @@ class UserApi:
             many = await self._refused.note(f"address {request.remote}", f"{route.name}: {sentence}")
             headers = {"Retry-After": "10"} if many else {"WWW-Authenticate": "Bearer"}
             return _json({"error": sentence, "token": False}, 429 if many else 401, headers)
-        welcome(request, f"user/{user.name}", CONNECTIONS_PER_USER)
+        mark_authenticated(request, f"user/{user.name}", CONNECTIONS_PER_USER)
         try:
             require_route(user, route)
-            return await _heard_out(request, await answered(self._answer(route, user, request)))
+            return await _drain_oversized_body(request, await to_response(self._answer(route, user, request)))
         except NotPermitted as error:
             await self._refused.note(f"user {user.name}", f"{route.name}: {error}")
             return _json({"error": str(error)}, 403)
@@ -189,7 +191,7 @@ class UserApi:
             applications=list(user.applications),
             now=time.time(),
             doubts=bool(controller.context.doubt),
-            no_store=without_store(controller.context),
+            no_store=store_outage_text(controller.context),
             first_readings=controller.first_readings,
             loading=not controller.loaded.is_set(),
         )
@@ -212,14 +214,14 @@ async def body_of(request: web.Request, bytes_max: int) -> dict[str, Any]:
     if (request.content_length or 0) > bytes_max:
         raise large
     try:
-        async with asyncio.timeout(BODY_S):
+        async with asyncio.timeout(BODY_TIMEOUT_S):
             body = await request.clone(client_max_size=bytes_max).read()
         decode = partial(msgspec.json.decode, body or b"{}", type=dict[str, Any])
         return await asyncio.to_thread(decode) if len(body) > api.SMALL_BYTES else decode()
     except web.HTTPRequestEntityTooLarge:
         raise large from None
     except TimeoutError:
-        raise Rejection(408, f"the request took more than {BODY_S:g} s") from None
+        raise Rejection(408, f"the request took more than {BODY_TIMEOUT_S:g} s") from None
     except (msgspec.DecodeError, web.RequestPayloadError, RecursionError) as error:
         raise UsageError(f"the request body is not a JSON object: {one_line(error, 200)}") from None
 
@@ -236,7 +238,7 @@ def known_fields(fields: dict[str, Any], route: api.Route[Any]) -> dict[str, Any
     return fields
 
 
-async def answered(work: Awaitable[Any]) -> web.Response:
+async def to_response(work: Awaitable[Any]) -> web.Response:
     """Converts a result or error to a response. Only 503 leaves it unknown whether a change was made. NotPermitted propagates."""
     try:
         return _json(await work)
@@ -267,14 +269,14 @@ async def answered(work: Awaitable[Any]) -> web.Response:
         return _json({"error": str(error)}, 502)
 
 
-async def _heard_out(request: web.Request, response: web.Response) -> web.Response:
+async def _drain_oversized_body(request: web.Request, response: web.Response) -> web.Response:
     """Sends a 413 at once, and then discards the rest of the body: most clients read no answer before they have sent it all."""
     if response.status == 413:
         with suppress(TimeoutError, ConnectionError, web.RequestPayloadError):
             await response.prepare(request)
             await response.write_eof()
             left = DISCARDED_BYTES_MAX
-            async with asyncio.timeout(BODY_S):
+            async with asyncio.timeout(BODY_TIMEOUT_S):
                 while left > 0 and (part := await request.content.readany()):
                     left -= len(part)
     return response
@@ -306,6 +308,6 @@ def local_handler(
         return await carry_out({**fields, **own, "verb": route.name})
 
     async def handle(request: web.Request) -> web.Response:
-        return await _heard_out(request, await answered(answer(request)))
+        return await _drain_oversized_body(request, await to_response(answer(request)))
 
     return handle

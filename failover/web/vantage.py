@@ -19,7 +19,7 @@ import aiohttp
 
 from failover.model.checks import Certificate
 from failover.model.codec import DecodeError, canonical_json, from_newer
-from failover.model.connections import why_it_broke
+from failover.model.connections import why_connection_failed
 from failover.model.ids import VantageName
 from failover.model.kept_connections import KeptOrder
 from failover.model.observation import Observation, Outcome, ProbeDefinition, VantageReport
@@ -28,7 +28,7 @@ from failover.model.ports import Clock
 from failover.model.text import one_line
 from failover.probes import ProberSet, ProbeRunner, SelfCheck
 from failover.supervision import start_task
-from failover.web.clocks import ahead_of_us, date_header, difference, is_about_time, is_off
+from failover.web.clocks import clock_offset, date_header, format_offset, is_skewed, may_be_clock_error
 from failover.web.credentials import VantageCredentials
 from failover.web.protocol import (
     CHECKS_HEADER,
@@ -54,7 +54,7 @@ LIST_BYTES_MAX = 16 * 1024 * 1024
 
 
 @dataclass(slots=True, kw_only=True)
-class Link:
+class VantageUplink:
     """One controller that this vantage reports to. `backlog`: (monotonic second at which the probe ended, observation)."""
 
     url: str
@@ -84,7 +84,7 @@ class Vantage:
         self._source = source
         self._boot_id = secrets.token_hex(8)
         self._reports = 0
-        self._links = [Link(url=url.rstrip("/")) for url in controllers]
+        self._links = [VantageUplink(url=url.rstrip("/")) for url in controllers]
         self._ahead = timedelta(0)
         """How far our clock is ahead of the controller's."""
         self._journal_head = 0
@@ -130,7 +130,7 @@ class Vantage:
 
     # -- pulling -------------------------------------------------------------------------------------------------------
 
-    async def _pull_forever(self, session: aiohttp.ClientSession, link: Link) -> None:
+    async def _pull_forever(self, session: aiohttp.ClientSession, link: VantageUplink) -> None:
         delay = RETRY_FIRST_S
         while True:
             try:
@@ -139,12 +139,14 @@ class Vantage:
                         raise DecodeError(f"HTTP {response.status} from {link.url}")
                     listed: ProbeList = from_newer(ProbeList, json.loads(await response.text()))
             except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
-                self._note(link, f"cannot pull the probe list from {link.url}: {why_it_broke(error)}")
+                self._log_if_changed(
+                    link, f"cannot pull the probe list from {link.url}: {why_connection_failed(error)}"
+                )
                 await self._clock.sleep(delay)
                 delay = min(delay * 2, RETRY_MAX_S)
                 continue
             delay = RETRY_FIRST_S
-            self._note(link, "")
+            self._log_if_changed(link, "")
             link.listed = listed
             self._kept = listed.kept if listed.acting else self._kept
             self._learn_head(listed.journal_head, listed.journal_mark)
@@ -161,7 +163,7 @@ class Vantage:
         lists = [link.listed for link in self._links if link.listed is not None]
         best = next((item for item in lists if item.acting), lists[0])
         previous, self._in_force = self._in_force, best
-        if previous is None or _paths(previous) != _paths(best):
+        if previous is None or _prober_settings(previous) != _prober_settings(best):
             await self._restart_runner(best)
         elif _checks(previous) != _checks(best):
             self._restart_check(best)
@@ -206,9 +208,9 @@ class Vantage:
     def _keep(self, observation: Observation, ended_mono: float) -> None:
         """Queues an observation. A certificate rejected only because of a wrong clock counts as a local fault (I5)."""
         about_tls = observation.outcome is Outcome.TLS or observation.certificate is Certificate.WRONG
-        if about_tls and is_off(self._ahead) and is_about_time(observation.detail):
+        if about_tls and is_skewed(self._ahead) and may_be_clock_error(observation.detail):
             detail = (
-                f"this vantage's clock is {difference(self._ahead)} the controller's: {observation.detail}"
+                f"this vantage's clock is {format_offset(self._ahead)} the controller's: {observation.detail}"
             )
             observation = replace(
                 observation, outcome=Outcome.LOCAL, answer=None, detail=one_line(detail, DETAIL_MAX)
@@ -222,7 +224,7 @@ class Vantage:
 
     # -- posting -------------------------------------------------------------------------------------------------------
 
-    async def _post_forever(self, session: aiohttp.ClientSession, link: Link) -> None:
+    async def _post_forever(self, session: aiohttp.ClientSession, link: VantageUplink) -> None:
         delay = RETRY_FIRST_S
         last_posted = float("-inf")
         while True:
@@ -236,12 +238,12 @@ class Vantage:
             except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
                 # Sequence numbers make it safe to send the same observations again.
                 _put_back(link, batch)
-                self._note(link, f"cannot report to {link.url}: {why_it_broke(error)}")
+                self._log_if_changed(link, f"cannot report to {link.url}: {why_connection_failed(error)}")
                 await self._clock.sleep(delay)
                 delay = min(delay * 2, RETRY_MAX_S)
                 continue
             delay, last_posted = RETRY_FIRST_S, self._clock.now().mono
-            self._note(link, "")
+            self._log_if_changed(link, "")
             self._learn_head(receipt.journal_head, receipt.journal_mark)
             link.acted_mono = last_posted if receipt.acting else float("-inf")
             if link.listed is None or (receipt.generation, receipt.acting, receipt.kept) != (
@@ -251,17 +253,17 @@ class Vantage:
             ):
                 link.pull.set()
 
-    def _take_batch(self, link: Link) -> list[tuple[float, Observation]]:
+    def _take_batch(self, link: VantageUplink) -> list[tuple[float, Observation]]:
         now = self._clock.now().mono
         while link.backlog and now - link.backlog[0][0] > BACKLOG_AGE_MAX_S:
             link.backlog.popleft()
-        batch, room = [], OBSERVATIONS_PER_REPORT_MAX
-        while link.backlog and (room := room - _room_for(link.backlog[0][1])) >= 0:
+        batch, capacity = [], OBSERVATIONS_PER_REPORT_MAX
+        while link.backlog and (capacity := capacity - _report_slots(link.backlog[0][1])) >= 0:
             batch.append(link.backlog.popleft())
         return batch
 
     async def _post(
-        self, session: aiohttp.ClientSession, link: Link, batch: list[tuple[float, Observation]]
+        self, session: aiohttp.ClientSession, link: VantageUplink, batch: list[tuple[float, Observation]]
     ) -> ReportReceipt:
         now = self._clock.now().mono
         self._reports += 1
@@ -273,7 +275,7 @@ class Vantage:
             suspect=self._check.suspect if self._check else "",
             journal_head=self._journal_head,
             journal_mark=self._journal_mark,
-        ).carrying([aged(observation, ended, now) for ended, observation in batch])
+        ).with_observations([with_current_age(observation, ended, now) for ended, observation in batch])
         body = canonical_json(report).encode()
         async with self._ask(session, "POST", link.url + REPORT_PATH, body) as response:
             if response.status != 200:
@@ -302,16 +304,16 @@ class Vantage:
         async with session.request(
             method, url, data=body, headers=headers, ssl=self._credentials.tls
         ) as response:
-            self._ahead = -ahead_of_us(response.headers.get("Date", ""), now)
+            self._ahead = -clock_offset(response.headers.get("Date", ""), now)
             yield response
 
     def _learn_head(self, head: int, mark: str) -> None:
         if head > self._journal_head:
             self._journal_head, self._journal_mark = head, mark
 
-    def _note(self, link: Link, sentence: str) -> None:
+    def _log_if_changed(self, link: VantageUplink, sentence: str) -> None:
         sentence = one_line(sentence)
-        if is_about_time(sentence):
+        if may_be_clock_error(sentence):
             sentence += (
                 f"; check this machine's clock, which shows {self._clock.now().wall:%Y-%m-%d %H:%M} UTC"
             )
@@ -320,7 +322,7 @@ class Vantage:
             self._tell(sentence or f"reporting to {link.url}")
 
 
-def _paths(listed: ProbeList) -> tuple[object, ...]:
+def _prober_settings(listed: ProbeList) -> tuple[object, ...]:
     """The part of a list whose change needs new probers."""
     return (listed.allow_cidrs, listed.jitter)
 
@@ -330,17 +332,17 @@ def _checks(listed: ProbeList) -> tuple[object, ...]:
     return (listed.references, listed.interval_s, listed.timeout_s)
 
 
-def _room_for(observation: Observation) -> int:
+def _report_slots(observation: Observation) -> int:
     """Returns how many report slots an observation takes. A request through DNS takes more, for its DNS name and clusters."""
     return min(2 + len(observation.leads_to) // 16, OBSERVATIONS_PER_REPORT_MAX) if observation.name else 1
 
 
-def _put_back(link: Link, batch: list[tuple[float, Observation]]) -> None:
+def _put_back(link: VantageUplink, batch: list[tuple[float, Observation]]) -> None:
     """Returns an unsent batch to the front of the backlog. Drops the oldest observations if the backlog is full."""
-    room = BACKLOG_MAX - len(link.backlog)
-    link.backlog.extendleft(reversed(batch[max(0, len(batch) - room) :]))
+    capacity = BACKLOG_MAX - len(link.backlog)
+    link.backlog.extendleft(reversed(batch[max(0, len(batch) - capacity) :]))
 
 
-def aged(observation: Observation, ended_mono: float, now_mono: float) -> Observation:
+def with_current_age(observation: Observation, ended_mono: float, now_mono: float) -> Observation:
     """The observation with its ages at `now_mono`. Its probe ended at `ended_mono`."""
     return observation.older_by(now_mono - ended_mono)

@@ -10,15 +10,15 @@ import dns.exception
 import dns.message
 
 from failover.controller.runs.record_steps import VERIFY_EVERY_S
+from failover.model.dns_batches import split_changes
 from failover.model.errors import Conflict
 from failover.model.ids import ApplicationName
-from failover.model.parts import in_parts
 from failover.model.ports import DNSZone
 from failover.model.records import CAPABILITIES, RecordChange, RecordSet
 from tests.benchmarks.dns_elsewhere import elsewhere
 from tests.benchmarks.dns_places import PLACES, place
 from tests.benchmarks.figures import Figure
-from tests.dnszones.worlds import APEX, SHOP, TwinWorld, Writer, ask_on, create, record, until_effective
+from tests.dnszones.worlds import APEX, SHOP, FakeWorld, Writer, ask_on, create, record, until_effective
 
 WRITERS, ROUNDS = 12, 100
 NAMES, FLIPS = 1_000, 900
@@ -56,7 +56,7 @@ async def _race(name: str) -> list[Figure]:
                 await asyncio.sleep(0)
 
         # The twin has no name servers to ask.
-        servers = () if isinstance(world, TwinWorld) else world.zone.authoritative
+        servers = () if isinstance(world, FakeWorld) else world.zone.authoritative
         asking = [ask_on(server, current.name, allowed, stop, asked) for server in servers]
         looking, who = asyncio.gather(look(), *asking), Writer()
         lone = 0
@@ -146,7 +146,7 @@ async def _flip_one(name: str) -> tuple[float, float, int]:
 
         async def move(plan: str, changes: tuple[RecordChange, ...]) -> int:
             nonlocal lag_s, fence
-            parts = in_parts(changes, CAPABILITIES["rfc2136"], f"{APEX}.")
+            parts = split_changes(changes, CAPABILITIES["rfc2136"], f"{APEX}.")
             for part in parts:
                 moves = [(item.before, item.after) for item in part]
                 change = who.change(plan, *moves, fence_before=fence)

@@ -5,7 +5,7 @@ import tempfile
 from collections.abc import AsyncIterator
 from pathlib import Path
 
-from tests.dnszones.worlds import BindWorld, CloudDNSWorld, LabWorld, PairWorld, Route53World, TwinWorld
+from tests.dnszones.worlds import BindWorld, CloudDNSWorld, FakeWorld, LabWorld, PairWorld, Route53World
 from tests.servers.bind import BindPair
 from tests.servers.pairs import MixedPair
 from tests.servers.tiers import BIND, KNOT, LMDB, POWERDNS
@@ -13,7 +13,7 @@ from tests.servers.tiers import BIND, KNOT, LMDB, POWERDNS
 PLACES = ("twin", "lab", "bind", "bind_knot", "knot", "powerdns", "powerdns-lmdb", "route53", "clouddns")
 TIERS = {"bind": BIND, "bind_knot": KNOT, "knot": KNOT, "powerdns": POWERDNS, "powerdns-lmdb": LMDB}
 
-Place = TwinWorld | LabWorld | PairWorld | Route53World | CloudDNSWorld
+Place = FakeWorld | LabWorld | PairWorld | Route53World | CloudDNSWorld
 
 
 @contextlib.asynccontextmanager
@@ -48,7 +48,7 @@ def _made(name: str, folder: Path, pair: BindPair | MixedPair | None, told: dict
         pair.start()
         return BindWorld(pair) if isinstance(pair, BindPair) else PairWorld(pair)
     if name == "twin":
-        return TwinWorld()
+        return FakeWorld()
     if name == "lab":
         return LabWorld(folder)
     return (Route53World if name == "route53" else CloudDNSWorld)(folder, **told)

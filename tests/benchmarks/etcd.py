@@ -29,7 +29,7 @@ from tests.paging.stories import many_applications
 from tests.store.worlds import lead, said
 from tests.support.policies import policy
 from tests.support.shop import Shop
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 DISTANCE_S, WRITERS, ENTRIES = 0.08, 50, 200_000
 
@@ -51,7 +51,7 @@ def measure() -> list[Figure]:
             while (leader := _acting(shop)) != _etcds_leader(shop) or leader == "west":
                 if _etcds_leader(shop) == "west":  # the bench reads west's copy
                     shop.lab.kill("etcd-west")
-                    shop.lab.spawn_member(shop.lab.lab.sites[-1])
+                    shop.lab.spawn_etcd_member(shop.lab.lab.sites[-1])
                     time.sleep(8)
                 else:
                     _handover_s(shop, leader)
@@ -169,7 +169,7 @@ def _in_week(entry: Any, first_run: str, number: int) -> Any:
 
 def start_on(folder: Path) -> Any:
     async def start() -> tuple[float, float, float]:
-        fleet, began, stall_s = TwinFleet(policy(), SystemClock(), seed=1), time.monotonic(), 0.0
+        fleet, began, stall_s = FakeFleet(policy(), SystemClock(), seed=1), time.monotonic(), 0.0
         controller = fleet.boot(await SQLiteStore.open(folder, SystemClock()))
         while not controller.acting:
             asked = time.monotonic()

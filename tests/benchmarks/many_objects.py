@@ -29,7 +29,7 @@ from tests.benchmarks.figures import Figure
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
 from tests.support.manifests import SITE, manifest
 from tests.support.policies import policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 CLUSTERS = 100
 OBJECTS = 1000
@@ -94,7 +94,7 @@ async def _play(folder: Path) -> dict[str, float]:
     return found
 
 
-async def _calm(fleet: TwinFleet) -> None:
+async def _calm(fleet: FakeFleet) -> None:
     """Wait until every cluster was looked at lately and is healthy."""
     controller = fleet.controller
     assert controller is not None
@@ -108,7 +108,7 @@ async def _calm(fleet: TwinFleet) -> None:
     await fleet.until(is_calm, seconds=PATIENCE_S, step=0.5)
 
 
-async def _deploy(fleet: TwinFleet) -> float:
+async def _deploy(fleet: FakeFleet) -> float:
     """Seconds from the command to the end of its run."""
     assert fleet.controller is not None
     began = time.monotonic()
@@ -128,7 +128,7 @@ async def _deploy(fleet: TwinFleet) -> float:
     return time.monotonic() - began
 
 
-def _last_of_hundred(fleet: TwinFleet) -> float:
+def _last_of_hundred(fleet: FakeFleet) -> float:
     """Seconds after which the latest run had changed 99 % of the clusters."""
     assert fleet.controller is not None
     run = list(fleet.controller.context.runs.values())[-1]
@@ -142,16 +142,16 @@ def _twins_alone() -> float:
     """Resident memory of a process that holds the same objects, without a controller."""
     return_freed_memory()
     fleet_policy = _large()
-    fleet = TwinFleet(fleet_policy, SystemClock(), seed=1)
+    fleet = FakeFleet(fleet_policy, SystemClock(), seed=1)
     (manifests,) = _manifests(fleet_policy).values()
-    from failover.lab.twins.objects import address_of
+    from failover.lab.fakes.objects import parse_api_path
 
     for world in fleet.clusters.values():
         for one in manifests.objects:
             body = json.loads(one.body)
             if one.replicas is not None:
                 body["spec"]["replicas"] = 0
-            world.objects.write(address_of(_path(one.ref)), "PATCH", "application/apply-patch+yaml", body)
+            world.objects.write(parse_api_path(_path(one.ref)), "PATCH", "application/apply-patch+yaml", body)
     return _resident_mib()
 
 

@@ -21,7 +21,7 @@ from tests.benchmarks.figures import Figure
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.support.manifests import NGINX, SITE, manifest
 from tests.support.policies import policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 AWAY = ClusterName("north-1")
 OBJECTS = 1000
@@ -69,7 +69,7 @@ async def _play(folder: Path) -> float:
     return (paid.closed_at - paid.opened_at).total_seconds()
 
 
-def _over(fleet: TwinFleet, kind: RunKind) -> list[Run]:
+def _over(fleet: FakeFleet, kind: RunKind) -> list[Run]:
     """Runs of this kind that have ended."""
     return [run for run in runs(fleet) if run.plan.run_kind is kind and run.state.final]
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from failover.controller.clock import SystemClock
-from failover.execution.runs.hash_chain import Line, genesis, hash_of, line_of
+from failover.execution.runs.hash_chain import StoredJournalLine, genesis, hash_of, line_of
 from failover.lab.virtual import run_virtual
 from failover.store.opening import connect, insert_lines, transaction
 from failover.store.sqlite import SQLiteStore
@@ -74,7 +74,7 @@ def _command(state: str, *words: str) -> tuple[float, float]:
     return time.monotonic() - began, used.ru_maxrss / 1024
 
 
-async def _one_deploy() -> list[Line]:
+async def _one_deploy() -> list[StoredJournalLine]:
     site = await a_site()
     await site.deploy()
     await site.fleet.stop()

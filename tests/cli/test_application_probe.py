@@ -11,13 +11,13 @@ import yaml
 from failover.cli.membership.application_probe import ProposedProbe, propose_probe
 from failover.cli.membership.first_policies import probe_text
 from failover.kube.joining.routes import IngressRoute, RouteRequest
-from failover.kube.joining.survey import Running
+from failover.kube.joining.survey import SurveyedWorkload
 from failover.model.policy import WorkloadRef
 from failover.probes.tls import context_for
 from tests.probes.servers import HOST, Authority, site
 
 SHOP = "shop.example.test"
-WEB = Running(
+WEB = SurveyedWorkload(
     ref=WorkloadRef(object_kind="Deployment", namespace="shop", name="web"),
     replicas=2,
     pod_labels={"app": "web"},

@@ -23,7 +23,7 @@ PINGS = 4
 def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     """The same waits, only shorter."""
     monkeypatch.setattr(sending, "FIRST_BYTE_S", 0.5)
-    monkeypatch.setattr(sending, "PATIENCE_S", 0.05)
+    monkeypatch.setattr(sending, "PING_INTERVAL_S", 0.05)
 
 
 class Controller(HTTPServer):

@@ -199,4 +199,4 @@ def test_no_renderer_sees_the_token(monkeypatch: pytest.MonkeyPatch, tmp_path: P
     (helm := tmp_path / "helm").write_text('#!/bin/sh\necho "token: $FAILOVER_TOKEN"\n')
     helm.chmod(0o700)
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert releases.rendered({}).strip() == "token:"
+    assert releases.render_chart({}).strip() == "token:"

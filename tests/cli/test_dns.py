@@ -11,12 +11,12 @@ import pytest
 import yaml
 
 from failover.cli import exit_codes, render
-from failover.cli.actions.zones import _decided, show_status, show_verification
+from failover.cli.actions.zones import _read_dns_decisions, show_status, show_verification
 from failover.cli.directories import Place
 from failover.cli.prepare_checks import prepare_checks
 from failover.controller.clock import SystemClock
 from failover.controller.diagnostics.zone_checks import drift_since
-from failover.controller.watches.drift import drifted
+from failover.controller.watches.drift import find_dns_drift
 from failover.dnszones.clouddns.zone import CloudDNSZone
 from failover.model.changes import EffectResult
 from failover.model.errors import Unavailable, UsageError
@@ -215,7 +215,7 @@ async def test_a_run_that_ends_while_the_zones_are_read_explains_what_differs(
     name, kind = await providers.journal()
     policy, before = (
         load_directory(providers.policies),
-        _decided(Place(state=providers.state, policies=providers.policies)),
+        _read_dns_decisions(Place(state=providers.state, policies=providers.policies)),
     )
     made = RecordSet(
         name=name, record_type=RecordType(kind), ttl=providers.names[0][2], values=("198.51.100.11",)
@@ -225,9 +225,12 @@ async def test_a_run_that_ends_while_the_zones_are_read_explains_what_differs(
     run = before.runs[0]
     was = replace(before, runs=(replace(run, plan=replace(run.plan, steps=(earlier,))),))
     now = {ZoneName("aws"): ZoneState(zone=ZoneName("aws"), record_sets=(made,))}
-    assert drifted(policy, was.runs, now), "by the journal that was read before"
+    assert find_dns_drift(policy, was.runs, now), "by the journal that was read before"
     assert not drift_since(
-        policy, now, was, lambda: _decided(Place(state=providers.state, policies=providers.policies))
+        policy,
+        now,
+        was,
+        lambda: _read_dns_decisions(Place(state=providers.state, policies=providers.policies)),
     )
 
 

@@ -72,7 +72,7 @@ def test_a_drill_is_followed_with_its_runs(journal: Journal, capsys: pytest.Capt
 def test_a_drill_goes_on_unseen(
     journal: Journal, interrupted: bool, code: int, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(follow_run, "DEAD_S", 0.0)
+    monkeypatch.setattr(follow_run, "LEADER_WAIT_S", 0.0)
     with pytest.raises(Stop, match=words) as raised:
         run_drill._follow(Journal(journal.rows[:-1], interrupted), "monthly-12", 0)
     assert raised.value.code == code

@@ -9,7 +9,7 @@ from failover.cli import exit_codes
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.installer import Installer
-from failover.cli.install.options import Installing
+from failover.cli.install.options import InstallOptions
 from failover.cli.install.policy_edits import edited_texts, ranges_to_allow, refused_references
 from failover.cli.install.site import Data, Site, chart_defaults
 from failover.cli.install.survey import Layout
@@ -68,7 +68,7 @@ def controller(name: str, etcd: Data) -> Site:
 
 def plan(policies: Path, capsys: pytest.CaptureFixture[str], sites: list[Site], *references: str) -> str:
     """What `install` prints before it asks. Without a terminal and --yes, it ends there."""
-    wanted = Installing(contexts=tuple(one.name for one in sites), kubeconfig="", references=references)
+    wanted = InstallOptions(contexts=tuple(one.name for one in sites), kubeconfig="", references=references)
     place = Place(state=policies.parent / "state", policies=policies)
     with pytest.raises(Stop, match="--yes"):
         Installer(place, wanted, Layout(sites=sites), load(policies, elsewhere=True)).run()
@@ -117,7 +117,7 @@ def test_private_references_are_added_to_the_allowed_ranges_once(
     policies: Path, probes: str, expected: list[str]
 ) -> None:
     (policies / "fleet.yaml").write_text(FLEET + probes)
-    wanted = Installing(
+    wanted = InstallOptions(
         contexts=(), kubeconfig="", references=("10.77.0.4", "[fd12::1]:53", "[::ffff:172.16.0.1]")
     )
 

@@ -7,10 +7,10 @@ from urllib.parse import parse_qs
 import pytest
 
 from failover.cli.exit_codes import Stop
-from failover.cli.install.pod_progress import wait_of
+from failover.cli.install.pod_progress import describe_pod_wait
 from failover.cli.install.pods import run_pods
 from failover.cli.install.site import CORE, PART_LABEL, Data, Site
-from failover.cli.install.waiting import tell_once, until
+from failover.cli.install.waiting import print_wait_once, until
 from failover.model.errors import Unavailable
 
 OURS, ETCD = "registry.test/failover:1", "gcr.io/etcd-development/etcd:v3.6.8"
@@ -103,9 +103,9 @@ def given_up(site: Site, check: Data) -> str:
 
 @pytest.fixture(autouse=True)
 def new_command() -> Iterator[None]:
-    tell_once.cache_clear()
+    print_wait_once.cache_clear()
     yield
-    tell_once.cache_clear()
+    print_wait_once.cache_clear()
 
 
 @pytest.mark.parametrize(
@@ -124,7 +124,7 @@ def new_command() -> Iterator[None]:
     ],
 )
 def test_the_latest_event_says_what_a_pod_on_a_node_waits_for(events: list[Data], expected: str) -> None:
-    assert wait_of(east(events), pod()).sentence == f"east: {expected}"
+    assert describe_pod_wait(east(events), pod()).sentence == f"east: {expected}"
 
 
 @pytest.mark.parametrize(
@@ -142,7 +142,7 @@ def test_the_latest_event_says_what_a_pod_on_a_node_waits_for(events: list[Data]
     ],
 )
 def test_a_pod_without_a_node_waits_for_its_volume_or_is_unschedulable(message: str, expected: str) -> None:
-    assert wait_of(east(), unscheduled(message)).sentence == f"east: pod failover-etcd {expected}"
+    assert describe_pod_wait(east(), unscheduled(message)).sentence == f"east: pod failover-etcd {expected}"
 
 
 def test_a_timeout_shows_the_events_of_the_deleted_pod_and_no_command_to_describe_it() -> None:
@@ -157,7 +157,7 @@ def test_a_timeout_shows_the_events_of_the_deleted_pod_and_no_command_to_describ
 def test_a_timeout_shows_the_events_of_a_claim_and_how_to_describe_a_pod_that_stays() -> None:
     site = east([event("ProvisioningFailed", "the quota of disks is used up", uid="claim")])
     with pytest.raises(Stop) as stopped:
-        until(lambda: [wait_of(site, unscheduled(""))], 0)
+        until(lambda: [describe_pod_wait(site, unscheduled(""))], 0)
     assert "Warning ProvisioningFailed: the quota of disks is used up" in stopped.value.sentence
     assert "describe pod failover-etcd`" in stopped.value.sentence
 
@@ -210,10 +210,10 @@ def test_events_can_neither_steer_the_terminal_nor_flood_it() -> None:
 def test_an_ordinary_start_prints_each_stage_once(capsys: pytest.CaptureFixture[str]) -> None:
     running: Data = {"running": {}}
     stages = [
-        wait_of(east(), unscheduled("")),
-        wait_of(east([PULLING]), pod(part="etcd")),
-        wait_of(east([PULLING, PULLED]), pod(part="etcd")),
-        wait_of(
+        describe_pod_wait(east(), unscheduled("")),
+        describe_pod_wait(east([PULLING]), pod(part="etcd")),
+        describe_pod_wait(east([PULLING, PULLED]), pod(part="etcd")),
+        describe_pod_wait(
             east([event("Unhealthy", "Readiness probe failed")]),
             pod(part="etcd", controller=running, etcd=running),
         ),

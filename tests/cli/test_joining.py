@@ -10,14 +10,14 @@ from failover.cli.membership.endpoint import private_ranges
 from failover.cli.membership.files import document_text
 from failover.cli.membership.first_policies import application_text
 from failover.cli.membership.probe import request_probe
-from failover.kube.capacity.growth import GUESS, Growth
-from failover.kube.joining.owner import WayIn
-from failover.kube.joining.survey import Running
+from failover.kube.capacity.growth import ASSUMED_GROWTH, Growth
+from failover.kube.joining.owner import ServiceEndpoint
+from failover.kube.joining.survey import SurveyedWorkload
 from failover.model.policy import WorkloadRef
 from tests.probes.servers import HOST, Authority, closed_port, site
 
 DOCUMENT: dict[str, Any] = {"kind": "Cluster", "spec": {"region": "east"}}
-GROWS = Growth(free=GUESS, why="It grows", guess=True)
+GROWS = Growth(free=ASSUMED_GROWTH, why="It grows", guess=True)
 
 
 async def test_an_ingress_controller_with_its_own_certificate_is_asked_at_its_plain_port() -> None:
@@ -25,7 +25,7 @@ async def test_an_ingress_controller_with_its_own_certificate_is_asked_at_its_pl
         site(Authority().server("ingress.local"), status=404) as tls,
         site(status=404) as plain,
     ):
-        way_in = WayIn(ipv4=(HOST,), port=tls.port)
+        way_in = ServiceEndpoint(ipv4=(HOST,), port=tls.port)
         assert await request_probe(way_in) is None
         found = await request_probe(replace(way_in, plain_port=plain.port))
     assert found is not None
@@ -34,14 +34,19 @@ async def test_an_ingress_controller_with_its_own_certificate_is_asked_at_its_pl
 
 
 async def test_no_request_is_chosen_that_fails() -> None:
-    assert await request_probe(WayIn(ipv4=(HOST,), port=closed_port())) is None
+    assert await request_probe(ServiceEndpoint(ipv4=(HOST,), port=closed_port())) is None
     async with site(status=503) as there:
-        assert await request_probe(WayIn(ipv4=(HOST,), port=there.port)) is None
+        assert await request_probe(ServiceEndpoint(ipv4=(HOST,), port=there.port)) is None
 
 
 def test_an_internal_load_balancer_with_a_name_may_move_in_its_network() -> None:
-    named = WayIn(hostname="internal.example.net", resolved=("10.20.1.7", "10.20.130.9", "169.254.1.1"))
-    assert private_ranges(named, WayIn(ipv4=("10.9.0.1", "8.8.8.8"))) == ["10.20.0.0/16", "10.9.0.1/32"]
+    named = ServiceEndpoint(
+        hostname="internal.example.net", resolved=("10.20.1.7", "10.20.130.9", "169.254.1.1")
+    )
+    assert private_ranges(named, ServiceEndpoint(ipv4=("10.9.0.1", "8.8.8.8"))) == [
+        "10.20.0.0/16",
+        "10.9.0.1/32",
+    ]
 
 
 def test_assumed_room_is_added_once_and_keeps_what_a_person_wrote() -> None:
@@ -71,7 +76,7 @@ def application(**workloads: dict[str, int]) -> Any:
     for name, replicas in workloads.items():
         ref = WorkloadRef(object_kind="Deployment", namespace="123", name=name)
         running[ref] = {
-            cluster: Running(ref=ref, replicas=count, autoscaled=name == "scaled")
+            cluster: SurveyedWorkload(ref=ref, replicas=count, autoscaled=name == "scaled")
             for cluster, count in replicas.items()
         }
     return yaml.safe_load(application_text("123", running, ("a", "b", "c")))

@@ -6,13 +6,13 @@ from collections.abc import Callable
 from failover.cli.without_controller import update_status
 from failover.controller.app import Controller
 from failover.controller.status.document import STATUS_KEY
-from failover.lab.twins.store import StoreDisk, TwinStore
+from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.lab.virtual import run_virtual
 from failover.model.ids import Epoch
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 
 
-class OvertakenStore(TwinStore):
+class OvertakenStore(InMemoryStore):
     """Once, an older status lands just before the one that is being written."""
 
     late = ""
@@ -24,7 +24,7 @@ class OvertakenStore(TwinStore):
         return await super().cas(key, expected_version, value, epoch=epoch)
 
 
-class LostLease(TwinStore):
+class LostLease(InMemoryStore):
     """Another controller takes over while the fleet is read for the last status, and ours notices (`lose`)."""
 
     lose: Callable[[str], None]
@@ -38,7 +38,7 @@ class LostLease(TwinStore):
         return await super().get(key)
 
 
-async def a_leader(kind: type[TwinStore]) -> tuple[Controller, TwinStore, StoreDisk]:
+async def a_leader(kind: type[InMemoryStore]) -> tuple[Controller, InMemoryStore, StoreDisk]:
     """A controller that leads a healthy fleet, from now on with this kind of store, and the store's contents."""
     fleet = await a_healthy_fleet()
     assert fleet.controller is not None

@@ -1,12 +1,12 @@
 """What `validate --live` takes from the vantages of a running controller."""
 
-from failover.controller.diagnostics.live_check import seen_by_vantages
+from failover.controller.diagnostics.live_check import problems_from_vantages
 from failover.health.votes import HIDDEN
 from tests.cli.statuses import Row, healthy_fleet
 
 
 def told(status: Row) -> list[tuple[str, str, bool]]:
-    return [(item.target, item.sentence, item.warning) for item in seen_by_vantages(status)]
+    return [(item.target, item.sentence, item.warning) for item in problems_from_vantages(status)]
 
 
 def hide(cluster: Row, vantages: int) -> None:

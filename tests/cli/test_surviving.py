@@ -10,7 +10,7 @@ from failover.controller.status.survivability import sentence_of, survivability_
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import WorkloadRef
 from failover.planner import Survivability
-from failover.planner.what_if.survival import Idle
+from failover.planner.what_if.survival import IdleWorkload
 from tests.telemetry.test_sinks import FOUND, outcome
 
 
@@ -49,7 +49,7 @@ def test_an_unseen_cluster_without_a_promise_is_no_alarm(capsys: pytest.CaptureF
 
 def test_what_runs_nowhere_keeps_no_promise(capsys: pytest.CaptureFixture[str]) -> None:
     web = WorkloadRef(object_kind="Deployment", namespace="shop", name="web")
-    idle = Idle(application=ApplicationName("shop"), workload=web, promised=True)
+    idle = IdleWorkload(application=ApplicationName("shop"), workload=web, promised=True)
     found = Survivability(outcomes=(outcome("east"),), idle=(idle,))
     code, text = told(found, capsys)
     assert code == 3

@@ -16,7 +16,7 @@ from tests.paging.stories import PAGER
 from tests.paging.test_three_vantages import fired, first_line, offered
 from tests.support.manifests import NGINX, SiteFleet, site
 from tests.support.policies import NAME, REGIONS, SLOW_PROBES, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH = ClusterName("north-1"), ClusterName("south-1")
 ADDRESS = {NORTH: ("198.51.100.11",), SOUTH: ("198.51.100.21",)}
@@ -38,7 +38,7 @@ async def two_regions(standby: PlacementRule = STANDBY, **values: Any) -> SiteFl
     written = replace(
         base, fleet=replace(base.fleet, vantages=vantages), applications=(application,), notifiers=(PAGER,)
     )
-    found = SiteFleet(TwinFleet(written, VirtualClock(), seed=1))
+    found = SiteFleet(FakeFleet(written, VirtualClock(), seed=1))
     found.clusters = (NORTH, SOUTH)
     found.fleet.boot()
     found.fleet.start_vantages()
@@ -48,12 +48,12 @@ async def two_regions(standby: PlacementRule = STANDBY, **values: Any) -> SiteFl
     return found
 
 
-def conditions(fleet: TwinFleet) -> dict[str, Condition]:
+def conditions(fleet: FakeFleet) -> dict[str, Condition]:
     found = conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())
     return {one.code: one for one in found}
 
 
-async def carry_out(fleet: TwinFleet, kind: str, region: str, *overrides: str) -> None:
+async def carry_out(fleet: FakeFleet, kind: str, region: str, *overrides: str) -> None:
     request = {"verb": "start", "kind": kind, "domain": f"region/{region}", "overrides": list(overrides)}
     run = (await fleet.controller.command(PERSON | request))["run"]
     await fleet.until(lambda: fleet.controller.context.runs[run].state.final, seconds=900, step=1)
@@ -61,7 +61,7 @@ async def carry_out(fleet: TwinFleet, kind: str, region: str, *overrides: str) -
     await fleet.clock.sleep(20)
 
 
-async def lose(fleet: TwinFleet, cluster: str) -> None:
+async def lose(fleet: FakeFleet, cluster: str) -> None:
     fleet.kill_cluster(cluster)
     await fleet.clock.sleep(90)
 

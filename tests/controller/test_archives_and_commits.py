@@ -6,11 +6,11 @@ import pytest
 
 from failover.controller.diagnostics.database_checks import check_database
 from failover.health.replication import after_answer
-from failover.lab.twins.database import TwinDriver
+from failover.lab.fakes.database import InMemoryDatabaseDriver
 from failover.model.databases import Driver, Promote
 from failover.model.errors import FailoverError
 from failover.model.journal import RunState
-from failover.model.replication import Look, MemberRole, Replication
+from failover.model.replication import MemberReport, MemberRole, Replication
 from tests.support.database_fleet import NORTH, ORDERS, SOUTH, DatabaseFleet, database_policy, play
 
 TIMEOUT_S = 120.0
@@ -106,7 +106,9 @@ def test_the_live_check_names_a_limit_that_an_archive_cannot_meet(
 ) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.orders.archive_timeout_s = TIMEOUT_S
-        found = await check_database(fleet.policy.database(ORDERS), TwinDriver(fleet.orders), (), fleet.clock)
+        found = await check_database(
+            fleet.policy.database(ORDERS), InMemoryDatabaseDriver(fleet.orders), (), fleet.clock
+        )
         assert [(named in one.sentence, one.warning) for one in found] == [(True, False)] * bool(named)
 
     play(story, database_policy(**fields))
@@ -115,8 +117,8 @@ def test_the_live_check_names_a_limit_that_an_archive_cannot_meet(
 @pytest.mark.parametrize(("tail", "is_safe"), [(0, True), (0x60, True), (0x5000, False)])
 def test_the_records_that_an_idle_server_never_archives_are_no_lag(tail: int, is_safe: bool) -> None:
     seen, boundary = Replication(), 5 << 24
-    writer = Look(role=MemberRole.WRITER, position=boundary + tail, archive_timeout_s=300.0)
-    copy = Look(role=MemberRole.COPY, position=boundary, from_archive=True)
+    writer = MemberReport(role=MemberRole.WRITER, position=boundary + tail, archive_timeout_s=300.0)
+    copy = MemberReport(role=MemberRole.COPY, position=boundary, from_archive=True)
     for second in range(0, 400, 2):
         for name, look in ((NORTH, writer), (SOUTH, copy)):
             seen = after_answer(seen, name, look, asked_mono=second, when_asked=seen, deposed=())
@@ -130,7 +132,7 @@ def test_a_promotion_after_which_no_commit_returns_is_announced_ends_partial_and
         fleet.orders.members[SOUTH].strict = True
         await fleet.clock.sleep(10)
         (problem,) = await check_database(
-            fleet.policy.database(ORDERS), TwinDriver(fleet.orders), (), fleet.clock
+            fleet.policy.database(ORDERS), InMemoryDatabaseDriver(fleet.orders), (), fleet.clock
         )
         assert "as the writer, it would commit nothing" in problem.sentence
         with pytest.raises(FailoverError, match="no commit of orders would return at south-1"):

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from failover.kube.apply.bodies import fitted
-from failover.kube.workloads.scaled_objects import PAUSED_REPLICAS, is_paused_by_us, paused
+from failover.kube.apply.bodies import with_preserved_values
+from failover.kube.workloads.scaled_objects import PAUSED_REPLICAS, is_paused_by_failover, paused
 from failover.lab.virtual import run_virtual
 from tests.policy.manifests.web import service, thing, workload
 from tests.support.served_fleet import WITH_STANDBY, ServedFleet, served
@@ -142,9 +142,9 @@ def test_the_plan_shows_a_budget_s_share_and_a_failover_leaves_it(tmp_path: Path
 def test_a_pause_in_the_manifest_replaces_ours() -> None:
     sent = json.loads(scaled_object().removeprefix("---"))
     live = paused(sent)
-    assert is_paused_by_us(fitted(sent, live, 0))
+    assert is_paused_by_failover(with_preserved_values(sent, live, 0))
     sent["metadata"]["annotations"] = {PAUSED_REPLICAS: "1"}
-    assert fitted(sent, live, 0) == sent
+    assert with_preserved_values(sent, live, 0) == sent
 
 
 @pytest.mark.parametrize(

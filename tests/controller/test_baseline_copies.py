@@ -6,10 +6,10 @@ import pytest
 
 from failover.controller.state.checkpoint import frozen, state_in, text_of
 from failover.controller.storage.baseline_keeper import READ_EVERY_S
-from failover.lab.twins.cluster import TwinCluster
-from failover.lab.twins.store import StoreDisk
+from failover.lab.fakes.cluster import InMemoryCluster
+from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import run_virtual
-from failover.model.baselines import copy_in
+from failover.model.baselines import parse_baseline_copy
 from failover.model.errors import LocalFault, Refused
 from failover.model.fence_copies import CopyKey
 from failover.model.ids import ClusterName
@@ -17,38 +17,38 @@ from failover.model.inventory import Autoscaler
 from failover.model.journal import BaselinesRecovered, RunState
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 EVACUATED = {"north-1": (6, 6), "south-1": (6, 9), "west-1": (6, 9)}
 
 
-def copied(fleet: TwinFleet, cluster: str) -> dict[str, tuple[int, int]] | None:
+def copied(fleet: FakeFleet, cluster: str) -> dict[str, tuple[int, int]] | None:
     """By cluster: the baseline and failover's number, as this cluster's copy has them. None without a valid copy."""
-    copy = copy_in(fleet.clusters[ClusterName(cluster)].copies[CopyKey.BASELINES])
+    copy = parse_baseline_copy(fleet.clusters[ClusterName(cluster)].copies[CopyKey.BASELINES])
     if copy is None:
         return None
     return {name: (row.replicas, row.set_to) for one in copy.workloads for name, row in one.clusters.items()}
 
 
-def wanted(fleet: TwinFleet) -> list[int]:
+def wanted(fleet: FakeFleet) -> list[int]:
     return [number for number, _ in fleet.replicas(WEB).values()]
 
 
-def recoveries(fleet: TwinFleet) -> int:
+def recoveries(fleet: FakeFleet) -> int:
     return sum(isinstance(line.entry, BaselinesRecovered) for line in fleet.disk.journal)
 
 
-def offered(fleet: TwinFleet) -> set[str]:
+def offered(fleet: FakeFleet) -> set[str]:
     assert fleet.controller is not None
     return {one["command"] for one in fleet.controller.status()["differences"]}
 
 
-async def lose_north(fleet: TwinFleet) -> None:
+async def lose_north(fleet: FakeFleet) -> None:
     fleet.kill_cluster("north-1")
     await fleet.until(lambda: runs(fleet) and runs(fleet)[-1].state is RunState.DONE, seconds=60)
 
 
-async def carry_out(fleet: TwinFleet, **request: Any) -> None:
+async def carry_out(fleet: FakeFleet, **request: Any) -> None:
     assert fleet.controller is not None
     context = fleet.controller.context
     answer = await fleet.controller.command({**PERSON, "verb": "start", **request})
@@ -56,7 +56,7 @@ async def carry_out(fleet: TwinFleet, **request: Any) -> None:
     assert context.runs[answer["run"]].state is RunState.DONE
 
 
-async def restore(fleet: TwinFleet, backup: StoreDisk) -> None:
+async def restore(fleet: FakeFleet, backup: StoreDisk) -> None:
     """A new controller starts from this store, and a person lets it act."""
     await fleet.crash()
     fleet.disk = backup
@@ -221,11 +221,11 @@ def test_an_edited_copy_is_ignored_and_replaced() -> None:
 
 
 def test_no_run_waits_for_a_copy_and_a_refusal_is_logged_once() -> None:
-    class Silent(TwinCluster):
+    class Silent(InMemoryCluster):
         async def write_copy(self, *arguments: Any, **options: Any) -> None:
             await self._world.clock.sleep(3600)
 
-    class Forbidding(TwinCluster):
+    class Forbidding(InMemoryCluster):
         async def write_copy(self, *arguments: Any, **options: Any) -> None:
             raise LocalFault("403 Forbidden", target=self.name)
 

@@ -12,10 +12,10 @@ from failover.model.observation import Reference
 from failover.model.reasons import Problem
 from tests.controller.test_on_call import said
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
-def alerts(fleet: TwinFleet) -> dict[str, list[str]]:
+def alerts(fleet: FakeFleet) -> dict[str, list[str]]:
     """Subjects of the alerts in `status`, by code."""
     found: dict[str, list[str]] = {}
     for item in fleet.controller.status()["alerts"]:
@@ -23,43 +23,43 @@ def alerts(fleet: TwinFleet) -> dict[str, list[str]]:
     return found
 
 
-def alert(fleet: TwinFleet, code: str) -> dict:
+def alert(fleet: FakeFleet, code: str) -> dict:
     return next(item for item in fleet.controller.status()["alerts"] if item["code"] == code)
 
 
-def told(fleet: TwinFleet, event: str = "blind") -> list[str]:
+def told(fleet: FakeFleet, event: str = "blind") -> list[str]:
     return [line for line in fleet.log.lines if line.split()[1] == event]
 
 
-Cause = tuple[Callable[[TwinFleet, bool], None], str, str, str]
+Cause = tuple[Callable[[FakeFleet, bool], None], str, str, str]
 
 
-def revoke(fleet: TwinFleet, on: bool) -> None:
+def revoke(fleet: FakeFleet, on: bool) -> None:
     fleet.clusters[ClusterName("south-1")].faults.revoked = on
 
 
-def throttle(fleet: TwinFleet, on: bool) -> None:
+def throttle(fleet: FakeFleet, on: bool) -> None:
     fleet.clusters[ClusterName("south-1")].faults.throttle = 10**9 if on else 0
 
 
-def rebuild(fleet: TwinFleet, on: bool) -> None:
+def rebuild(fleet: FakeFleet, on: bool) -> None:
     fleet.clusters[ClusterName("west-1")].uid = "uid-of-another" if on else "uid-west-1"
 
 
-def reject_key(fleet: TwinFleet, on: bool) -> None:
+def reject_key(fleet: FakeFleet, on: bool) -> None:
     next(iter(fleet.zones.values())).primary.faults.rejects_key = on
 
 
-def stop_primary(fleet: TwinFleet, on: bool) -> None:
+def stop_primary(fleet: FakeFleet, on: bool) -> None:
     next(iter(fleet.zones.values())).primary.stopped = on
 
 
-def lose_file(fleet: TwinFleet, on: bool) -> None:
+def lose_file(fleet: FakeFleet, on: bool) -> None:
     gone = Problem(file="policies", sentence="the CA bundle /etc/failover/ca.pem does not exist")
     fleet.controller.in_force.source.problems = (gone,) if on else ()
 
 
-def silence(fleet: TwinFleet, on: bool) -> None:
+def silence(fleet: FakeFleet, on: bool) -> None:
     fleet.silent = {"elsewhere"} if on else set()
 
 

@@ -1,6 +1,6 @@
 """A Secret whose files have changed comes from a cluster that has the version deployed last."""
 
-from failover.lab.twins.objects import address_of
+from failover.lab.fakes.objects import parse_api_path
 from failover.lab.virtual import run_virtual
 from failover.model.codec import canonical_json
 from tests.controller.test_debts import deployed_without_north
@@ -41,7 +41,7 @@ def test_a_secret_that_somebody_has_changed_is_not_passed_on() -> None:
         row = next(row for row in context.ledger.rows("west-1") if row.ref.kind == "Secret")
         port = context.ports.clusters["west-1"]
         assert "c2VjcmV0" in await port.read_applied_secret(row, "v1")
-        edit = address_of("/api/v1/namespaces/site/secrets/token?fieldManager=kubectl-edit")
+        edit = parse_api_path("/api/v1/namespaces/site/secrets/token?fieldManager=kubectl-edit")
         changed = {"data": {"token": "b3RoZXI="}}
         site.fleet.clusters["west-1"].objects.write(edit, "PATCH", "application/merge-patch+json", changed)
         assert await port.read_applied_secret(row, "v1") is None

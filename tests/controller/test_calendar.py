@@ -12,7 +12,7 @@ from failover.lab.virtual import run_virtual
 from failover.model.ids import ScheduleName
 from failover.model.journal import RunState
 from failover.model.schedule import JobKind, Schedule
-from failover.policy.cron import translated
+from failover.policy.cron import parse_cron
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
 
 
@@ -27,19 +27,19 @@ from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_
     ],
 )
 def test_a_numeric_weekday_means_what_cron_means(cron: str, day: str) -> None:
-    assert translated(cron)["day_of_week"] == day
+    assert parse_cron(cron)["day_of_week"] == day
 
 
 def test_spans_and_steps_of_weekdays_become_names() -> None:
-    assert translated("0 3 * * 1-5")["day_of_week"] == "mon,tue,wed,thu,fri"
-    assert translated("0 3 * * 5-7")["day_of_week"] == "fri,sat,sun"
-    assert translated("0 3 * * */2")["day_of_week"] == "sun,tue,thu,sat"
+    assert parse_cron("0 3 * * 1-5")["day_of_week"] == "mon,tue,wed,thu,fri"
+    assert parse_cron("0 3 * * 5-7")["day_of_week"] == "fri,sat,sun"
+    assert parse_cron("0 3 * * */2")["day_of_week"] == "sun,tue,thu,sat"
 
 
 def test_the_trigger_fires_on_cron_s_sunday() -> None:
     from apscheduler.triggers.cron import CronTrigger
 
-    trigger = CronTrigger(timezone="UTC", **translated("0 3 * * 0"))
+    trigger = CronTrigger(timezone="UTC", **parse_cron("0 3 * * 0"))
     fires = trigger.get_next_fire_time(None, datetime(2026, 11, 24, tzinfo=UTC))
     assert fires.strftime("%A %H:%M") == "Sunday 03:00"
 

@@ -19,7 +19,7 @@ from failover.status.headline import headline_of
 from tests.controller.test_connection_drain import shop_policy
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH, WEST, DatabaseFleet, play
 from tests.support.policies import NAME, SLOW_PROBES, WEB, with_others
-from tests.support.twin_prober import TwinProber
+from tests.support.twin_prober import FakeProber
 
 SHOP = ApplicationName("shop")
 PAGER = Notifier(name="pager", type=NotifierType.WEBHOOK, url="http://pager.test/", severities=("page",))
@@ -60,15 +60,15 @@ async def start_anew(fleet: DatabaseFleet) -> None:
     await fleet.start()
 
 
-def record_requests(monkeypatch: pytest.MonkeyPatch) -> list[tuple[float, TwinProber, ProbeDefinition]]:
-    sent, probe = [], TwinProber.probe
+def record_requests(monkeypatch: pytest.MonkeyPatch) -> list[tuple[float, FakeProber, ProbeDefinition]]:
+    sent, probe = [], FakeProber.probe
 
-    def recording(self: TwinProber, definition: ProbeDefinition) -> Any:
+    def recording(self: FakeProber, definition: ProbeDefinition) -> Any:
         if definition.signal.is_for_checks:
             sent.append((self._clock.now().mono, self, definition))
         return probe(self, definition)
 
-    monkeypatch.setattr(TwinProber, "probe", recording)
+    monkeypatch.setattr(FakeProber, "probe", recording)
     return sent
 
 

@@ -8,7 +8,7 @@ from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import runs
 from tests.support.manifests import SiteFleet, site
 from tests.support.policies import policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
 async def without_west(mode: Mode) -> SiteFleet:
@@ -22,7 +22,7 @@ async def without_west(mode: Mode) -> SiteFleet:
     made = replace(
         base, fleet=replace(base.fleet, clusters=clusters), applications=(site(names, mode, Writers.MANY),)
     )
-    found = SiteFleet(TwinFleet(made, VirtualClock(), seed=1))
+    found = SiteFleet(FakeFleet(made, VirtualClock(), seed=1))
     controller = found.fleet.boot()
     found.fleet.start_vantages()
     await found.fleet.until(lambda: controller.context.judgement.warm_up is None, seconds=60)

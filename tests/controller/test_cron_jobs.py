@@ -11,7 +11,7 @@ from failover.lab.virtual import run_virtual
 from failover.model.journal import Run, RunState
 from failover.model.observation import Outcome
 from failover.model.policy import Mode, Writers
-from failover.policy.manifests.cron_jobs import due_once
+from failover.policy.manifests.cron_jobs import mark_single_cluster
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.support.manifests import SITE, SiteFleet, a_site, manifest, manifests
 from tests.support.manifests import site as placed_in
@@ -29,7 +29,7 @@ INVOICES = manifest(
 async def deploy(site: SiteFleet, *, once: bool = True) -> None:
     assert site.fleet.controller is not None
     plain = manifests(site.clusters)[SITE]
-    objects = (*plain.objects, due_once(INVOICES) if once else INVOICES)
+    objects = (*plain.objects, mark_single_cluster(INVOICES) if once else INVOICES)
     await site.fleet.controller.in_force.use_manifests({SITE: replace(plain, objects=objects)})
     await site.deploy(overrides=["soak"])
     await site.fleet.clock.sleep(30)

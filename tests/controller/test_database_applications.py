@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover.controller.decisions.permissions import as_user
+from failover.controller.decisions.permissions import authorize_request
 from failover.controller.state.caller import Caller
 from failover.model import api
 from failover.model.errors import NotPermitted
@@ -129,7 +129,7 @@ def test_who_may_move_a_writer(role: Role, applications: tuple[str, ...], kind: 
         )
 
         async def start() -> None:
-            request = as_user(
+            request = authorize_request(
                 controller.context,
                 user,
                 api.START,

@@ -6,7 +6,7 @@ import pytest
 
 from failover.model.ids import ClusterName
 from failover.model.journal import RunState
-from failover.model.replication import Handover, Look, MemberRole
+from failover.model.replication import Handover, MemberReport, MemberRole
 from tests.support.database_fleet import NORTH, SOUTH, DatabaseFleet, database_policy, play
 
 
@@ -15,7 +15,7 @@ def test_the_promotion_does_not_wait_for_its_start_unless_that_position_is_an_ol
     async def story(fleet: DatabaseFleet) -> None:
         world, true_look = fleet.orders, fleet.orders.look
 
-        def look(cluster: ClusterName) -> Look:
+        def look(cluster: ClusterName) -> MemberReport:
             found = true_look(cluster)
             if cluster != NORTH or found.configured is not MemberRole.COPY:
                 return found

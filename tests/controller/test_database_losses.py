@@ -6,7 +6,7 @@ from datetime import datetime
 
 import pytest
 
-from failover.lab.twins.database import TwinDriver
+from failover.lab.fakes.database import InMemoryDatabaseDriver
 from failover.model.databases import Driver, Promote
 from failover.model.errors import Refused
 from failover.model.journal import RunState
@@ -88,7 +88,7 @@ def test_a_switchover_that_a_dying_region_never_took_keeps_no_failover_out(
     promote: dict[str, object],
 ) -> None:
     async def story(fleet: DatabaseFleet) -> None:
-        fleet.drivers[ORDERS] = TwinDriver(fleet.orders)  # AWS answers without the cluster
+        fleet.drivers[ORDERS] = InMemoryDatabaseDriver(fleet.orders)  # AWS answers without the cluster
         await fleet.crash()
         await fleet.start()
         fleet.kill_cluster(NORTH)

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from failover.execution.runs import step_gate
-from failover.lab.twins.cluster import TwinCluster
-from failover.lab.twins.objects import address_of
+from failover.lab.fakes.cluster import InMemoryCluster
+from failover.lab.fakes.objects import parse_api_path
 from failover.lab.virtual import run_virtual
 from failover.model.errors import OutcomeUnknown, Refused, UsageError
 from failover.model.ids import ApplicationName, ClusterName
@@ -243,7 +243,9 @@ def test_a_namespace_stays_while_somebody_else_uses_it() -> None:
         site = await deployed()
         objects = site.fleet.clusters[ClusterName("north-1")].objects
         others = {"metadata": {"name": "theirs", "namespace": "site"}, "data": {}}
-        objects.write(address_of("/api/v1/namespaces/site/configmaps"), "POST", "application/json", others)
+        objects.write(
+            parse_api_path("/api/v1/namespaces/site/configmaps"), "POST", "application/json", others
+        )
         answer = await site.deploy(kind="deletion")
         assert site.holds("north-1") is None
         assert site.holds("north-1", NAMESPACE) is not None
@@ -293,9 +295,9 @@ def _reader(name: ApplicationName) -> Application:
 async def deployed_without_an_answer(monkeypatch: pytest.MonkeyPatch, *, created: bool) -> SiteFleet:
     """north-1 falls silent while its ConfigMap is created, and the deploy gives up. Then the ConfigMap leaves the manifests."""
     site = await a_site(changes={"timing": SLOW_PROBES})
-    north, execute = site.fleet.clusters[ClusterName("north-1")], TwinCluster._execute
+    north, execute = site.fleet.clusters[ClusterName("north-1")], InMemoryCluster._execute
 
-    def falls_silent(twin: TwinCluster, permit: Permit, method: str, path: str, *rest: Any) -> Any:
+    def falls_silent(twin: InMemoryCluster, permit: Permit, method: str, path: str, *rest: Any) -> Any:
         if twin.name != "north-1" or "configmaps" not in path:
             return execute(twin, permit, method, path, *rest)
         if created:
@@ -304,7 +306,7 @@ async def deployed_without_an_answer(monkeypatch: pytest.MonkeyPatch, *, created
         raise OutcomeUnknown("the connection broke", target=twin.name)
 
     with monkeypatch.context() as patched:
-        patched.setattr(TwinCluster, "_execute", falls_silent)
+        patched.setattr(InMemoryCluster, "_execute", falls_silent)
         patched.setattr(step_gate, "SILENCE_MAX_S", 20.0)
         await site.deploy()
     assert (site.holds("north-1") is not None) == created

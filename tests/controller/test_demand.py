@@ -5,17 +5,17 @@ from datetime import timedelta
 
 import pytest
 
-from failover.controller.state.demand import DemandTracker, OpenMoves
+from failover.controller.state.demand import DemandTracker, MovesAwaitingFailback
+from failover.model.baseline_records import BaselineRecord, BaselineReplicas
 from failover.model.ids import ClusterName
 from failover.model.inventory import ClusterInventory, WaitCause, WaitingReplicas, WorkloadState
 from failover.model.policy import PlacementRule, Policy, Workload, WorkloadRef
-from failover.model.resting import RestingRecord, RestingReplicas
 from failover.model.time import EPOCH_START, Now
 from tests.support.policies import WEB, policy
 
 API = WorkloadRef(object_kind="Deployment", namespace="ledger", name="api")
 NOW = Now(mono=100.0, wall=EPOCH_START)
-NOTHING_MOVED = OpenMoves()
+NOTHING_MOVED = MovesAwaitingFailback()
 
 
 def shop_and_ledger() -> Policy:
@@ -42,7 +42,7 @@ def test_replicas_in_a_cluster_that_their_application_was_moved_off_are_no_deman
     inventories = four_ready_in_each_cluster(both, WEB, API)
     tracker = DemandTracker()
     tracker.note(both, inventories, NOTHING_MOVED, NOW)
-    moved = OpenMoves(away=frozenset({("north-1", "ledger")}))
+    moved = MovesAwaitingFailback(away=frozenset({("north-1", "ledger")}))
     demands = tracker.demands(both, inventories, moved, NOW)
     assert {item.application: item.replicas for item in demands} == {"shop": 12, "ledger": 8}
 
@@ -52,10 +52,10 @@ def test_replicas_that_were_moved_away_and_found_no_place_are_demand() -> None:
     inventories = four_ready_in_each_cluster(both, WEB, API)
     tracker = DemandTracker()
     tracker.note(both, inventories, NOTHING_MOVED, NOW)
-    resting = RestingReplicas(application="ledger", workload=API, cluster="north-1", replicas=3)
-    moved = OpenMoves(
+    resting = BaselineReplicas(application="ledger", workload=API, cluster="north-1", replicas=3)
+    moved = MovesAwaitingFailback(
         away=frozenset({("north-1", "ledger")}),
-        records={API: {"north-1": RestingRecord(resting=resting, run="run-1", set_to=4)}},
+        records={API: {"north-1": BaselineRecord(resting=resting, run="run-1", set_to=4)}},
     )
     demands = tracker.demands(both, inventories, moved, NOW)
     assert {item.application: item.replicas for item in demands} == {"shop": 12, "ledger": 11}
@@ -99,7 +99,7 @@ def test_a_cluster_that_was_looked_at_again_counts_with_its_new_replicas_only() 
         "shop": 15,
         "ledger": 12,
     }
-    moved = OpenMoves(away=frozenset({("south-1", "shop")}))
+    moved = MovesAwaitingFailback(away=frozenset({("south-1", "shop")}))
     fresh = DemandTracker()
     for one in (tracker, fresh):
         one.note(both, inventories, moved, replace(NOW, wall=EPOCH_START + timedelta(hours=25)))
@@ -112,14 +112,14 @@ def test_a_cluster_that_was_lost_outside_the_placement_and_never_read_there_is_s
     tracker.note(shop, inventories, NOTHING_MOVED, NOW)
     inventories["north-1"] = replace(inventories["north-1"], workloads=())
     records = {
-        name: RestingRecord(
-            resting=RestingReplicas(application="shop", workload=WEB, cluster=name, replicas=4),
+        name: BaselineRecord(
+            resting=BaselineReplicas(application="shop", workload=WEB, cluster=name, replicas=4),
             run="run-1",
             set_to=4,
         )
         for name in ("south-1", "west-1")
     }
-    moved = OpenMoves(away=frozenset({("north-1", "shop")}), records={WEB: records})
+    moved = MovesAwaitingFailback(away=frozenset({("north-1", "shop")}), records={WEB: records})
     assert tracker.demands(shop, inventories, moved, NOW)[0].replicas == 12
 
 

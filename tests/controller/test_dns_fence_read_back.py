@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from failover.controller.runs.record_steps import _became, _made_again
+from failover.controller.runs.record_steps import _read_back_outcome, _was_resent
 from failover.lab.virtual import run_virtual
 from failover.model.changes import EffectResult, Intent, RecordsChange
 from failover.model.ids import ApplicationName, Epoch, IntentId, RunId, StepId, ZoneName
@@ -80,7 +80,7 @@ def test_a_lost_answer_is_settled_by_the_fence(
     held: RecordSet, fence: FenceRecord | None, landed: bool, says: str
 ) -> None:
     state = ZoneState(zone=ZONE, record_sets=(held,), fences=(fence,) if fence else ())
-    found, note = _became(intent(), STEP, state)
+    found, note = _read_back_outcome(intent(), STEP, state)
     assert found is landed
     assert says in note
 
@@ -97,7 +97,7 @@ def test_a_fence_that_an_earlier_part_of_the_run_left_proves_nothing_of_the_next
     change: RecordChange, held: RecordSet, landed: bool
 ) -> None:
     state = ZoneState(zone=ZONE, record_sets=(held,), fences=(OURS,))
-    found, _ = _became(intent(change, fence_before=OURS), STEP, state)
+    found, _ = _read_back_outcome(intent(change, fence_before=OURS), STEP, state)
     assert found is landed
 
 
@@ -106,7 +106,7 @@ def test_raising_the_fence_over_equal_records_is_not_yet_a_change_made_once_more
     raised = intent(same, fence_before=replace(OURS, plan="plan-1", epoch=Epoch(1)))
     again = intent(same, fence_before=OURS)
     run = runs_progress(raised), runs_progress(again), runs_progress(intent(fence_before=OURS))
-    assert [_made_again(item) for item in run] == [False, True, False]
+    assert [_was_resent(item) for item in run] == [False, True, False]
 
 
 def runs_progress(sent: Intent) -> StepProgress:
@@ -215,6 +215,6 @@ def test_a_change_that_an_abort_leaves_behind_cannot_land_afterwards(lost: int) 
 def test_raising_a_fence_over_what_stands_is_read_back_as_no_change() -> None:
     kept = RecordChange(before=ALL, after=ALL)
     state = ZoneState(zone=ZONE, record_sets=(ALL,), fences=(OURS,))
-    landed, note = _became(intent(kept, fence_before=replace(OURS, epoch=Epoch(1))), STEP, state)
+    landed, note = _read_back_outcome(intent(kept, fence_before=replace(OURS, epoch=Epoch(1))), STEP, state)
     assert not landed
     assert "newer fence" in note

@@ -13,13 +13,13 @@ from failover.model.policy import PlacementRule
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
 from tests.support.manifests import NGINX, SiteFleet, a_site, site
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NORTH = ClusterName("north-1")
 SLOW = {"timing": SLOW_PROBES}
 
 
-async def start(fleet: TwinFleet, kind: str, region: str = "north", **more: Any) -> str:
+async def start(fleet: FakeFleet, kind: str, region: str = "north", **more: Any) -> str:
     assert fleet.controller is not None
     request = {**PERSON, "verb": "start", "kind": kind, "domain": f"region/{region}", **more}
     answer = await fleet.controller.command(request)
@@ -28,7 +28,7 @@ async def start(fleet: TwinFleet, kind: str, region: str = "north", **more: Any)
 
 
 async def move(
-    fleet: TwinFleet, kind: str, region: str = "north", *, seconds: float = 900, **more: Any
+    fleet: FakeFleet, kind: str, region: str = "north", *, seconds: float = 900, **more: Any
 ) -> Run:
     assert fleet.controller is not None
     run, runs = await start(fleet, kind, region, **more), fleet.controller.context.runs
@@ -37,7 +37,7 @@ async def move(
     return runs[run]
 
 
-def differences(fleet: TwinFleet) -> list[str]:
+def differences(fleet: FakeFleet) -> list[str]:
     assert fleet.controller is not None
     return [one["code"] for one in fleet.controller.status()["differences"]]
 

@@ -8,12 +8,12 @@ import pytest
 from failover.cli import render
 from failover.cli.views.drills import show_drill
 from failover.dashboard.pages import drill_page
-from failover.execution.drills.conduct import MEASURES_S
+from failover.execution.drills.next_action import MEASUREMENT_WAIT_S
 from failover.execution.drills.report import DrillReport, drill_report
 from failover.lab.virtual import run_virtual
 from failover.model.checks import Answer
 from failover.model.codec import to_plain
-from failover.model.drills import DRILLS, DrillOutcome, How
+from failover.model.drills import DRILLS, DrillMethod, DrillOutcome
 from failover.model.policy import Policy
 from tests.controller.test_drills import drilled, end, held_away, is_home, records, say
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH, WEST, DatabaseFleet, play
@@ -30,9 +30,13 @@ def shop(fleet: DatabaseFleet) -> Any:
 
 @pytest.mark.parametrize(
     ("cluster", "how", "outcome"),
-    [(SOUTH, How.REGION, "refused"), (NORTH, How.TRAFFIC, "refused"), (WEST, How.PLAN, "failed")],
+    [
+        (SOUTH, DrillMethod.REGION, "refused"),
+        (NORTH, DrillMethod.TRAFFIC, "refused"),
+        (WEST, DrillMethod.PLAN, "failed"),
+    ],
 )
-def test_a_missing_ingress_stops_it_before_that_pages(cluster: str, how: How, outcome: str) -> None:
+def test_a_missing_ingress_stops_it_before_that_pages(cluster: str, how: DrillMethod, outcome: str) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.paths.answers["shop", cluster] = Answer.NOT_FOUND
         await fleet.until(lambda: shop(fleet)["service"] == "failing", seconds=60, step=1.0)
@@ -83,7 +87,7 @@ def test_an_unverified_application_moves_and_is_not_proven(
         assert is_home(fleet)
         made = await report(fleet)
         (hold,) = (one for one in made.spans if one.phase == "hold")
-        assert hold.end_s - hold.begin_s < MEASURES_S / 2, "it waits for no measurement"
+        assert hold.end_s - hold.begin_s < MEASUREMENT_WAIT_S / 2, "it waits for no measurement"
         (listed,) = to_plain(made)["not_proven"]
         assert (listed["application"], made.promises, made.requests) == ("shop", (), None)
         assert reason in listed["reason"]
@@ -99,8 +103,8 @@ def test_an_unverified_application_moves_and_is_not_proven(
     play_answering(answer, story, drilled(shop=settings))
 
 
-@pytest.mark.parametrize("how", [How.REGION, How.PLAN])
-def test_an_rto_that_no_request_can_measure_is_not_kept(how: How) -> None:
+@pytest.mark.parametrize("how", [DrillMethod.REGION, DrillMethod.PLAN])
+def test_an_rto_that_no_request_can_measure_is_not_kept(how: DrillMethod) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         await say(fleet, "drill-run")
         outcome, sentence = await end(fleet)

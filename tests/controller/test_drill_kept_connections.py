@@ -11,28 +11,28 @@ from failover.cli import render
 from failover.cli.views.drills import show_drill
 from failover.dashboard.pages import drill_page
 from failover.execution.drills.report import DrillReport, drill_report
-from failover.lab.twins.resolver import TwinResolver
+from failover.lab.fakes.resolver import InMemoryResolver
 from failover.lab.virtual import run_virtual
 from failover.model.codec import to_plain
 from failover.model.drills import DRILLS, DrillOutcome
-from failover.model.fitness import LivingController
+from failover.model.fitness import LiveControllerState
 from failover.model.ids import ClusterName
 from failover.model.observation import ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.policy import DataProbe
-from failover.paging.topics import _news_of_drills
-from failover.probes.by_name import Aim, NameClient, Resolution
-from failover.probes.http import result_of
+from failover.paging.alerts import _drill_notifications
+from failover.probes.by_name import AddressedRequest, NameClient, Resolution
+from failover.probes.http import classify_response
 from failover.probes.kept_client import Reply
 from tests.controller.test_drills import drilled, end, held_away, records, say
 from tests.support.database_fleet import NORTH, DatabaseFleet
 from tests.support.policies import WEB
-from tests.support.twin_prober import TwinProber
+from tests.support.twin_prober import FakeProber
 
 ACCEPTS_404 = DataProbe(statuses=(200, 404))
 
 
 @dataclass
-class TwinConnection:
+class FakeConnection:
     """To an ingress that answers 503 once its pods are gone, and 404 from then on."""
 
     fleet: "KeepingFleet"
@@ -50,29 +50,29 @@ class TwinConnection:
         status = 200 if self.fleet.replicas(WEB)[self.cluster][1] else 404 if self.failed else 503
         self.failed += status != 200
         self.ended = self.fleet.clock.now().mono - self.opened_mono >= self.fleet.age_max_s
-        return Reply(result=result_of(self.request, status, b""), status=status)
+        return Reply(result=classify_response(self.request, status, b""), status=status)
 
     async def close(self) -> None:
         self.ended = True
 
 
-class KeepingProber(TwinProber):
+class KeepingProber(FakeProber):
     def __init__(self, vantage: str, fleet: "KeepingFleet") -> None:
         self._fleet = fleet
-        self._names = TwinResolver(fleet.zones.values(), fleet.policy.fleet.clusters, fleet.random)
+        self._names = InMemoryResolver(fleet.zones.values(), fleet.policy.fleet.clusters, fleet.random)
         super().__init__(vantage, fleet.paths, fleet.clock, fleet.random, resolver=self._names)
 
-    async def aim(self, client: NameClient, definition: ProbeDefinition) -> Aim | ProbeResult:
+    async def aim(self, client: NameClient, definition: ProbeDefinition) -> AddressedRequest | ProbeResult:
         return self._names.aim(definition, self._fleet.clock.now().mono)
 
     async def resolve(self, host: str, definition: ProbeDefinition) -> Resolution:
         return Resolution()
 
-    def connection(self, request: ProbeDefinition) -> TwinConnection:
+    def connection(self, request: ProbeDefinition) -> FakeConnection:
         fleet = self._fleet
         cluster = next(one.name for one in fleet.policy.fleet.clusters if request.address in one.ipv4)
         fleet.connections.append(
-            TwinConnection(fleet, request, cluster, fleet.clock.now().mono, fleet.published())
+            FakeConnection(fleet, request, cluster, fleet.clock.now().mono, fleet.published())
         )
         return fleet.connections[-1]
 
@@ -82,9 +82,9 @@ class KeepingFleet(DatabaseFleet):
 
     older: tuple[str, ...] = ()
     age_max_s = float("inf")
-    connections: list[TwinConnection]
+    connections: list[FakeConnection]
 
-    def _prober(self, vantage: str) -> TwinProber:
+    def _prober(self, vantage: str) -> FakeProber:
         return super()._prober(vantage) if vantage in self.older else KeepingProber(vantage, self)
 
     async def follow_orders(self) -> None:
@@ -123,7 +123,7 @@ def play(
 
 
 def told(fleet: KeepingFleet) -> str:
-    return [one for one in _news_of_drills(fleet.controller.status()) if one.code == "drill-ended"][
+    return [one for one in _drill_notifications(fleet.controller.status()) if one.code == "drill-ended"][
         -1
     ].details[0]
 
@@ -265,7 +265,7 @@ def test_vantages_that_fall_silent_before_the_pods_stop_prove_nothing() -> None:
 
 def test_the_journal_stays_readable_for_an_older_standby_controller() -> None:
     async def story(fleet: KeepingFleet) -> None:
-        older = LivingController(name="south", region="south", acting=False, checked=True)
+        older = LiveControllerState(name="south", region="south", acting=False, checked=True)
         await say(fleet, "drill-run")
         fleet.controller.context.controllers = lambda: [replace(older, reads_kept=False)]
         await end(fleet)

@@ -8,7 +8,7 @@ import pytest
 
 from failover.cli.actions.history import find_run
 from failover.execution.drills.fold import DrillRecord
-from failover.model.drills import Drill, DrillOutcome, How
+from failover.model.drills import Drill, DrillMethod, DrillOutcome
 from failover.model.errors import Refused
 from failover.model.observation import Outcome
 from failover.model.policy import Mode, Policy
@@ -25,7 +25,7 @@ from tests.support.database_fleet import (
     play,
 )
 
-MONTHLY = Drill(name="monthly", domains=("region/north", "region/south"), how=How.REGION, hold_s=40.0)
+MONTHLY = Drill(name="monthly", domains=("region/north", "region/south"), how=DrillMethod.REGION, hold_s=40.0)
 
 
 def drilled(*, beside: bool = False, shop: dict[str, Any] | None = None, **drill: Any) -> Policy:
@@ -328,7 +328,7 @@ def test_the_calendar_starts_it_and_journals_one_that_nobody_could_start() -> No
         assert (await end(fleet))[0] is DrillOutcome.MISSED
         calendar.cancel()
 
-    play(story, drilled(how=How.PLAN, cron="*/2 * * * *"))
+    play(story, drilled(how=DrillMethod.PLAN, cron="*/2 * * * *"))
 
 
 def test_a_target_that_only_clients_find_broken_stops_it() -> None:
@@ -352,7 +352,7 @@ def test_a_plan_that_waits_for_a_person_is_not_called_complete() -> None:
             True,
         ), answer
 
-    play(story, drilled(beside=True, how=How.PLAN))
+    play(story, drilled(beside=True, how=DrillMethod.PLAN))
 
 
 def lack(kind: str) -> dict[str, Any]:
@@ -383,4 +383,4 @@ def test_a_plan_fails_for_a_standby_controller_that_could_not_act(
         assert answer["outcome"] == ("failed" if fault else "passed"), answer
         assert not fault or answer["sentence"] == f"standby controller south {fault}"
 
-    play(story, drilled(how=How.PLAN))
+    play(story, drilled(how=DrillMethod.PLAN))

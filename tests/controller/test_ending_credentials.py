@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from failover.authority import new_authority, pem_of
-from failover.cli.controller_process import _ending_certificates
-from failover.lab.twins.store import TwinStore
+from failover.cli.controller_process import _expiring_certificates
+from failover.lab.fakes.store import InMemoryStore
 from failover.lab.virtual import START, VirtualClock, run_virtual
 from failover.model.user import Role, User
 from failover.status.conditions import conditions_of
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 from tests.support.policies import policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
 def conditions_with(**changes: Any) -> list[tuple[str, str, str]]:
@@ -53,9 +53,9 @@ def test_the_credentials_of_a_zone_warn_and_then_page(days: int, severities: set
 
 def test_a_controller_is_not_ready_before_it_has_read_the_journal() -> None:
     async def story() -> None:
-        fleet, read = TwinFleet(policy(), VirtualClock(), seed=1), asyncio.Event()
+        fleet, read = FakeFleet(policy(), VirtualClock(), seed=1), asyncio.Event()
 
-        class Slow(TwinStore):
+        class Slow(InMemoryStore):
             async def entries(self, **asked: Any) -> Any:
                 await read.wait()
                 return await super().entries(**asked)
@@ -77,5 +77,5 @@ def test_the_ca_of_a_single_controller_warns_and_then_pages(
     certificate = new_authority("test", timedelta(days=7300)).certificate
     (file := tmp_path / "ca.crt").write_bytes(pem_of([certificate]))
     around: Any = SimpleNamespace(store=None, certificate=None, member_certificate=None, authority=file)
-    found = _ending_certificates(around, certificate.not_valid_after_utc - timedelta(days=days_left))
+    found = _expiring_certificates(around, certificate.not_valid_after_utc - timedelta(days=days_left))
     assert [one.pages for one in found] == pages

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from failover.controller.runs.target_checks import PATIENCE_S
+from failover.controller.runs.target_checks import GIVE_UP_AFTER_S
 from failover.controller.schedule.jobs import check_survivability
 from failover.execution.runs.outcome import outcome_of
 from failover.model.checks import Answer
@@ -159,7 +159,7 @@ def test_an_ingress_has_time_to_pick_up_new_endpoints_and_status_says_why_the_ru
         assert fleet.controller is not None
         fleet.paths.answers["shop", SOUTH] = Answer.NOT_FOUND
         run = (await fleet.ask("start", "drain", "north"))["run"]
-        await fleet.clock.sleep(PATIENCE_S / 2)
+        await fleet.clock.sleep(GIVE_UP_AFTER_S / 2)
         assert fleet.published() == [NORTH]
         assert "not yet: shop fails its check in south-1" in str(fleet.controller.status()["runs"])
         fleet.paths.answers.clear()
@@ -288,7 +288,7 @@ def test_server_errors_beside_a_standby_database_do_not_keep_the_writer_away() -
         await fleet.clock.sleep(15)
         fleet.paths.answers["shop", NORTH] = Answer.SERVER_ERROR
         run = (await fleet.ask("start", "failback", "north"))["run"]
-        await fleet.until(lambda: fleet.orders.writers() == [NORTH], seconds=PATIENCE_S / 2)
+        await fleet.until(lambda: fleet.orders.writers() == [NORTH], seconds=GIVE_UP_AFTER_S / 2)
         fleet.paths.answers.clear()
         assert ((await fleet.finish(run)).state, fleet.published()) == (RunState.DONE, [NORTH])
 

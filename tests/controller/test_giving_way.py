@@ -16,7 +16,7 @@ from failover.model.steps import ScaleStep
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.execution.test_crash_properties import DATABASE
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = "198.51.100.11", "198.51.100.21", "198.51.100.31"
 
@@ -24,21 +24,21 @@ NORTH, SOUTH, WEST = "198.51.100.11", "198.51.100.21", "198.51.100.31"
 GUARDS = GuardSettings(changes_per_second=100.0, regions_at_once=2)
 
 
-async def said(fleet: TwinFleet, verb: str, **more: Any) -> dict[str, Any]:
+async def said(fleet: FakeFleet, verb: str, **more: Any) -> dict[str, Any]:
     assert fleet.controller is not None
     return await fleet.controller.command({**PERSON, "verb": verb, **more})
 
 
-def run_of(fleet: TwinFleet, kind: RunKind) -> Run | None:
+def run_of(fleet: FakeFleet, kind: RunKind) -> Run | None:
     return next((run for run in reversed(runs(fleet)) if run.plan.run_kind is kind), None)
 
 
-def over(fleet: TwinFleet, kind: RunKind) -> bool:
+def over(fleet: FakeFleet, kind: RunKind) -> bool:
     run = run_of(fleet, kind)
     return run is not None and run.state.final
 
 
-async def a_drain_that(fleet: TwinFleet, *, has_changed_names: bool) -> None:
+async def a_drain_that(fleet: FakeFleet, *, has_changed_names: bool) -> None:
     """Of the south; the others start their replicas slowly, or the old TTL is being waited for."""
     if not has_changed_names:
         for name in ("north-1", "west-1"):

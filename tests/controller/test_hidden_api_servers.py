@@ -10,12 +10,12 @@ from failover.model.plan import RunKind
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 HIDDEN = ("south-1", "west-1")
 
 
-async def with_anonymous_access_off() -> TwinFleet:
+async def with_anonymous_access_off() -> FakeFleet:
     fleet = await a_healthy_fleet()
     for name in HIDDEN:
         fleet.paths.control[name] = Outcome.LOCAL
@@ -23,7 +23,7 @@ async def with_anonymous_access_off() -> TwinFleet:
     return fleet
 
 
-def kinds(fleet: TwinFleet) -> set[VerdictKind]:
+def kinds(fleet: FakeFleet) -> set[VerdictKind]:
     return {item.kind for item in fleet.controller.context.judgement.verdicts}
 
 

@@ -10,23 +10,23 @@ from failover.status.conditions import conditions_of
 from failover.status.headline import headline_of
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
-async def start(fleet: TwinFleet, kind: str, **request: Any) -> dict[str, Any]:
+async def start(fleet: FakeFleet, kind: str, **request: Any) -> dict[str, Any]:
     assert fleet.controller is not None
     return await fleet.controller.command(
         {"verb": "start", "actor": "ada@desk", "kind": kind, "reason": "a test", **request}
     )
 
 
-async def ended(fleet: TwinFleet) -> None:
+async def ended(fleet: FakeFleet) -> None:
     """Until no run is open, and the clusters have been read again."""
     await fleet.until(lambda: all(run.state.final for run in runs(fleet)), seconds=120)
     await fleet.clock.sleep(15)
 
 
-def told(fleet: TwinFleet) -> tuple[str, dict[str, str]]:
+def told(fleet: FakeFleet) -> tuple[str, dict[str, str]]:
     """The first word of the status, and the severity of each condition that is more than a note."""
     assert fleet.controller is not None
     status = fleet.controller.status()
@@ -34,7 +34,7 @@ def told(fleet: TwinFleet) -> tuple[str, dict[str, str]]:
     return headline_of(status, found)[0], {one.code: one.severity for one in found if one.severity != "info"}
 
 
-def wanted(fleet: TwinFleet) -> list[int]:
+def wanted(fleet: FakeFleet) -> list[int]:
     return [count for count, _ in fleet.replicas(WEB).values()]
 
 

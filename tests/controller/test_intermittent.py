@@ -13,7 +13,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import Mode, OnShortage
 from failover.model.timing import Timing
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 from .test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from .test_status_document import shown
@@ -24,11 +24,11 @@ FAIL_BACK = "failover failback region/north"
 NORTH, OTHERS = "198.51.100.11", ("198.51.100.21", "198.51.100.31")
 
 
-async def a_fleet(mode: Mode = Mode.AUTO) -> TwinFleet:
+async def a_fleet(mode: Mode = Mode.AUTO) -> FakeFleet:
     return await a_healthy_fleet(timing=BALANCED, mode=mode)
 
 
-async def flap(fleet: TwinFleet) -> None:
+async def flap(fleet: FakeFleet) -> None:
     while True:
         fleet.kill_cluster("north-1")
         await fleet.clock.sleep(20)
@@ -36,7 +36,7 @@ async def flap(fleet: TwinFleet) -> None:
         await fleet.clock.sleep(20)
 
 
-def published(fleet: TwinFleet) -> tuple[str, ...]:
+def published(fleet: FakeFleet) -> tuple[str, ...]:
     return fleet.addresses("example-test", NAME)
 
 

@@ -15,7 +15,7 @@ from failover.model.journal import Run, RunState
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 HOME = ("198.51.100.11", "198.51.100.21", "198.51.100.31")
 AWAY = ("198.51.100.21", "198.51.100.31")
@@ -23,26 +23,26 @@ MOMENTS = range(16)
 GRACE_S = 2.0
 """What was sent before somebody said stop may still be answered."""
 
-Disturbance = Callable[[TwinFleet], Awaitable[None]]
+Disturbance = Callable[[FakeFleet], Awaitable[None]]
 
 
-def the_run(fleet: TwinFleet) -> Run:
+def the_run(fleet: FakeFleet) -> Run:
     return runs(fleet)[0]
 
 
-def controller_of(fleet: TwinFleet) -> Controller:
+def controller_of(fleet: FakeFleet) -> Controller:
     assert fleet.controller is not None
     return fleet.controller
 
 
-def writes(fleet: TwinFleet) -> int:
+def writes(fleet: FakeFleet) -> int:
     """Everything that clusters and zones have taken so far."""
     return sum(len(world.writes) for world in fleet.clusters.values()) + sum(
         zone.updates for zone in fleet.zones.values()
     )
 
 
-async def at_moment(moment: int) -> TwinFleet:
+async def at_moment(moment: int) -> FakeFleet:
     """North is lost, and the journal has `moment` more entries than when the run was opened, or the run is over."""
     fleet = await a_healthy_fleet()
     controller = controller_of(fleet)
@@ -57,12 +57,12 @@ async def at_moment(moment: int) -> TwinFleet:
     return fleet
 
 
-async def ended(fleet: TwinFleet, seconds: float = 120) -> Run:
+async def ended(fleet: FakeFleet, seconds: float = 120) -> Run:
     await fleet.until(lambda: the_run(fleet).state.final, seconds=seconds)
     return the_run(fleet)
 
 
-def check_world(fleet: TwinFleet, run: Run) -> None:
+def check_world(fleet: FakeFleet, run: Run) -> None:
     """What must hold however a run ended."""
     served = fleet.addresses("example-test", NAME)
     assert served in (HOME, AWAY), "all of a record set's change or none of it"
@@ -110,7 +110,7 @@ def test_abort_ends_the_run_at_a_safe_point(moment: int) -> None:
     run_virtual(story())
 
 
-async def crash(fleet: TwinFleet) -> None:
+async def crash(fleet: FakeFleet) -> None:
     await fleet.crash()
     fleet.boot()
     for runner in fleet._vantages:
@@ -120,11 +120,11 @@ async def crash(fleet: TwinFleet) -> None:
     await fleet.until(lambda: runs(fleet), seconds=30)
 
 
-async def forward(fleet: TwinFleet) -> None:
+async def forward(fleet: FakeFleet) -> None:
     fleet.clock.wall_offset += timedelta(hours=2)  # type: ignore[attr-defined]
 
 
-async def backward(fleet: TwinFleet) -> None:
+async def backward(fleet: FakeFleet) -> None:
     fleet.clock.wall_offset -= timedelta(hours=2)  # type: ignore[attr-defined]
 
 

@@ -7,7 +7,7 @@ from failover.lab.virtual import run_virtual
 from failover.model.ids import VantageName
 from failover.model.observation import VantageReport
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 RESUME = {"verb": "resume", "actor": "ada"}
 
@@ -24,7 +24,7 @@ def claims(controller: Controller) -> list[str]:
     return [item.subject for item in controller.journal_heads.causes()]
 
 
-async def restored() -> tuple[TwinFleet, Controller, int, str]:
+async def restored() -> tuple[FakeFleet, Controller, int, str]:
     """A controller on a restored journal, with the head and mark that it lost."""
     fleet = await a_healthy_fleet()
     leader = fleet.controller

@@ -6,7 +6,7 @@ import pytest
 
 from failover.execution.runs.outcome import outcome_of
 from failover.lab.virtual import run_virtual
-from failover.model.drills import DrillOutcome, How
+from failover.model.drills import DrillMethod, DrillOutcome
 from failover.model.errors import Refused, UsageError
 from failover.model.guard_settings import AddReplicas, GuardSettings
 from failover.model.journal import RunState
@@ -20,7 +20,7 @@ from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH, WEST, DatabaseF
 from tests.support.manifests import SITE
 from tests.support.policies import NAME, WEB
 
-TRAFFIC = replace(MONTHLY, how=How.TRAFFIC)
+TRAFFIC = replace(MONTHLY, how=DrillMethod.TRAFFIC)
 
 
 async def clients_moved(fleet: DatabaseFleet) -> None:

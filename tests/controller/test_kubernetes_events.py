@@ -3,7 +3,7 @@
 import pytest
 
 from failover.controller.runs.kubernetes_events import EventWriter
-from failover.lab.twins.cluster import TwinCluster
+from failover.lab.fakes.cluster import InMemoryCluster
 from failover.lab.virtual import run_virtual
 from failover.model.changes import Intent, ScaleChange
 from failover.model.permit import Permit
@@ -14,10 +14,10 @@ def test_events_queued_before_a_stop_are_never_written(monkeypatch: pytest.Monke
     queued: list[tuple[Intent, ScaleChange, Permit]] = []
     written: list[str] = []
 
-    async def record(self: TwinCluster, permit: Permit, change: ScaleChange, message: str) -> None:
+    async def record(self: InMemoryCluster, permit: Permit, change: ScaleChange, message: str) -> None:
         written.append(message)
 
-    monkeypatch.setattr(TwinCluster, "record_event", record)
+    monkeypatch.setattr(InMemoryCluster, "record_event", record)
 
     async def story() -> None:
         fleet = await a_healthy_fleet()

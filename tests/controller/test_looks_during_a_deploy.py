@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from failover.lab.twins.cluster import TwinCluster
+from failover.lab.fakes.cluster import InMemoryCluster
 from failover.lab.virtual import run_virtual
 from failover.model.guard_settings import AddReplicas, GuardSettings
 from failover.model.ids import ClusterName
@@ -25,13 +25,13 @@ SLOWLY = 0.1
 def compared(monkeypatch: pytest.MonkeyPatch) -> Counter[ClusterName]:
     """How often the objects of each cluster were compared."""
     compared: Counter[ClusterName] = Counter()
-    compare = TwinCluster.compare_objects
+    compare = InMemoryCluster.compare_objects
 
-    async def counted(self: TwinCluster, *arguments: object) -> object:
+    async def counted(self: InMemoryCluster, *arguments: object) -> object:
         compared[self.name] += 1
         return await compare(self, *arguments)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(TwinCluster, "compare_objects", counted)
+    monkeypatch.setattr(InMemoryCluster, "compare_objects", counted)
 
     return compared
 

@@ -5,7 +5,7 @@ If the journal is lost, it recognises them by their labels and offers to adopt t
 
 import json
 
-from failover.lab.twins.store import StoreDisk
+from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import run_virtual
 from tests.controller.test_region_loss_in_virtual_time import PERSON
 from tests.support.manifests import a_site

@@ -14,7 +14,7 @@ from failover.model.journal import JobFinished
 from failover.model.schedule import JobKind, Schedule
 from tests.controller.test_calendar import all_good, calendar_of, schedule
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 OFTEN = schedule(JobKind.REPORT, cron="*/4 * * * *")
 FAR = timedelta(minutes=4)
@@ -24,7 +24,7 @@ RUNNING: dict[Calendar, asyncio.Task[None]] = {}
 
 
 async def at_work(
-    fleet: TwinFleet, *schedules: Schedule, validate: Callable[[], Awaitable[str]] = all_good
+    fleet: FakeFleet, *schedules: Schedule, validate: Callable[[], Awaitable[str]] = all_good
 ) -> Calendar:
     """The running calendar of the controller that lives now, with these schedules."""
     calendar = calendar_of(fleet.controller, *schedules, validate=validate)
@@ -37,13 +37,13 @@ def stop(calendar: Calendar) -> None:
     RUNNING.pop(calendar).cancel()
 
 
-async def change(fleet: TwinFleet, *schedules: Schedule) -> None:
+async def change(fleet: FakeFleet, *schedules: Schedule) -> None:
     assert fleet.controller is not None
     fleet.controller.context.use_policy(replace(fleet.policy, schedules=schedules))
     await fleet.clock.sleep(1)
 
 
-async def reborn(fleet: TwinFleet, after: timedelta) -> None:
+async def reborn(fleet: FakeFleet, after: timedelta) -> None:
     """The controller dies; that much later another one acts."""
     await fleet.crash()
     await fleet.clock.sleep(after.total_seconds())
@@ -51,7 +51,7 @@ async def reborn(fleet: TwinFleet, after: timedelta) -> None:
     await fleet.until(lambda: controller.acting, seconds=60)
 
 
-def results(fleet: TwinFleet) -> list[tuple[str, str]]:
+def results(fleet: FakeFleet) -> list[tuple[str, str]]:
     found = [entry.entry for entry in fleet.disk.journal]
     return [(item.schedule, item.result) for item in found if isinstance(item, JobFinished)]
 

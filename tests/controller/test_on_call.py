@@ -14,23 +14,23 @@ from failover.model.records import FenceRecord, RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 HOME = ("198.51.100.11", "198.51.100.21", "198.51.100.31")
 LEDGER = WorkloadRef(object_kind="Deployment", namespace="ledger", name="api")
 LEDGER_NAME = "ledger.example.test."
 
 
-async def said(fleet: TwinFleet, verb: str, **request: object) -> dict:
+async def said(fleet: FakeFleet, verb: str, **request: object) -> dict:
     return await fleet.controller.command({**PERSON, "verb": verb, **request})
 
 
-async def ended(fleet: TwinFleet, run: str, seconds: float = 900) -> Run:
+async def ended(fleet: FakeFleet, run: str, seconds: float = 900) -> Run:
     await fleet.until(lambda: fleet.controller.context.runs[run].state.final, seconds=seconds)
     return fleet.controller.context.runs[run]
 
 
-def verdict_of(fleet: TwinFleet, cluster: str) -> VerdictKind:
+def verdict_of(fleet: FakeFleet, cluster: str) -> VerdictKind:
     found = fleet.controller.context.judgement.of_cluster(ClusterName(cluster))
     assert found is not None
     return found.kind
@@ -114,7 +114,7 @@ def test_a_kubeconfig_that_reaches_another_cluster_is_noticed_and_nothing_is_wri
     run_virtual(story())
 
 
-def raise_fence(fleet: TwinFleet, epoch: int) -> None:
+def raise_fence(fleet: FakeFleet, epoch: int) -> None:
     zone = next(iter(fleet.zones.values()))
     fence = FenceRecord(
         owner=fleet.policy.fleet.name,
@@ -175,7 +175,7 @@ def test_after_a_person_has_looked_the_controller_takes_an_epoch_above_a_fence_t
     run_virtual(story())
 
 
-async def a_fleet_of_two_modes() -> TwinFleet:
+async def a_fleet_of_two_modes() -> FakeFleet:
     made = policy()
     shop = made.applications[0]
     ledger = replace(
@@ -185,7 +185,7 @@ async def a_fleet_of_two_modes() -> TwinFleet:
         workloads=(Workload(ref=LEDGER, placement=shop.workloads[0].placement),),
         dns=(replace(shop.dns[0], name=LEDGER_NAME),),
     )
-    fleet = TwinFleet(replace(made, applications=(shop, ledger)), VirtualClock(), seed=5)
+    fleet = FakeFleet(replace(made, applications=(shop, ledger)), VirtualClock(), seed=5)
     zone = next(iter(fleet.zones.values()))
     for name in (NAME, LEDGER_NAME):
         zone.set_records(RecordSet(name=name, record_type=RecordType.A, ttl=5, values=HOME))

@@ -4,17 +4,17 @@ from failover.controller.state.usual_replicas import OVERLOAD_MAX_S, UsualReplic
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.records import RecordSet, RecordType
-from failover.planner.intended.overload import Load
-from failover.planner.intended.replica_differences import Starved
+from failover.planner.desired.overload import Load
+from failover.planner.desired.replica_drift import OverloadedCluster
 from failover.status.conditions import conditions_of
 from tests.controller.test_intended_state import ended, start, told, wanted
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 from tests.controller.test_standby_takeover import a_standby, dies
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
-async def until_it_pages(fleet: TwinFleet) -> tuple[str, ...]:
+async def until_it_pages(fleet: FakeFleet) -> tuple[str, ...]:
     """Returns the commands that `status` offers for the overloaded cluster."""
     await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=90, step=5)
     found = conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())
@@ -137,7 +137,9 @@ def test_more_replicas_in_one_cluster_overload_no_other() -> None:
 
 def test_the_usual_replicas_are_forgotten_after_a_day_of_overload() -> None:
     key, west, usual = (ApplicationName("shop"), WEB), ClusterName("west-1"), UsualReplicas()
-    load = Load(overloaded=(Starved(cluster=west, ready=1, needed=4, stuck=False),), usual={west: 6})
+    load = Load(
+        overloaded=(OverloadedCluster(cluster=west, ready=1, needed=4, stuck=False),), usual={west: 6}
+    )
     for mono in (0.0, OVERLOAD_MAX_S - 1):
         usual.note({key: load}, {key}, mono)
     assert usual.replicas == {key: {west: 6}}

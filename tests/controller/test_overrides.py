@@ -9,13 +9,13 @@ from failover.model.errors import Refused, UsageError
 from failover.model.journal import IntentRecorded, RunOpened, RunState
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 EVACUATION = {**PERSON, "verb": "start", "kind": "evacuation", "domain": "north"}
 OTHERS = ("198.51.100.21", "198.51.100.31")
 
 
-async def nowhere_to_go() -> TwinFleet:
+async def nowhere_to_go() -> FakeFleet:
     """The north is lost while both other regions are cordoned, and automation is paused."""
     fleet = await a_healthy_fleet()
     await fleet.controller.command({**PERSON, "verb": "pause"})

@@ -14,7 +14,7 @@ from failover.model.records import RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 BANK = WorkloadRef(object_kind="Deployment", namespace="bank", name="core")
 BANK_NAME = "bank.example.test."
@@ -236,7 +236,7 @@ def test_automation_moves_nothing_without_inventories() -> None:
     run_virtual(story())
 
 
-async def a_fleet_with_a_bank(shop: Mode) -> TwinFleet:
+async def a_fleet_with_a_bank(shop: Mode) -> FakeFleet:
     """A second application, in `auto`, whose replicas find no room anywhere at first."""
     made = policy(mode=shop)
     first = made.applications[0]
@@ -252,7 +252,7 @@ async def a_fleet_with_a_bank(shop: Mode) -> TwinFleet:
         ),
         dns=(replace(first.dns[0], name=BANK_NAME),),
     )
-    fleet = TwinFleet(replace(made, applications=(bank, first)), VirtualClock(), seed=3)
+    fleet = FakeFleet(replace(made, applications=(bank, first)), VirtualClock(), seed=3)
     addresses = tuple(sorted(entry.ipv4[0] for entry in made.fleet.clusters))
     zone = next(iter(fleet.zones.values()))
     for name in (NAME, BANK_NAME):

@@ -16,7 +16,7 @@ from failover.status.conditions import conditions_of, is_healthy
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 from tests.support.manifests import NGINX, PERSON, a_site
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 WORKER, RENAMED, DEBUG = (replace(WEB, name=name) for name in ("worker", "worker-v2", "debug-1"))
 NORTH, SOUTH = ClusterName("north-1"), ClusterName("south-1")
@@ -28,7 +28,7 @@ def shop(**changes: Any) -> Application:
     return replace(usual, workloads=(*usual.workloads, replace(usual.workloads[0], ref=WORKER)), **changes)
 
 
-def play(story: Callable[[TwinFleet], Awaitable[None]], **changes: Any) -> None:
+def play(story: Callable[[FakeFleet], Awaitable[None]], **changes: Any) -> None:
     async def whole() -> None:
         fleet = await a_healthy_fleet(timing=SLOW_PROBES, applications=(shop(**changes),))
         add(fleet, WORKER)
@@ -40,34 +40,34 @@ def play(story: Callable[[TwinFleet], Awaitable[None]], **changes: Any) -> None:
     run_virtual(whole())
 
 
-def add(fleet: TwinFleet, ref: WorkloadRef) -> None:
+def add(fleet: FakeFleet, ref: WorkloadRef) -> None:
     for world in fleet.clusters.values():
         world.add(ref, 2)
 
 
-def delete(fleet: TwinFleet, ref: WorkloadRef) -> None:
+def delete(fleet: FakeFleet, ref: WorkloadRef) -> None:
     for world in fleet.clusters.values():
         del world.workloads[ref]
 
 
-def conditions(fleet: TwinFleet) -> dict[str, Condition]:
+def conditions(fleet: FakeFleet) -> dict[str, Condition]:
     assert fleet.controller is not None
     found = conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())
     return {one.code: one for one in found}
 
 
-async def ask(fleet: TwinFleet, verb: str, **request: Any) -> dict[str, Any]:
+async def ask(fleet: FakeFleet, verb: str, **request: Any) -> dict[str, Any]:
     assert fleet.controller is not None
     return await fleet.controller.command({"actor": PERSON["actor"], "verb": verb, **request})
 
 
-async def suggested(fleet: TwinFleet) -> list[tuple[str, str, str]]:
+async def suggested(fleet: FakeFleet) -> list[tuple[str, str, str]]:
     updates = (await ask(fleet, "policy-suggest"))["updates"]
     return [(one["change"], one["workload"]["name"], one["new_name"]) for one in updates]
 
 
 def test_a_renamed_workload_warns_counts_in_survivability_and_makes_the_evacuation_partial() -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         assert (await ask(fleet, "survivability"))["holds"]
         delete(fleet, WORKER)
         add(fleet, RENAMED)
@@ -95,7 +95,7 @@ def test_a_renamed_workload_warns_counts_in_survivability_and_makes_the_evacuati
 
 
 def test_a_drain_moves_the_rest_and_is_partial() -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         delete(fleet, WORKER)
         await fleet.clock.sleep(15)
         assert await suggested(fleet) == [("remove", "worker", "")]
@@ -108,7 +108,7 @@ def test_a_drain_moves_the_rest_and_is_partial() -> None:
 
 @pytest.mark.parametrize("read_before", [False, True])
 def test_a_workload_is_not_missing_while_a_cluster_cannot_be_read(read_before: bool) -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         delete(fleet, WORKER)
         await fleet.clock.sleep(15 * read_before)
         fleet.clusters[SOUTH].faults.revoked = True
@@ -121,7 +121,7 @@ def test_a_workload_is_not_missing_while_a_cluster_cannot_be_read(read_before: b
 
 
 def test_a_workload_that_one_cluster_has_is_not_missing() -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         delete(fleet, WORKER)
         fleet.clusters[SOUTH].add(WORKER, 0)
         await fleet.clock.sleep(15)
@@ -156,7 +156,7 @@ def test_a_workload_of_manifests_is_missing_only_after_its_deploy() -> None:
 def test_an_unlisted_workload_is_a_note_unless_the_policy_ignores_it(
     ignored: tuple[str, ...], noted: bool
 ) -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         add(fleet, DEBUG)
         add(fleet, replace(DEBUG, namespace="elsewhere"))
         await fleet.clock.sleep(LISTED_S)
@@ -170,7 +170,7 @@ def test_an_unlisted_workload_is_a_note_unless_the_policy_ignores_it(
 
 
 def test_a_workload_with_another_name_in_one_cluster_is_no_rename() -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         delete(fleet, WORKER)
         fleet.clusters[SOUTH].add(DEBUG, 1)
         await fleet.clock.sleep(15)
@@ -183,7 +183,7 @@ def test_a_role_that_may_not_list_causes_no_condition() -> None:
     async def forbidden(*_: object) -> frozenset[str]:
         raise LocalFault("403 Forbidden")
 
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         assert fleet.controller is not None
         before = conditions(fleet).keys()
         for port in fleet.controller.context.ports.clusters.values():

@@ -21,7 +21,7 @@ from tests.controller.test_intended_state import ended, start, told
 from tests.controller.test_preparation import a_fleet
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 WITHOUT_SHOP = policy(applications=(), generation="fedcba9876543210")
 
@@ -37,7 +37,7 @@ class OnePolicy(StoredPolicySource):
         return LoadResult(policy=self._meant, warnings=(), files=())
 
 
-async def send(fleet: TwinFleet, route: api.Route[api.Pushing], meant: Policy) -> dict[str, Any]:
+async def send(fleet: FakeFleet, route: api.Route[api.Pushing], meant: Policy) -> dict[str, Any]:
     assert fleet.controller is not None
     verbs = PolicyCommands(fleet.controller.context, OnePolicy(meant)).verbs
     return await verbs[route.name](api.Pushing(bundle={"files": {}}, base=0), Caller(actor="ada@desk"))
@@ -49,13 +49,13 @@ def renaming(name: str) -> Policy:
     return policy(fleet=replace(fleet, clusters=clusters))
 
 
-async def release(fleet: TwinFleet, name: str) -> list[dict[str, str]]:
+async def release(fleet: FakeFleet, name: str) -> list[dict[str, str]]:
     assert fleet.controller is not None
     answer = await fleet.controller.command({"verb": "name-release", "actor": "ada@desk", "name": name})
     return list(answer["released"])
 
 
-async def a_fleet_without_shop() -> TwinFleet:
+async def a_fleet_without_shop() -> FakeFleet:
     fleet = await a_healthy_fleet()
     await start(fleet, "drain", domain="region/west")  # it writes the name
     await ended(fleet)
@@ -68,7 +68,7 @@ async def a_fleet_without_shop() -> TwinFleet:
 
 
 def test_no_push_renames_a_cluster_from_the_start_of_a_move_to_its_failback() -> None:
-    async def refused(fleet: TwinFleet, move: str) -> None:
+    async def refused(fleet: FakeFleet, move: str) -> None:
         for name, role in (("west-1", "a source"), ("north-1", "a stand-in")):
             for route in (api.POLICY_CHECK, api.POLICY_PUSH):
                 with pytest.raises(Refused) as error:

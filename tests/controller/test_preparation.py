@@ -15,7 +15,7 @@ from failover.model.policy import Mode, OnShortage
 from failover.model.records import RecordSet, RecordType
 from failover.model.timing import Timing
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 BALANCED = Timing(stable_s=10.0)
 FAST = Timing(interval_s=1.0, timeout_s=1.0, confirm_s=2.0, stable_s=10.0)
@@ -30,7 +30,7 @@ async def a_fleet(
     on_shortage: OnShortage = OnShortage.HOLD,
     timing: Timing = BALANCED,
     outside: bool = True,
-) -> TwinFleet:
+) -> FakeFleet:
     """Three regions with six ready replicas each. New ones take 40 s to get ready. `outside`: two more vantages."""
     made = policy(timing=timing, mode=mode, guards=GuardSettings(changes_per_second=100.0, add_replicas=add))
     made = replace(made, applications=(replace(made.applications[0], on_shortage=on_shortage),))
@@ -38,7 +38,7 @@ async def a_fleet(
         *others, own = (one for one in made.fleet.vantages if one.region)
         vantages = (*others, replace(own, controller=True, token_sha256=""))
         made = replace(made, fleet=replace(made.fleet, vantages=vantages))
-    fleet = TwinFleet(made, VirtualClock(), seed=1, ready_s=40.0)
+    fleet = FakeFleet(made, VirtualClock(), seed=1, ready_s=40.0)
     for world in fleet.clusters.values():
         world.add(WEB, 6)
     addresses = tuple(sorted(entry.ipv4[0] for entry in made.fleet.clusters))
@@ -53,20 +53,20 @@ async def a_fleet(
     return fleet
 
 
-def runs(fleet: TwinFleet, kind: RunKind = RunKind.PREPARATION) -> list[Run]:
+def runs(fleet: FakeFleet, kind: RunKind = RunKind.PREPARATION) -> list[Run]:
     assert fleet.controller is not None
     return [run for run in fleet.controller.context.runs.values() if run.plan.run_kind is kind]
 
 
-def wanted(fleet: TwinFleet) -> list[int]:
+def wanted(fleet: FakeFleet) -> list[int]:
     return [number for number, _ in fleet.replicas(WEB).values()]
 
 
-def ready_elsewhere(fleet: TwinFleet) -> int:
+def ready_elsewhere(fleet: FakeFleet) -> int:
     return sum(ready for name, (_, ready) in fleet.replicas(WEB).items() if name != "north-1")
 
 
-def demand(fleet: TwinFleet) -> int:
+def demand(fleet: FakeFleet) -> int:
     assert fleet.controller is not None
     (found,) = fleet.controller.context.snapshot().demands
     return found.replicas

@@ -40,7 +40,7 @@ from tests.support.drains import (
     waits_for,
 )
 from tests.support.policies import WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
 @pytest.mark.parametrize(
@@ -134,14 +134,14 @@ def test_a_throttling_cluster_is_left_alone_and_its_replicas_are_unknown() -> No
     run_virtual(story())
 
 
-def hangs(fleet: TwinFleet) -> Any:
+def hangs(fleet: FakeFleet) -> Any:
     async def hang(refs: Sequence[WorkloadRef]) -> Any:
         await fleet.clock.sleep(600)
 
     return hang
 
 
-def breaks(fleet: TwinFleet) -> Any:
+def breaks(fleet: FakeFleet) -> Any:
     async def broken(refs: Sequence[WorkloadRef]) -> Any:
         raise KeyError("a defect of ours")
 
@@ -150,7 +150,7 @@ def breaks(fleet: TwinFleet) -> Any:
 
 @pytest.mark.parametrize("ill", [hangs, breaks])
 def test_an_unreadable_cluster_blocks_only_the_applications_that_need_it(
-    ill: Callable[[TwinFleet], Any],
+    ill: Callable[[FakeFleet], Any],
 ) -> None:
     async def story() -> None:
         fleet = two_applications()
@@ -167,7 +167,7 @@ def test_an_unreadable_cluster_blocks_only_the_applications_that_need_it(
 @pytest.mark.parametrize("guards", [{"changes_per_second": 1.0}, {"parallel_per_cluster": 1}])
 @pytest.mark.parametrize("ill", [hangs, breaks])
 def test_a_blocked_removal_is_retried_after_the_others(
-    ill: Callable[[TwinFleet], Any], guards: dict[str, Any]
+    ill: Callable[[FakeFleet], Any], guards: dict[str, Any]
 ) -> None:
     async def story() -> None:
         fleet = two_applications()

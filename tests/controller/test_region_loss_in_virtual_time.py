@@ -6,15 +6,15 @@ from failover.model.ports import Clock, Store
 from failover.model.records import RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 PERSON = {"actor": "ada@desk"}
 
 
 async def a_healthy_fleet(
     seed: int = 1, *, clock: Clock | None = None, store: Store | None = None, **changes: object
-) -> TwinFleet:
-    fleet = TwinFleet(policy(**changes), clock or VirtualClock(), seed=seed)  # type: ignore[arg-type]
+) -> FakeFleet:
+    fleet = FakeFleet(policy(**changes), clock or VirtualClock(), seed=seed)  # type: ignore[arg-type]
     addresses = tuple(sorted(entry.ipv4[0] for entry in fleet.policy.fleet.clusters))
     for world in fleet.clusters.values():
         world.add(WEB, 6)
@@ -31,7 +31,7 @@ async def a_healthy_fleet(
     return fleet
 
 
-def runs(fleet: TwinFleet) -> list:
+def runs(fleet: FakeFleet) -> list:
     assert fleet.controller is not None
     return list(fleet.controller.context.runs.values())
 

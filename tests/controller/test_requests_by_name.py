@@ -10,20 +10,20 @@ from failover.model.records import RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.support.drains import NORTH, WEST, ended, kind_of, opened, started, two_applications
 from tests.support.policies import NAME
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 SHOP = ApplicationName("shop")
 
 
-async def measured() -> TwinFleet:
+async def measured() -> FakeFleet:
     policy = two_applications().policy
     promising = tuple(replace(one, rto_s=180.0) for one in policy.applications)
-    fleet = TwinFleet(replace(policy, applications=promising), VirtualClock(), seed=3)
+    fleet = FakeFleet(replace(policy, applications=promising), VirtualClock(), seed=3)
     await opened(fleet)
     return fleet
 
 
-async def during(fleet: TwinFleet, seconds: float) -> list[NameSample]:
+async def during(fleet: FakeFleet, seconds: float) -> list[NameSample]:
     assert fleet.controller is not None
     since = fleet.clock.now().mono
     await fleet.clock.sleep(seconds)
@@ -94,7 +94,9 @@ def test_a_repeated_request_counts_once_and_that_of_a_suspect_vantage_is_unknown
             name=NAME,
         )
         report = VantageReport(vantage=vantage, boot_id="again", generation="", suspect="it is alone")
-        fleet.controller.receive(report.carrying([request, request, replace(request, name="other.test.")]))
+        fleet.controller.receive(
+            report.with_observations([request, request, replace(request, name="other.test.")])
+        )
         assert not [one for one in fleet.controller.inbox.drain()[0] if one.observation.name]
         samples = fleet.controller.context.name_samples.since(SHOP, fleet.clock.now().mono - 1)
         own = [(one.succeeded, one.detail) for one in samples if one.vantage == vantage]

@@ -27,7 +27,7 @@ from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, r
 from tests.store.test_segments import sql, with_small_segments
 from tests.store.worlds import lead, said
 from tests.support.policies import NAME, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 DAY_S = 86400.0
 
@@ -39,11 +39,11 @@ def small_numbers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(retention, "EVERY_S", 10.0)
 
 
-async def nothing_more(fleet: TwinFleet) -> None:
+async def nothing_more(fleet: FakeFleet) -> None:
     pass
 
 
-def play(state: Path, days: int | None, then: Callable[[TwinFleet], Awaitable[None]] = nothing_more) -> int:
+def play(state: Path, days: int | None, then: Callable[[FakeFleet], Awaitable[None]] = nothing_more) -> int:
     """The journal has 45 entries of 40 days ago, and 45 of 20 days ago. Returns the number of deleted ones."""
 
     async def story() -> None:
@@ -75,7 +75,7 @@ def test_only_whole_segments_past_the_retention_go(days: int | None, deleted: in
 
 
 def test_the_next_controller_starts_and_answers_a_loss(tmp_path: Path) -> None:
-    async def restart_and_lose(fleet: TwinFleet) -> None:
+    async def restart_and_lose(fleet: FakeFleet) -> None:
         assert fleet.controller is not None
         store = fleet.controller.ports.store
         await fleet.crash()
@@ -110,7 +110,7 @@ def test_a_backup_and_the_audit_tell_a_retention_from_a_cut(
 
 
 def test_no_controller_acts_on_half_a_journal(tmp_path: Path) -> None:
-    async def without_a_checkpoint(fleet: TwinFleet) -> None:
+    async def without_a_checkpoint(fleet: FakeFleet) -> None:
         assert fleet.controller is not None
         context = fleet.controller.context
         await fleet.crash()

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover.lab.twins.objects import address_of
+from failover.lab.fakes.objects import parse_api_path
 from failover.lab.virtual import run_virtual
 from failover.model.journal import RunState
 from tests.controller.test_region_loss_in_virtual_time import runs
@@ -37,7 +37,10 @@ def test_a_deploy_ends_by_the_gateway_s_late_answer_or_without_one(answers: bool
         }
         for world in fleet.clusters.values():
             world.objects.write(
-                address_of("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"), "POST", "", definition
+                parse_api_path("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"),
+                "POST",
+                "",
+                definition,
             )
         await site.deploy()
         plain = manifests(site.clusters)[SITE]

@@ -13,7 +13,7 @@ from failover.model.records import RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB, cluster, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST, EAST, FAR = (f"198.51.100.{place}1" for place in range(1, 6))
 """Endpoints. East and far host no vantage, so their loss leaves every vote in place."""
@@ -56,8 +56,8 @@ def five_regions() -> Policy:
     )
 
 
-async def a_fleet_of_five() -> TwinFleet:
-    fleet = TwinFleet(five_regions(), VirtualClock(), seed=1)
+async def a_fleet_of_five() -> FakeFleet:
+    fleet = FakeFleet(five_regions(), VirtualClock(), seed=1)
     addresses = tuple(sorted(entry.ipv4[0] for entry in fleet.policy.fleet.clusters))
     for world in fleet.clusters.values():
         world.add(WEB, 6)
@@ -71,7 +71,7 @@ async def a_fleet_of_five() -> TwinFleet:
     return fleet
 
 
-def ended(fleet: TwinFleet) -> list[RunState]:
+def ended(fleet: FakeFleet) -> list[RunState]:
     """The state of each evacuation. Preparations do not count."""
     return [run.state for run in runs(fleet) if run.plan.run_kind is RunKind.EVACUATION]
 

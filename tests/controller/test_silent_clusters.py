@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from failover.lab.twins.cluster import TwinCluster
+from failover.lab.fakes.cluster import InMemoryCluster
 from failover.lab.virtual import run_virtual
 from failover.model.errors import Unavailable
 from tests.support.manifests import a_site
@@ -18,9 +18,9 @@ def test_commands_do_not_wait_for_a_cluster_that_was_silent_a_moment_ago(
     hung: set[str] = set()
 
     def hanging(name: str) -> Any:
-        real = getattr(TwinCluster, name)
+        real = getattr(InMemoryCluster, name)
 
-        async def asked(self: TwinCluster, *arguments: object, **options: object) -> object:
+        async def asked(self: InMemoryCluster, *arguments: object, **options: object) -> object:
             if self.name in hung:
                 await self._world.clock.sleep(TIMEOUT_S)
                 raise Unavailable("no answer", target=self.name)
@@ -29,7 +29,7 @@ def test_commands_do_not_wait_for_a_cluster_that_was_silent_a_moment_ago(
         return asked
 
     for name in ("inventory", "find_objects", "compare_objects"):
-        monkeypatch.setattr(TwinCluster, name, hanging(name))
+        monkeypatch.setattr(InMemoryCluster, name, hanging(name))
 
     async def story() -> None:
         site = await a_site()

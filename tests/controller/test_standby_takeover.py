@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from failover.controller.app import Controller
-from failover.lab.twins.zone import TwinZone
+from failover.lab.fakes.zone import InMemoryZone
 from failover.lab.virtual import run_virtual
 from failover.model.errors import StoreUnavailable
 from failover.model.ids import ClusterName, VantageName
@@ -13,13 +13,13 @@ from failover.model.journal import RunOpened, RunState
 from failover.model.observation import VantageReport
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 from tests.support.policies import WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 REGION = "north-1"
 LEADING: dict[str, Any] = {}
 
 
-def a_standby(fleet: TwinFleet) -> tuple[Controller, Controller]:
+def a_standby(fleet: FakeFleet) -> tuple[Controller, Controller]:
     """(leader, standby) over one store."""
     leader, LEADING["task"] = fleet.controller, fleet._task
     assert leader is not None
@@ -39,14 +39,14 @@ def slow_to_read(standby: Controller, seconds: float) -> None:
     store.entries = later
 
 
-def dies(fleet: TwinFleet, leader: Controller) -> None:
+def dies(fleet: FakeFleet, leader: Controller) -> None:
     """Its process is gone, provably."""
     leader.context.leadership.lease = None
     LEADING["task"].cancel()
     fleet.disk.gone.add(leader.ports.identity.holder)
 
 
-def told(fleet: TwinFleet, word: str) -> list[str]:
+def told(fleet: FakeFleet, word: str) -> list[str]:
     return [line for line in fleet.log.lines if word in line]
 
 
@@ -217,7 +217,7 @@ def test_a_leader_that_loses_the_lease_and_leads_again_forgets_its_own_last_chan
         fleet.kill_cluster(REGION)
         await fleet.until(lambda: leader.context.runs and all_over(leader), seconds=60)
         (zone,) = leader.ports.zones.values()
-        assert isinstance(zone, TwinZone)
+        assert isinstance(zone, InMemoryZone)
         assert zone._serial is not None, "else this shows nothing"
         leader.context.leadership.lose("a pause of the whole machine")
         assert zone._serial is None, "a standby does not go by it either"

@@ -21,7 +21,7 @@ from failover.model.time import Now
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
 def told(controller: Controller) -> dict[str, Any]:
@@ -38,7 +38,7 @@ def shown(controller: Controller, *, about: str = "", wide: bool = False) -> str
     return " ".join(out.getvalue().split())
 
 
-async def lost_and_home() -> tuple[TwinFleet, Controller, RunId]:
+async def lost_and_home() -> tuple[FakeFleet, Controller, RunId]:
     """A fleet whose north was lost and failed back, and the failback's run."""
     fleet = await a_healthy_fleet()
     controller = fleet.controller

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from failover.lab.twins.routed_name import OFF_CHECK
-from failover.lab.twins.store import StoreDisk
+from failover.lab.fakes.routed_name import OFF_CHECK
+from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import run_virtual
 from failover.model.journal import Run, RunState
 from failover.model.members import Routing, Weight

@@ -10,12 +10,12 @@ from failover.model.policy import OnShortage
 from failover.status.waiting import waiting_notes
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = "north-1", "south-1", "west-1"
 
 
-async def lost_north(fault: str) -> TwinFleet:
+async def lost_north(fault: str) -> FakeFleet:
     """North is lost, and what south gets cannot start."""
     shop = replace(policy().applications[0], on_shortage=OnShortage.PARTIAL)
     fleet = await a_healthy_fleet(applications=(shop,), timing=SLOW_PROBES)

@@ -15,10 +15,10 @@ from tests.controller.test_intended_state import ended, start, told, wanted
 from tests.controller.test_preparation import a_fleet
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
-def conditions(fleet: TwinFleet) -> set[str]:
+def conditions(fleet: FakeFleet) -> set[str]:
     """The codes of all conditions, with the notes."""
     assert fleet.controller is not None
     return {one.code for one in conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())}

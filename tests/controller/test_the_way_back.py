@@ -15,7 +15,7 @@ from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import PlacementRule, Policy
 from failover.model.records import RecordSet, RecordType
-from failover.model.replication import Look, MemberRole
+from failover.model.replication import MemberReport, MemberRole
 from failover.planner.databases.surviving import lost_writers
 from failover.planner.fleet_view import view_fleet
 from tests.support.database_fleet import NORTH, SOUTH, DatabaseFleet, database_policy, play
@@ -151,7 +151,7 @@ def test_applications_follow_a_secondary_that_somebody_has_detached(writer_lives
             await fleet.clock.sleep(60)
         look, outside = (
             fleet.orders.look,
-            Look(obstacle="it is no member", detail="it is no member", detached=True),
+            MemberReport(obstacle="it is no member", detail="it is no member", detached=True),
         )
         fleet.orders.look = lambda at: outside if at == SOUTH else look(at)
         await fleet.clock.sleep(60)
@@ -186,7 +186,12 @@ def test_a_clone_that_falls_silent_while_it_starts_is_not_fenced_again() -> None
     async def story(fleet: DatabaseFleet) -> None:
         await fleet.type(f"{PROMOTE} --override writer-answers")
         look = fleet.orders.look
-        for seen in (Look(configured=MemberRole.COPY), Look(), Look(configured=MemberRole.COPY), Look()):
+        for seen in (
+            MemberReport(configured=MemberRole.COPY),
+            MemberReport(),
+            MemberReport(configured=MemberRole.COPY),
+            MemberReport(),
+        ):
             fleet.orders.look = lambda at, seen=seen: seen if at == NORTH else look(at)
             await fleet.clock.sleep(20)
         assert [run.plan.run_kind for run in fleet.runs()] == [RunKind.SWITCH]

@@ -16,12 +16,12 @@ from failover.model.schedule import JobKind, Schedule, Window
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
 from tests.support.policies import SLOW_PROBES, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 WEST = ClusterName("west-1")
 
 
-async def add_window(fleet: TwinFleet, *, begins_in_s: float, duration_s: float = 600.0) -> Windows:
+async def add_window(fleet: FakeFleet, *, begins_in_s: float, duration_s: float = 600.0) -> Windows:
     """Give the shop a window in which the west has four times the weight. It begins with the minute that `begins_in_s` falls in."""
     assert fleet.controller is not None
     begins = fleet.controller.context.now().wall + timedelta(seconds=begins_in_s)
@@ -39,18 +39,18 @@ async def add_window(fleet: TwinFleet, *, begins_in_s: float, duration_s: float 
     return Windows(fleet.controller.context, fleet.controller.execute)
 
 
-async def follow(fleet: TwinFleet, windows: Windows, seconds: float) -> None:
+async def follow(fleet: FakeFleet, windows: Windows, seconds: float) -> None:
     """Apply the windows that are due, once a second, as the calendar does."""
     for _ in range(int(seconds)):
         await windows.follow()
         await fleet.clock.sleep(1.0)
 
 
-def replicas_by_cluster(fleet: TwinFleet) -> list[int]:
+def replicas_by_cluster(fleet: FakeFleet) -> list[int]:
     return [count for count, _ in fleet.replicas(WEB).values()]
 
 
-def runs(fleet: TwinFleet) -> list:
+def runs(fleet: FakeFleet) -> list:
     assert fleet.controller is not None
     return list(fleet.controller.context.runs.values())
 

@@ -8,7 +8,7 @@ import pytest
 from failover.controller.app import Controller
 from failover.execution.runs.report import report
 from failover.execution.runs.resolver_checks import GRACE_S, MARGIN_S
-from failover.lab.twins.zone import TwinZone
+from failover.lab.fakes.zone import InMemoryZone
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.errors import Unavailable
 from failover.model.ids import ApplicationName, ClusterName, ZoneName
@@ -21,7 +21,7 @@ from failover.model.zones import ZONE_PATIENCE_BESIDE_S, ZoneServer
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.controller.test_verdict_to_dns import before_verdict
 from tests.support.policies import NAME, WEB, policy, with_others
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 SECOND = "example-test-2"
 
@@ -38,8 +38,8 @@ def two_zones(*, repair: bool = False, adopt: bool = True) -> Policy:
     return replace(made, zones=(zone, second), applications=(replace(shop, dns=names),))
 
 
-async def started(policy: Policy) -> TwinFleet:
-    fleet = TwinFleet(policy, VirtualClock(), seed=1)
+async def started(policy: Policy) -> FakeFleet:
+    fleet = FakeFleet(policy, VirtualClock(), seed=1)
     addresses = tuple(sorted(entry.ipv4[0] for entry in fleet.policy.fleet.clusters))
     for world in fleet.clusters.values():
         world.add(WEB, 6)
@@ -163,17 +163,17 @@ def test_provider_quotas_are_in_status_and_metrics(
 ) -> None:
     asked = [(Quota(what="record sets", used=9_990, limit=10_000),)]
 
-    async def quotas(self: TwinZone) -> tuple[Quota, ...]:
+    async def quotas(self: InMemoryZone) -> tuple[Quota, ...]:
         if not asked:
             raise Unavailable(f"zone {self.name}: away", target=self.name)
         return asked.pop()
 
-    def able(self: TwinZone) -> ZoneCapabilities:
+    def able(self: InMemoryZone) -> ZoneCapabilities:
         return CAPABILITIES["clouddns" if self.name == SECOND else "rfc2136"]
 
     monkeypatch.setattr("failover.controller.state.zone_health.HEALTH_EVERY_S", 15.0)
-    monkeypatch.setattr(TwinZone, "quotas", quotas)
-    monkeypatch.setattr(TwinZone, "capabilities", property(able))
+    monkeypatch.setattr(InMemoryZone, "quotas", quotas)
+    monkeypatch.setattr(InMemoryZone, "capabilities", property(able))
 
     async def story() -> None:
         fleet = await started(two_zones())

@@ -7,14 +7,14 @@ from typing import Any
 import pytest
 
 from failover.controller.watches.object_watch import ALL_EVERY_S, read_objects
-from failover.kube.connection.responses import MissingRight, NoAnswer
+from failover.kube.connection.responses import MissingPermission, NoAnswer
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.inventory import ClusterInventory, missing_right
-from failover.model.objects import Hook, JobScope, Manifests, ObjectStanding, Traits
+from failover.model.inventory import ClusterInventory, missing_permission
+from failover.model.objects import Hook, JobScope, Manifests, ObjectSyncStatus, Traits
 from failover.model.policy import WorkloadRef
-from failover.planner.objects.standing import rows_of
-from failover.status.of_fleet import of_blind_spots
+from failover.planner.objects.comparison import rows_of
+from failover.status.of_fleet import blind_spot_conditions
 from tests.controller.test_blindness import alert, alerts, told
 from tests.controller.test_deletions import _reader
 from tests.support.manifests import NGINX, PAGES, PERSON, SiteFleet, a_site, manifest, manifests
@@ -30,7 +30,7 @@ def hide_nginx(site: SiteFleet) -> None:
 
     async def inventory(refs: Sequence[WorkloadRef], **_: float) -> ClusterInventory:
         seen = await whole([ref for ref in refs if ref != NGINX])
-        return replace(seen, unread=((NGINX, missing_right(RIGHT)),))
+        return replace(seen, unread=((NGINX, missing_permission(RIGHT)),))
 
     port.inventory = inventory
 
@@ -45,7 +45,7 @@ def test_unread_workloads_are_in_the_status_at_once_and_page_if_they_were_deploy
         hide_nginx(site)
         await fleet.until(lambda: "application-unreadable" in alerts(fleet), seconds=15)
         status = fleet.controller.status()
-        (found,) = of_blind_spots(status)
+        (found,) = blind_spot_conditions(status)
         assert found.summary == "site@south-1 cannot be read, so its state there is unknown"
         assert RIGHT in found.sentence
         assert found.commands == ("failover deploy site --grant",)
@@ -87,12 +87,12 @@ async def two_applications(error: Exception, after_s: float) -> SiteFleet:
 @pytest.mark.parametrize(
     ("error", "after_s", "standing"),
     [
-        (MissingRight("403", right=RIGHT), 0, ObjectStanding.REFUSED),
-        (NoAnswer("no answer"), 10, ObjectStanding.UNKNOWN),
+        (MissingPermission("403", right=RIGHT), 0, ObjectSyncStatus.REFUSED),
+        (NoAnswer("no answer"), 10, ObjectSyncStatus.UNKNOWN),
     ],
 )
 def test_objects_of_one_application_that_cannot_be_read_hide_no_others(
-    error: Exception, after_s: float, standing: ObjectStanding
+    error: Exception, after_s: float, standing: ObjectSyncStatus
 ) -> None:
     async def story() -> None:
         site = await two_applications(error, after_s)
@@ -100,11 +100,11 @@ def test_objects_of_one_application_that_cannot_be_read_hide_no_others(
         reader, ours = releases = context.releases.in_force()
         (seen,) = await read_objects(context, releases, [SOUTH])
         assert {row.standing for row in rows_of(ours.application, ours.clusters[SOUTH], seen)} == {
-            ObjectStanding.SAME
+            ObjectSyncStatus.SAME
         }
         (row,) = rows_of(READER, reader.clusters[SOUTH], seen)
         assert row.standing is standing
-        if standing is ObjectStanding.REFUSED:
+        if standing is ObjectSyncStatus.REFUSED:
             assert f"{RIGHT}; `failover deploy reader --grant` or `failover join`" in row.detail
         await site.fleet.clock.sleep(45)
         assert alerts(site.fleet) == {"application-unreadable": ["reader@south-1"]}
@@ -153,7 +153,7 @@ def test_a_right_that_goes_during_an_evacuation_holds_up_no_other_application() 
 
         async def read(refs: Sequence[WorkloadRef]) -> Any:
             if NGINX in refs:
-                raise MissingRight("403", right=RIGHT)
+                raise MissingPermission("403", right=RIGHT)
             return await whole(refs)
 
         await fleet.controller.command({**PERSON, "verb": "pause", "reason": "by hand"})

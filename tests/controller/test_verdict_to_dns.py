@@ -13,7 +13,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, Policy
 from failover.model.records import RecordSet, RecordType
 from tests.support.policies import FAST, NAME, WEB, policy, with_others
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 ZONE, NORTH = ZoneName("example-test"), "198.51.100.11"
 
@@ -25,9 +25,9 @@ def a_policy(add: AddReplicas = AddReplicas.ON_SUSPICION) -> Policy:
     )
 
 
-async def losing_north(made: Policy) -> TwinFleet:
+async def losing_north(made: Policy) -> FakeFleet:
     """Each cluster has six ready replicas, and new ones take 40 s."""
-    fleet = TwinFleet(made, VirtualClock(), seed=1, ready_s=40.0)
+    fleet = FakeFleet(made, VirtualClock(), seed=1, ready_s=40.0)
     for world in fleet.clusters.values():
         world.add(WEB, 6)
     for name in (name for application in made.applications for name in application.dns):
@@ -44,7 +44,7 @@ async def losing_north(made: Policy) -> TwinFleet:
     return fleet
 
 
-async def before_verdict(fleet: TwinFleet, seconds: float) -> None:
+async def before_verdict(fleet: FakeFleet, seconds: float) -> None:
     def is_near() -> bool:
         verdict = fleet.controller.context.judgement.of_cluster("north-1")
         return verdict.confirming_s is not None and verdict.confirm_needed_s - verdict.confirming_s <= seconds
@@ -52,14 +52,14 @@ async def before_verdict(fleet: TwinFleet, seconds: float) -> None:
     await fleet.until(is_near, seconds=30, step=0.01)
 
 
-async def until_north_has_left(fleet: TwinFleet) -> float:
+async def until_north_has_left(fleet: FakeFleet) -> float:
     names = [name.name for application in fleet.policy.applications for name in application.dns]
     return await fleet.until(
         lambda: all(NORTH not in fleet.addresses(ZONE, name) for name in names), seconds=120, step=0.01
     )
 
 
-def slow_reads(fleet: TwinFleet, zone: ZoneName, seconds: float) -> None:
+def slow_reads(fleet: FakeFleet, zone: ZoneName, seconds: float) -> None:
     port = fleet.controller.ports.zones[zone]
     read = port.read
 
@@ -71,7 +71,7 @@ def slow_reads(fleet: TwinFleet, zone: ZoneName, seconds: float) -> None:
     port.read = slowly
 
 
-def has_logged(fleet: TwinFleet, words: str) -> bool:
+def has_logged(fleet: FakeFleet, words: str) -> bool:
     return any(words in line for line in fleet.log.lines)
 
 
@@ -111,7 +111,7 @@ def test_clients_wait_for_no_reading_no_plan_and_no_tick(add: AddReplicas) -> No
         ),
     ],
 )
-def test_an_early_plan_still_needs_the_verdict_and_the_guards(interfere: Callable[[TwinFleet], Any]) -> None:
+def test_an_early_plan_still_needs_the_verdict_and_the_guards(interfere: Callable[[FakeFleet], Any]) -> None:
     async def story() -> None:
         fleet = await losing_north(a_policy())
         await before_verdict(fleet, 1.2)

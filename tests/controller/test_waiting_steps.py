@@ -30,12 +30,12 @@ from tests.support.drains import (
     two_applications,
 )
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 LONG_TTL = 300
 
 
-def with_long_ttl(fleet: TwinFleet) -> None:
+def with_long_ttl(fleet: FakeFleet) -> None:
     zone = next(iter(fleet.zones.values()))
     values = fleet.addresses("example-test", NAME)
     zone.set_records(RecordSet(name=NAME, record_type=RecordType.A, ttl=LONG_TTL, values=values))
@@ -136,7 +136,7 @@ def test_a_slow_answer_from_before_a_change_is_no_sign_that_somebody_took_it_bac
     run_virtual(story())
 
 
-def answer_late(fleet: TwinFleet, port: Any, seconds: float) -> None:
+def answer_late(fleet: FakeFleet, port: Any, seconds: float) -> None:
     """Readings of workloads arrive so much after they were made."""
     read = port.read_workloads
 

@@ -19,7 +19,7 @@ from failover.model.replicas import ReplicaMode
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.support.manifests import NGINX, SITE, SiteFleet, manifest, manifests, site
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = map(ClusterName, ("north-1", "south-1", "west-1"))
 CART = WorkloadRef(object_kind="Deployment", namespace="shop", name="cart")
@@ -29,7 +29,7 @@ ADDRESSES = {"198.51.100.11": NORTH, "198.51.100.21": SOUTH, "198.51.100.31": WE
 class Shop:
     """`shop` has two parts, and its own probe fails wherever one of them has no ready replica."""
 
-    def __init__(self, fleet: TwinFleet, controller: Controller) -> None:
+    def __init__(self, fleet: FakeFleet, controller: Controller) -> None:
         self.fleet, self.controller = fleet, controller
         self.without_a_part: set[ClusterName] = set()
         """Clusters that had clients, or got some, while a part had no ready replica."""
@@ -111,7 +111,7 @@ async def a_shop(
     written = policy(
         applications=(shop if named else replace(shop, dns=()),), timing=SLOW_PROBES, guards=guards
     )
-    fleet = TwinFleet(written, VirtualClock(), seed=1)
+    fleet = FakeFleet(written, VirtualClock(), seed=1)
     for name, world in fleet.clusters.items():
         world.add(WEB, 2 * (name in serving))
         world.add(CART, int(name in serving))

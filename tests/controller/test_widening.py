@@ -8,12 +8,12 @@ from failover.model.journal import RunWidened, StepState
 from failover.model.plan import Plan
 from failover.model.steps import WaitReadyStep
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 PERSON = {"actor": "ada@desk", "reason": "a look first"}
 
 
-async def half_a_region_lost() -> TwinFleet:
+async def half_a_region_lost() -> FakeFleet:
     """north-1 is dead and its move under way, for nothing becomes ready elsewhere yet."""
     fleet = await a_healthy_fleet(clusters_per_region=2)
     for world in fleet.clusters.values():
@@ -74,7 +74,7 @@ def waits_of(plan: Plan) -> list[WaitReadyStep]:
     return [step for step in plan.steps if isinstance(step, WaitReadyStep)]
 
 
-def ready(fleet: TwinFleet, step: WaitReadyStep) -> bool:
+def ready(fleet: FakeFleet, step: WaitReadyStep) -> bool:
     """Whether what it waits for is ready, by the truth."""
     return all(fleet.clusters[name].settle(ref).ready >= count for name, ref, count in step.targets)
 

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 import pytest
 
 from failover.controller.state.zone_health import HEALTH_AGAIN_S, HEALTH_EVERY_S
-from failover.lab.twins.zone import TwinZone
+from failover.lab.fakes.zone import InMemoryZone
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ZoneName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.records import CAPABILITIES
 from tests.controller.test_two_providers import started
 from tests.support.policies import policy
@@ -18,16 +18,16 @@ WARNING = "198.51.100.11 has no health check that matches its probe"
 
 
 def test_a_zone_with_a_warning_is_checked_again_after_a_change(monkeypatch: pytest.MonkeyPatch) -> None:
-    problems = [RightProblem(target=ZONE, sentence=WARNING, warning=True)]
+    problems = [PermissionProblem(target=ZONE, sentence=WARNING, warning=True)]
     checks = 0
 
-    async def check(self: TwinZone, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
+    async def check(self: InMemoryZone, names: Sequence[tuple[str, str]]) -> tuple[PermissionProblem, ...]:
         nonlocal checks
         checks += 1
         return tuple(problems)
 
-    monkeypatch.setattr(TwinZone, "check", check)
-    monkeypatch.setattr(TwinZone, "capabilities", property(lambda self: CAPABILITIES["route53"]))
+    monkeypatch.setattr(InMemoryZone, "check", check)
+    monkeypatch.setattr(InMemoryZone, "capabilities", property(lambda self: CAPABILITIES["route53"]))
 
     async def story() -> None:
         fleet = await started(policy())

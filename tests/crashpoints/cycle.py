@@ -16,7 +16,7 @@ from typing import Any
 
 from failover.controller.clock import SystemClock
 from failover.lab.faults import switch
-from failover.lab.truth import check_home, check_moved
+from failover.lab.truth import check_failed_back, check_moved
 from failover.model.ports import StoreReader
 from failover.store.reader import NoStore, open_reader
 from failover.store.sqlite import SQLiteStore
@@ -96,9 +96,9 @@ class Cycle:
             if self._wake():
                 wrong += self._settled("moved, woken", lambda: check_moved(self.lab, [CLUSTER]))
             wrong += self._fail_back()
-            wrong += self._settled("home", lambda: check_home(self.lab))
+            wrong += self._settled("home", lambda: check_failed_back(self.lab))
             if self._wake():
-                wrong += self._settled("home, woken", lambda: check_home(self.lab))
+                wrong += self._settled("home, woken", lambda: check_failed_back(self.lab))
             wrong += self._deploy()
             wrong += self._delete()
         except Differs as error:

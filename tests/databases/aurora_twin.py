@@ -41,7 +41,7 @@ class Fault(Exception):
 
 
 @dataclass
-class TwinRegion:
+class FakeRegion:
     """`stalled_at`: from this second of the epoch on it receives nothing. `refuses`: an error for each of these actions."""
 
     name: str
@@ -71,7 +71,7 @@ class Move:
     ends_mono: float
 
 
-class AuroraTwin:
+class AuroraFake:
     """`calls`: each request's region and action. `moves`: those that it has accepted.
 
     `waits_for_old_region`: a failover stays in `FailoverState` while the old writer's region is dead. AWS documents neither way.
@@ -79,14 +79,14 @@ class AuroraTwin:
 
     def __init__(self, clock: Clock) -> None:
         self.clock, self.move_s = clock, 40.0
-        self.regions = {name: TwinRegion(name) for name in (EU, US)}
+        self.regions = {name: FakeRegion(name) for name in (EU, US)}
         self.calls: list[tuple[str, str]] = []
         self.moves: list[tuple[str, str]] = []
         self.released = asyncio.Event()
         self._writer = EU
         self._move: Move | None = None
         self.waits_for_old_region = False
-        self._ended: tuple[TwinRegion, Move] | None = None
+        self._ended: tuple[FakeRegion, Move] | None = None
 
     @property
     def writer(self) -> str:
@@ -110,7 +110,7 @@ class AuroraTwin:
         return answer
 
     def _answer(
-        self, request: web.Request, body: bytes, region: TwinRegion, action: str, asked: dict[str, Any]
+        self, request: web.Request, body: bytes, region: FakeRegion, action: str, asked: dict[str, Any]
     ) -> web.Response:
         as_json = "X-Amz-Target" in request.headers
         try:
@@ -134,7 +134,7 @@ class AuroraTwin:
             error = _xml("ErrorResponse", {"Error": {"Code": fault.code, "Message": fault.message}})
             return web.Response(text=error, status=fault.status, content_type="text/xml")
 
-    def _rds(self, region: TwinRegion, action: str, asked: dict[str, str]) -> dict[str, Any]:
+    def _rds(self, region: FakeRegion, action: str, asked: dict[str, str]) -> dict[str, Any]:
         if action == "DescribeDBClusters":
             if asked["DBClusterIdentifier"] != f"orders-{region.name}":
                 raise Fault("DBClusterNotFoundFault", status=404)
@@ -167,7 +167,7 @@ class AuroraTwin:
         self.moves.append((region.name, action))
         return {"GlobalCluster": self._global_cluster()}
 
-    def _begin(self, region: TwinRegion, arn: str, *, lossy: bool) -> None:
+    def _begin(self, region: FakeRegion, arn: str, *, lossy: bool) -> None:
         writer = self.regions[self.writer]
         target = next((one for one in self.regions.values() if one.arn == arn and one.joined), None)
         if target is None:
@@ -214,7 +214,7 @@ class AuroraTwin:
             }
         return found
 
-    def _points(self, region: TwinRegion, asked: dict[str, Any]) -> list[dict[str, Any]]:
+    def _points(self, region: FakeRegion, asked: dict[str, Any]) -> list[dict[str, Any]]:
         """Newest first: CloudWatch promises no order."""
         dimensions = [{"Name": "DBClusterIdentifier", "Value": f"orders-{region.name}"}]
         wanted = {"Namespace": "AWS/RDS", "MetricName": region.metric, "Dimensions": dimensions, "Period": 60}
@@ -253,7 +253,7 @@ def database_at(endpoint: str, folder: Path, key: str = KEY) -> Database:
 
 
 @asynccontextmanager
-async def serving(twin: AuroraTwin, folder: Path) -> AsyncIterator[Database]:
+async def serving(twin: AuroraFake, folder: Path) -> AsyncIterator[Database]:
     application = web.Application()
     application.router.add_post("/{region}{slash:/?}", twin.handle)
     async with TestServer(application, host="127.0.0.1") as server:

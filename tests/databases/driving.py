@@ -11,7 +11,7 @@ from typing import Any
 from failover.controller.clock import SystemClock
 from failover.databases import OpenDrivers
 from failover.model.changes import DatabaseChange
-from failover.model.database_steps import DatabaseAction, Way
+from failover.model.database_steps import DatabaseAction, PromotionMethod
 from failover.model.databases import Database
 from failover.model.drills import Drill
 from failover.model.ids import ClusterName, Epoch, IntentId
@@ -50,7 +50,7 @@ async def change_of(
         cluster_uid="",
         action=DatabaseAction(action),
         other=other,
-        way=Way.PLANNED,
+        way=PromotionMethod.PLANNED,
         version=(await driver.look(cluster)).version,
     )
     return replace(change, **more)

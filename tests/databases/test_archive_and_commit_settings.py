@@ -15,7 +15,7 @@ from failover.databases.patroni.driver import MemberAnswers, _repeated_names
 from failover.databases.patroni.instances import PatroniClient
 from failover.databases.postgres_settings import archive_timeout_s
 from failover.model.errors import LocalFault, Unavailable
-from failover.model.replication import Look
+from failover.model.replication import MemberReport
 from tests.databases.patroni_stand_in import StandIn, serving, status
 from tests.databases.test_patroni import database
 from tests.support.database_fleet import NORTH, SOUTH
@@ -67,9 +67,9 @@ def test_a_cluster_without_its_synchronous_standbys(
     assert bool(cluster(STREAM, ready, synchronous=synchronous).commit_obstacle) is blocked
 
 
-def look(config: dict[str, Any], role: str, **more: Any) -> Look:
+def look(config: dict[str, Any], role: str, **more: Any) -> MemberReport:
     statuses = {"one": answers.status_of("one", status(role, **more))}
-    return answers.look_of(database({}), NORTH, statuses, config, must_replay=())
+    return answers.member_state(database({}), NORTH, statuses, config, must_replay=())
 
 
 @pytest.mark.parametrize(

@@ -10,11 +10,11 @@ import pytest
 
 from failover.databases.aurora_global.driver import AuroraDriver
 from failover.health.replication import after_answer
-from failover.model.database_steps import Way
+from failover.model.database_steps import PromotionMethod
 from failover.model.databases import Database
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Unavailable
 from failover.model.replication import MemberRole, Replication
-from tests.databases.aurora_twin import EU, SECRET, US, AuroraTwin, Fault, database_at, serving
+from tests.databases.aurora_twin import EU, SECRET, US, AuroraFake, Fault, database_at, serving
 from tests.databases.driving import EXPIRED, PERMIT, SkippingClock, change_of
 from tests.support.database_fleet import NORTH, SOUTH
 
@@ -23,7 +23,7 @@ WRITER, COPY, UNKNOWN = MemberRole.WRITER, MemberRole.COPY, MemberRole.UNKNOWN
 
 @dataclass
 class World:
-    twin: AuroraTwin
+    twin: AuroraFake
     clock: SkippingClock
     database: Database
     driver: AuroraDriver
@@ -36,8 +36,8 @@ class World:
 
 @pytest.fixture
 async def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[World]:
-    monkeypatch.setattr("failover.databases.aurora_global.driver.LAG_PATIENCE_S", 60.0)
-    twin = AuroraTwin(clock := SkippingClock())
+    monkeypatch.setattr("failover.databases.aurora_global.driver.LAG_WAIT_S", 60.0)
+    twin = AuroraFake(clock := SkippingClock())
     async with serving(twin, tmp_path) as database:
         made = World(twin, clock, database, AuroraDriver(database, {}, clock))
         yield made
@@ -72,7 +72,7 @@ async def test_a_dead_region_is_no_writer_and_only_a_lossy_way_leaves_it(world: 
     with pytest.raises(OutcomeUnknown):
         await world.driver.promote(PERMIT, planned)
     assert (world.twin.moves, (await world.driver.look(SOUTH)).configured) == ([], COPY)
-    await world.driver.promote(PERMIT, replace(planned, way=Way.UNFENCED))
+    await world.driver.promote(PERMIT, replace(planned, way=PromotionMethod.UNFENCED))
     assert world.twin.moves == [(US, "FailoverGlobalCluster")]
     world.twin.regions[EU].dead = False
     assert await world.roles() == [(WRITER, WRITER), (WRITER, COPY)]
@@ -83,7 +83,7 @@ async def test_a_dead_region_is_no_writer_and_only_a_lossy_way_leaves_it(world: 
 
 async def test_the_new_writer_is_steady_although_rds_still_shows_the_failover(world: World) -> None:
     world.twin.waits_for_old_region = world.twin.regions[EU].dead = True
-    change = replace(await change_of(world.driver, "promote", SOUTH, NORTH), way=Way.UNFENCED)
+    change = replace(await change_of(world.driver, "promote", SOUTH, NORTH), way=PromotionMethod.UNFENCED)
     await world.driver.promote(PERMIT, change)
     assert (await world.driver.look(SOUTH)).role is COPY
     world.twin.regions[US].status = "modifying"

@@ -11,17 +11,17 @@ import pytest
 
 from failover.controller.clock import SystemClock
 from failover.databases.aurora_global.driver import AuroraDriver
-from failover.model.database_steps import Way
+from failover.model.database_steps import PromotionMethod
 from failover.model.journal import RunState
 from failover.model.replication import MemberRole
-from tests.databases.aurora_twin import EU, KEY, SECRET, US, AuroraTwin, database_at, serving
+from tests.databases.aurora_twin import EU, KEY, SECRET, US, AuroraFake, database_at, serving
 from tests.databases.driving import PERMIT, change_of, fleet_around, offered, printed_time
 from tests.dnszones.ministack import run_ministack
 from tests.support.database_fleet import NORTH, SOUTH
 
 
 async def test_a_switch_is_one_switchover_although_its_answer_is_lost(tmp_path: Path) -> None:
-    twin = AuroraTwin(SystemClock())
+    twin = AuroraFake(SystemClock())
     twin.move_s, twin.regions[EU].loses_answers = 2.0, True
     async with serving(twin, tmp_path) as database, fleet_around(database) as fleet:
         assert (await fleet.type(f"failover database switch orders --to {SOUTH}")).state is RunState.DONE
@@ -33,7 +33,7 @@ async def test_a_switch_is_one_switchover_although_its_answer_is_lost(tmp_path: 
 async def test_after_a_loss_the_page_has_an_estimate_and_its_command_fails_over(
     tmp_path: Path, waits: bool
 ) -> None:
-    twin = AuroraTwin(SystemClock())
+    twin = AuroraFake(SystemClock())
     twin.move_s, twin.waits_for_old_region = 2.0, waits
     async with serving(twin, tmp_path) as database, fleet_around(database) as fleet:
         died = datetime.now(UTC)
@@ -83,14 +83,17 @@ def create_global_cluster(url: str) -> None:
 async def test_ministack_switches_over_and_fails_back(
     ministack: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("failover.databases.aurora_global.driver.LAG_PATIENCE_S", 60.0)
+    monkeypatch.setattr("failover.databases.aurora_global.driver.LAG_WAIT_S", 60.0)
     await asyncio.to_thread(create_global_cluster, ministack)
     driver = AuroraDriver(database_at(ministack, tmp_path), {}, SystemClock())
     try:
         look = await driver.look(SOUTH)
         assert (look.role, look.source, look.lag_s, look.streaming) == (MemberRole.COPY, NORTH, 1.5, True)
         assert (look.obstacle, await driver.check()) == ("", ())
-        for target, former, way in ((SOUTH, NORTH, Way.PLANNED), (NORTH, SOUTH, Way.UNFENCED)):
+        for target, former, way in (
+            (SOUTH, NORTH, PromotionMethod.PLANNED),
+            (NORTH, SOUTH, PromotionMethod.UNFENCED),
+        ):
             await driver.promote(PERMIT, await change_of(driver, "promote", target, former, way=way))
             new, old = await driver.look(target), await driver.look(former)
             assert (new.configured, new.role, new.unsteady) == (MemberRole.WRITER, MemberRole.WRITER, "")

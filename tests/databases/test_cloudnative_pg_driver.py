@@ -13,8 +13,8 @@ from failover.databases.cloudnative_pg.driver import RESTART_DUE_S, CloudNativeP
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.transport import CONNECTIONS_MAX
-from failover.kube.database_roles import FENCED_BY_US, FENCED_INSTANCES, ref_of, with_live_role
-from failover.model.database_steps import Way
+from failover.kube.database_roles import FENCED_BY_FAILOVER, FENCED_INSTANCES, ref_of, with_live_role
+from failover.model.database_steps import PromotionMethod
 from failover.model.databases import Database, DatabaseMember, Driver
 from failover.model.errors import Conflict, LocalFault, Rejected, TargetError, Unavailable
 from failover.model.ids import ApplicationName, ClusterName
@@ -69,7 +69,7 @@ class World:
 @pytest.fixture
 async def world(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[World]:
     """Both Clusters have one name. No answer is late because this machine is busy."""
-    monkeypatch.setattr("failover.databases.cloudnative_pg.driver.LOOK_TIMEOUT_S", 60.0)
+    monkeypatch.setattr("failover.databases.cloudnative_pg.driver.MEMBER_POLL_TIMEOUT_S", 60.0)
     level = {**FOLLOWING, "replayLsn": WRITING["currentLsn"], "receivedLsn": WRITING["currentLsn"]}
     async with (
         serving(Site(cluster_of("eu", "eu"), {"orders-1": [(200, WRITING)]})) as north,
@@ -128,7 +128,7 @@ async def test_an_instance_without_a_position_is_unknown(world: World, answer: A
 
 
 async def test_a_silent_instance_is_given_up_in_time(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("failover.databases.cloudnative_pg.driver.LOOK_TIMEOUT_S", 0.0)
+    monkeypatch.setattr("failover.databases.cloudnative_pg.driver.MEMBER_POLL_TIMEOUT_S", 0.0)
     world.north.instances["orders-1"] = [recorded.SILENT]
     assert (await world.driver.look(NORTH)).detail == "its instance orders-1 does not answer"
 
@@ -192,7 +192,9 @@ async def test_the_operators_fence_in_a_demotion_is_not_ours(world: World) -> No
     look = await world.driver.look(NORTH)
     assert (look.configured, look.role, look.source, bool(look.unsteady)) == (COPY, UNKNOWN, SOUTH, True)
     with pytest.raises(Unavailable, match="until it has completed the demotion"):
-        await world.driver.promote(PERMIT, await change_of(world.driver, "promote", NORTH, way=Way.RESTORED))
+        await world.driver.promote(
+            PERMIT, await change_of(world.driver, "promote", NORTH, way=PromotionMethod.RESTORED)
+        )
     await world.driver.fence(PERMIT, await change_of(world.driver, "fence", NORTH))
     assert (await world.driver.look(NORTH)).role is STOPPED
 
@@ -274,7 +276,9 @@ async def test_a_demotion_and_a_promotion_are_one_patch_each(world: World) -> No
 async def test_a_restored_writer_needs_no_token_and_loses_its_fence(world: World, demoted: bool) -> None:
     world.north.change(spec=TO_US if demoted else {})
     await world.driver.fence(PERMIT, await change_of(world.driver, "fence", NORTH))
-    await world.driver.promote(PERMIT, await change_of(world.driver, "promote", NORTH, way=Way.RESTORED))
+    await world.driver.promote(
+        PERMIT, await change_of(world.driver, "promote", NORTH, way=PromotionMethod.RESTORED)
+    )
     assert (await world.driver.look(NORTH)).configured is WRITER
     assert (
         world.north.cluster["metadata"]["annotations"],
@@ -380,7 +384,7 @@ def test_a_deploy_keeps_role_and_fence(
         return {"metadata": {"name": "orders", "annotations": notes}, "spec": spec}
 
     fence, wanted = (
-        FENCE | {FENCED_BY_US: "true"},
+        FENCE | {FENCED_BY_FAILOVER: "true"},
         item(manifest, 3, {"team": "shop", FENCED_INSTANCES: "[]"}),
     )
     assert with_live_role(wanted, item(live, 1, fence)) == item(sent, 3, {"team": "shop"} | fence)

@@ -202,7 +202,7 @@ async def test_patronis_belief_is_no_role_and_a_lost_store_hides_no_writer(
 async def test_an_instance_that_hangs_hides_no_leader(
     north: StandIn, opened: Opener, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("failover.databases.patroni.driver.OTHERS_S", 0.01)
+    monkeypatch.setattr("failover.databases.patroni.driver.FOLLOWERS_WAIT_S", 0.01)
     north.instances = {"db-0": None, "db-1": status("primary")}
     async with asyncio.timeout(9):
         look = await opened().look(NORTH)

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from failover.model.databases import Database, DatabaseMember, Driver
-from failover.model.drills import Drill, DrillOutcome, How
+from failover.model.drills import Drill, DrillMethod, DrillOutcome
 from failover.model.errors import Refused
 from failover.model.ids import ClusterName
 from failover.model.journal import RunState
@@ -83,7 +83,9 @@ async def test_a_switch_there_and_back_loses_nothing_and_keeps_the_owners_settin
 
 
 async def test_a_drill_switches_the_writer_there_and_back_and_loses_nothing() -> None:
-    drill = Drill(name="monthly", domains=("region/north",), how=How.REGION, hold_s=10.0, databases=(ORDERS,))
+    drill = Drill(
+        name="monthly", domains=("region/north",), how=DrillMethod.REGION, hold_s=10.0, databases=(ORDERS,)
+    )
     async with (
         running_sites() as sites,
         fleet_around(replace(database_of(sites), rpo_s=5.0), (drill,)) as fleet,

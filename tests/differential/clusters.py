@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from failover.kube.apply.rights import plural_of
+from failover.kube.apply.object_permissions import plural_of
 from tests.differential.adoptions import APPLIERS, with_marks_of
 from tests.differential.pair import RBAC, Item, Pair, thing
 from tests.federation.newcomer import Newcomer

@@ -6,7 +6,7 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 
 from failover.lab.simulation.scenario_file import load_script
-from failover.lab.simulation.scenario_player import stage
+from failover.lab.simulation.scenario_player import simulate_scenario
 
 from .figures import Harm, measure_harm
 from .rows import BY_STORY, FACTOR, PLAIN, Row
@@ -32,7 +32,7 @@ class Played:
 
 def play(row: Row) -> Played:
     """Play one disaster in virtual time."""
-    result = stage(load_script(str(row.path)))
+    result = simulate_scenario(load_script(str(row.path)))
     wrong = [f"at {second:g} s: {sentence}" for second, sentence in result.unmet]
     wrong += [str(item) for item in result.violations]
     return Played(

@@ -15,7 +15,7 @@ from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.faults import databases
 from failover.lab.simulation.faults.registry import Fault, NoEffect
 from failover.lab.simulation.scenario_file import KINDS, Expect, ScenarioSettings, Script, TimelineEntry
-from failover.lab.simulation.scenario_player import stage
+from failover.lab.simulation.scenario_player import simulate_scenario
 from failover.lab.simulation.world import SimulatedWorld
 from failover.status.condition import Shown
 from failover.status.conditions import conditions_of
@@ -100,7 +100,7 @@ def play_case(number: int) -> Case | None:
         reasons.append(gives_reason(world))
 
     try:
-        result = stage(script, on_check=look)
+        result = simulate_scenario(script, on_check=look)
     except NoEffect:
         return None
     seconds = {item.at: item for item in result.seconds}

@@ -12,6 +12,7 @@ from .vendor_worlds import VENDOR_WORLDS
 from .worlds import (
     BindWorld,
     CloudDNSWorld,
+    FakeWorld,
     FaultyWorld,
     LabWorld,
     LaggingWorld,
@@ -19,7 +20,6 @@ from .worlds import (
     ProviderWorld,
     Route53World,
     SimulatedWorld,
-    TwinWorld,
     World,
 )
 
@@ -53,7 +53,7 @@ def ministack(others_tier: None, tmp_path_factory: pytest.TempPathFactory) -> It
     ]
 )
 async def world(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[World]:
-    made: TwinWorld | LabWorld | PairWorld | ProviderWorld | MinistackWorld
+    made: FakeWorld | LabWorld | PairWorld | ProviderWorld | MinistackWorld
     if request.param == "bind":
         made = request.getfixturevalue("bind_world")
     elif request.param in ("knot", "bind_knot", "powerdns", "powerdns_lmdb"):
@@ -69,10 +69,10 @@ async def world(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator
     await made.close()
 
 
-def make_world(name: str, folder: Path) -> TwinWorld | LabWorld | ProviderWorld:
+def make_world(name: str, folder: Path) -> FakeWorld | LabWorld | ProviderWorld:
     """A world that needs no program of others: a zone in memory, the lab's name servers, or our imitation of a provider's API."""
     if name in ("twin", "simulated"):
-        return TwinWorld() if name == "twin" else SimulatedWorld()
+        return FakeWorld() if name == "twin" else SimulatedWorld()
     return {"lab": LabWorld, "route53": Route53World, "clouddns": CloudDNSWorld, **VENDOR_WORLDS}[name](
         folder
     )
@@ -81,7 +81,7 @@ def make_world(name: str, folder: Path) -> TwinWorld | LabWorld | ProviderWorld:
 @pytest.fixture(params=["twin", "simulated", "lab"])
 async def faulty(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[FaultyWorld]:
     made = make_world(request.param, tmp_path)
-    assert isinstance(made, TwinWorld | LabWorld)
+    assert isinstance(made, FakeWorld | LabWorld)
     await made.start()
     yield made
     await made.close()

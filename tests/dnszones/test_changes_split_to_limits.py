@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from failover.dnszones import open_zone
 from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.rfc2136.update_message import build_update
+from failover.model.dns_batches import split_changes
 from failover.model.ids import ApplicationName
-from failover.model.parts import in_parts
 from failover.model.records import CAPABILITIES, WIRE_TYPES, RecordChange, RecordSet, RecordType, ZoneChange
 from failover.model.zones import Zone, ZoneServer
 
@@ -71,7 +71,7 @@ def whole(changes: tuple[RecordChange, ...]) -> ZoneChange:
 def test_every_part_is_a_message_that_fits_64_kib_signature_and_fence_included(
     changes: tuple[RecordChange, ...],
 ) -> None:
-    for part in in_parts(changes, CAPABILITIES["rfc2136"], ROOT):
+    for part in split_changes(changes, CAPABILITIES["rfc2136"], ROOT):
         message = build_update(zone("rfc2136"), whole(part))
         message.use_tsig(KEY)
         assert len(message.to_wire()) <= MESSAGE_MAX
@@ -85,9 +85,9 @@ def test_changes_are_split_by_message_size_as_well_as_by_name_count() -> None:
     message.use_tsig(KEY)
     with pytest.raises(dns.exception.TooBig):
         message.to_wire()
-    assert len(in_parts(changes, able, ROOT)) > 1
+    assert len(split_changes(changes, able, ROOT)) > 1
     short = tuple(changes_of(able.atomic_names, 12, RecordType.A, (1, 1)))
-    assert len(in_parts(short, able, ROOT)) == 1, "changes that fit one message are not split"
+    assert len(split_changes(short, able, ROOT)) == 1, "changes that fit one message are not split"
 
 
 @pytest.mark.parametrize("provider", ["route53", "clouddns"])
@@ -113,7 +113,7 @@ def test_no_part_has_more_values_under_one_name_than_the_provider_holds(
         RecordChange(before=side(name, 0, size), after=side(name, 1000, size))
         for name, size in enumerate(sizes)
     ) + tuple(RecordChange(before=side(name, 0, few), after=side(name, 1000, few)) for name in range(5, 400))
-    parts = in_parts(changes, able, ROOT)
+    parts = split_changes(changes, able, ROOT)
     assert len(parts) > 1
     held = {change.after.name: change.before for change in changes}
     for part in parts:
@@ -134,6 +134,6 @@ def test_every_part_is_within_the_documented_limits_of_a_provider(
 ) -> None:
     opened = open_zone(zone(provider), mono=time.monotonic)
     assert isinstance(opened, ProviderZone)
-    for part in in_parts(changes, CAPABILITIES[provider], ROOT):
+    for part in split_changes(changes, CAPABILITIES[provider], ROOT):
         change = whole(part)
         opened._refuse_oversize(change, opened._delta(change))

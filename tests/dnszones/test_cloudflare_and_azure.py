@@ -345,7 +345,7 @@ async def test_an_edit_in_mid_change_stays_and_the_part_is_told(world: VendorWor
 async def test_a_write_waits_for_an_operation_that_is_pending(
     world: VendorWorld, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("failover.dnszones.azure.client.QUIET_S", 0.01)
+    monkeypatch.setattr("failover.dnszones.azure.client.BACKOFF_S", 0.01)
     world.fake.faults.busy = 2
     await create(world.open(), record("shop", EAST))
     assert world.fake.sets["shop", "A"]["ARecords"] == [{"ipv4Address": EAST}]

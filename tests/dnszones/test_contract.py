@@ -13,8 +13,8 @@ from failover.model.records import CAPABILITIES, RecordSet, RecordType
 
 from .worlds import (
     SHOP,
+    FakeWorld,
     LaggingWorld,
-    TwinWorld,
     World,
     Writer,
     ask_on,
@@ -247,7 +247,7 @@ async def test_twelve_writers_race_and_one_wins_each_round(world: World) -> None
 
     await until_effective(zones[0], current)
     # By DNS too, at every server: the twin alone has none.
-    servers = () if isinstance(world, TwinWorld) else world.zone.authoritative
+    servers = () if isinstance(world, FakeWorld) else world.zone.authoritative
     counts = [[0, 0] for _ in servers]
     asking = [
         ask_on(server, current.name, allowed, stop, count)

@@ -8,14 +8,14 @@ import pytest
 
 from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.address_hints import with_addresses
-from failover.dnszones.neighbours import Around, RecordValues, findings
+from failover.dnszones.neighbours import RecordValues, ZonePolicyContext, findings
 from failover.model.records import RecordType
 
 from .worlds import SHOP, World, Writer, create, record, until_effective
 
 EAST, WEST, NORTH = "192.0.2.10", "198.51.100.10", "203.0.113.10"
 SHOP_A = ("shop.example.test.", "A")
-AROUND = Around(
+AROUND = ZonePolicyContext(
     clusters={EAST: "east", "2001:db8::10": "east", "lb.east.example.net.": "east"},
     names=frozenset({"shop.example.test.", "www.example.test."}),
     applications=("shop",),

@@ -27,7 +27,7 @@ from failover.model.errors import (
     Throttled,
     Unavailable,
 )
-from failover.model.expiry import expiry
+from failover.model.expiry import expiry_warnings
 from failover.model.ids import ApplicationName
 from failover.model.records import CAPABILITIES, RecordType, Verification
 from tests.planner.fleet import entry
@@ -490,7 +490,7 @@ async def test_a_failover_reads_with_what_is_kept_for_it_and_looking_waits() -> 
 
 def test_credentials_that_end_are_told_sixty_days_before() -> None:
     today = date(2026, 6, 1)
-    assert expiry("", today) == ()
-    assert expiry("2026-08-01", today) == ()
-    assert expiry("2026-07-31", today) == ("the credentials expire on 2026-07-31",)
-    assert expiry("2026-05-31", today) == ("the credentials expired on 2026-05-31",)
+    assert expiry_warnings("", today) == ()
+    assert expiry_warnings("2026-08-01", today) == ()
+    assert expiry_warnings("2026-07-31", today) == ("the credentials expire on 2026-07-31",)
+    assert expiry_warnings("2026-05-31", today) == ("the credentials expired on 2026-05-31",)

@@ -17,7 +17,7 @@ from failover.dnszones import open_zones
 from failover.dnszones.readback.authoritative import serial_before
 from failover.dnszones.rfc2136.tsig_key import load_key, parse_key
 from failover.dnszones.rfc2136.zone import RFC2136Zone
-from failover.dnszones.wire.answers import read_found
+from failover.dnszones.wire.answers import parse_rrset_answer
 from failover.dnszones.wire.names import fence_name, fence_of, fence_rdata
 from failover.model.errors import FencedOff, LocalFault, Rejected, TargetError, Unavailable
 from failover.model.fences import UNREADABLE_OWNER
@@ -196,7 +196,7 @@ def test_odd_answers_are_errors_and_never_absence(
     if answer:
         message.answer.append(dns.rrset.from_text(answer, 60, "IN", "A", EAST))
     with pytest.raises(error):
-        read_found(message, name, dns.rdatatype.A, APEX, target="a server")
+        parse_rrset_answer(message, name, dns.rdatatype.A, APEX, target="a server")
 
 
 def test_a_proof_of_absence_is_absence() -> None:
@@ -206,7 +206,7 @@ def test_a_proof_of_absence_is_absence() -> None:
         message.flags = dns.flags.QR | dns.flags.AA
         message.set_rcode(rcode)
         message.authority.append(dns.rrset.from_text("example.test.", 60, "IN", "SOA", "ns. host. 1 2 3 4 5"))
-        assert read_found(message, name, dns.rdatatype.A, APEX, target="a server").rrset is None
+        assert parse_rrset_answer(message, name, dns.rdatatype.A, APEX, target="a server").rrset is None
 
 
 async def test_garbage_from_the_primary_is_unavailable(lab: LabWorld) -> None:

@@ -13,7 +13,7 @@ import pytest
 from failover.dnszones import open_zones
 from failover.dnszones.cloudflare.zone import CloudflareZone
 from failover.execution.runs.outcome import outcome_of
-from failover.model.drills import Drill, DrillOutcome, How
+from failover.model.drills import Drill, DrillMethod, DrillOutcome
 from failover.model.ids import ZoneName
 from failover.model.journal import Run, RunState
 from failover.model.policy import Policy
@@ -21,7 +21,7 @@ from failover.model.records import RecordType
 from tests.steering.owners import ADDRESSES
 from tests.steering.test_losses import NORTH, WITHIN_S, Story
 from tests.support.policies import NAME, WEB, policy, with_others
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 from .test_cloudflare_and_azure import azure, both, cloudflare, owned
 from .vendor_worlds import VendorWorld
@@ -59,7 +59,7 @@ async def held_at(world: ProviderWorld, name: str = NAME) -> tuple[str, ...]:
     return (await world.open().read([(name, RecordType.A)], ())).record_sets[0].values
 
 
-def boot(fleet: TwinFleet) -> Story:
+def boot(fleet: FakeFleet) -> Story:
     """A controller with new adapters."""
     told = Story(fleet)
     zones: Any = told.controller.ports.zones
@@ -69,7 +69,7 @@ def boot(fleet: TwinFleet) -> Story:
 
 @asynccontextmanager
 async def story(made: Policy) -> AsyncIterator[Story]:
-    fleet = TwinFleet(made, LoopClock(), seed=1, ready_s=0.1)
+    fleet = FakeFleet(made, LoopClock(), seed=1, ready_s=0.1)
     for cluster in fleet.clusters.values():
         cluster.add(WEB, 2)
     told = boot(fleet)
@@ -188,7 +188,7 @@ async def test_a_drill_passes_and_leaves_the_records_as_written(
     world.fake.ttl_min = ttl  # the drill waits for the TTL twice
     write_as_owner(world, ttl=ttl, proxied=proxied)
     written, seen = copy.deepcopy(owned(world)), set[tuple[str, ...]]()
-    drill = Drill(name="monthly", domains=("region/north",), how=How.REGION, hold_s=1.0)
+    drill = Drill(name="monthly", domains=("region/north",), how=DrillMethod.REGION, hold_s=1.0)
     async with story(replace(published(world, ttl=ttl), drills=(drill,))) as told:
         context, (twin,), reader = told.controller.context, told.fleet.zones.values(), world.open()
 

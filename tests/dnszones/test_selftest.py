@@ -118,7 +118,7 @@ async def test_a_cloud_dns_that_does_not_compare_fails(
 async def test_a_name_server_that_ignores_prerequisites_fails(
     lab: LabWorld, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(ZoneContent, "_prerequisites", lambda *_: dns.rcode.NOERROR)
+    monkeypatch.setattr(ZoneContent, "_check_prerequisites", lambda *_: dns.rcode.NOERROR)
     assert await results(lab.zone) == {STALE_CHANGE: "fails", STALE_FENCE: "fails"}
 
 

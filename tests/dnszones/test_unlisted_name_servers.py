@@ -12,7 +12,7 @@ import pytest
 
 from failover.dnszones import open_zones
 from failover.dnszones.rate_budget import urgently
-from failover.dnszones.readback.delegated_servers import FOUND_FOR_S, DelegatedServers, PublishedServers
+from failover.dnszones.readback.delegated_servers import CACHE_S, DelegatedServers, PublishedServers
 from failover.dnszones.readback.delegation import _glue, servers_of
 from failover.lab.nameserver import NameServer, empty_zone
 from failover.model.ids import ZoneName
@@ -173,7 +173,7 @@ async def test_a_delegation_is_looked_up_now_and_then_and_never_in_a_failover() 
     found = delegated(LISTED, clock, {"ns.": "192.0.2.2"}, {"ns.": "192.0.2.3"})
     for _ in range(2):
         await found.answers(asking(asked))
-    clock[0] += FOUND_FOR_S + 1
+    clock[0] += CACHE_S + 1
     with urgently():
         await found.answers(asking(asked))
     assert [item.address for item in asked] == ["192.0.2.2"] * 3
@@ -185,7 +185,7 @@ async def test_a_failover_waits_for_no_search_that_is_under_way() -> None:
     clock, gate, asked = [1000.0], asyncio.Event(), list[ZoneServer]()
     found = delegated(LISTED, clock, {"ns.": "192.0.2.2"})
     await found.answers(asking(asked))
-    clock[0] += FOUND_FOR_S + 1
+    clock[0] += CACHE_S + 1
 
     async def hangs() -> PublishedServers:
         gate.set()

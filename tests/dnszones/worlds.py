@@ -23,6 +23,7 @@ import dns.zone
 
 from failover.dnszones import open_zone
 from failover.dnszones.rfc2136.zone import RFC2136Zone
+from failover.lab.fakes.zone import InMemoryZone, ZoneWorld
 from failover.lab.nameserver import Faults, NameServer, empty_zone
 from failover.lab.providers.clouddns import CloudDNSFake
 from failover.lab.providers.service_account import Account
@@ -30,7 +31,6 @@ from failover.lab.simulation.controller_processes import ProcessClock, SimProces
 from failover.lab.simulation.simulated_ports import SimZonePort
 from failover.lab.simulation.simulated_targets import SimZone
 from failover.lab.simulation.world import SimulatedWorld as SimulationWorld
-from failover.lab.twins.zone import TwinZone, ZoneWorld
 from failover.model.errors import OutcomeUnknown
 from failover.model.ids import ApplicationName, Epoch, IntentId, ZoneName
 from failover.model.permit import Permit
@@ -151,7 +151,7 @@ class LabWorld(_OnTheWire):
         await self.servers[server].stop()
 
 
-class TwinWorld:
+class FakeWorld:
     def __init__(self) -> None:
         servers = (ZoneServer(address="192.0.2.53"), ZoneServer(address="198.51.100.53"))
         self.zone = Zone(name=ZONE, apex=APEX, primary=servers[0], authoritative=servers, timeout_s=0.05)
@@ -166,7 +166,7 @@ class TwinWorld:
     def open(self, **changed: Any) -> DNSZone:
         if changed:
             self.world.zone = replace(self.zone, **changed)
-        return TwinZone(self.world, delay_s=0.0005)
+        return InMemoryZone(self.world, delay_s=0.0005)
 
     async def outside(self, name: str, kind: str, ttl: int, *values: str) -> None:
         if kind == "TXT":
@@ -186,7 +186,7 @@ class TwinWorld:
         self.world.servers[server].stopped = True
 
 
-class SimulatedWorld(TwinWorld):
+class SimulatedWorld(FakeWorld):
     """The port that simulated controllers use, each writer a life of its own, in a world without faults; its clock is the test's loop."""
 
     def __init__(self) -> None:

@@ -15,7 +15,7 @@ import yaml
 from failover.cli import exit_codes as exits
 from failover.lab.faults import switch
 from failover.lab.truth import answers
-from failover.status.returning import unfit_places
+from failover.status.failback_readiness import failback_blockers
 from failover.store.reader import NoStore, open_reader
 from failover.web.tokens import token_digest
 from tests.docs.pages import PAGES, ROOT, Reader, commands_of, parse
@@ -65,7 +65,7 @@ def lose_north(shop: Shop) -> None:
 def bring_home(shop: Shop, domain: str = "region/north") -> None:
     switch(shop.lab, "datacenter", "north", on=False)
     shop.verdict("north-1", "HEALTHY")
-    shop.until(lambda seen: not unfit_places(seen, domain))  # checks are less frequent than probes
+    shop.until(lambda seen: not failback_blockers(seen, domain))  # checks are less frequent than probes
     assert shop.failover("resume").returncode == exits.DONE
     done = shop.failover("failback", domain, "--override", "not-stable", "--yes")
     assert done.returncode == exits.DONE, done.stdout + done.stderr

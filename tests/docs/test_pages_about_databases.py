@@ -9,7 +9,7 @@ from failover.cli import exit_codes as exits
 from failover.lab.database.truth import truth_of
 from failover.lab.faults import switch
 from failover.lab.truth import answers
-from failover.status.returning import return_lacks
+from failover.status.failback_readiness import failback_wait_reason
 from tests.docs.pages import Reader
 from tests.docs.test_pages import LOOKS, evacuation, reader_beside_a_lab
 from tests.support.shop import Shop
@@ -72,7 +72,7 @@ def test_a_person_promotes_and_the_old_writer_returns(reader: Reader) -> None:
     def cloned_by_hand() -> None:
         switch(shop.lab, "clone", "north", on=True)
         until_the_copy_follows(shop)
-        shop.until(lambda seen: not return_lacks(seen, "region/north", time.time(), may_ack=False)[0])
+        shop.until(lambda seen: not failback_wait_reason(seen, "region/north", time.time(), may_ack=False)[0])
 
     switch(shop.lab, "region", "north", on=False)
     until_found(shop, "copy-diverged")

@@ -12,9 +12,9 @@ from failover.model.errors import Refused, StoreError, StoreUnavailable
 from failover.model.journal import PersonSaid
 from failover.model.ports import Lease, Store
 from failover.store.address import EtcdAddress
+from failover.store.conversion import detach, detached_from
 from failover.store.etcd.attaching import Attachment
 from failover.store.etcd.store import EtcdStore
-from failover.store.moving import detach, detached_from
 from failover.store.reader import open_reader
 from failover.store.sqlite import SQLiteStore
 from failover.supervision import cancel_and_wait, start_task

@@ -11,10 +11,10 @@ import pytest
 from failover.cli import exit_codes as exits
 from failover.controller.clock import SystemClock
 from failover.model.errors import StoreUnavailable
+from failover.store.conversion import follow_store
 from failover.store.etcd.copying import to_etcd
 from failover.store.etcd.keyspace import Keyspace
 from failover.store.etcd.store import EtcdStore
-from failover.store.moving import follow_store
 from failover.store.reader import open_reader
 from tests.servers.etcd import Etcd
 from tests.store.worlds import lead

@@ -15,7 +15,7 @@ from failover.controller.clock import SystemClock
 from failover.lab.certificates import write_certificates
 from failover.model.codec import to_plain
 from failover.model.errors import NoQuorum, NotLeader, StaleEpoch, StoreDoubt, StoreUnavailable
-from failover.status.of_members import layout_warnings, member_warnings
+from failover.status.of_etcd import layout_warnings, member_warnings
 from failover.store.address import EtcdAddress
 from failover.store.etcd.client import Client
 from failover.store.etcd.store import EtcdStore

@@ -14,14 +14,14 @@ import pytest
 from failover.controller.clock import SystemClock
 from failover.model.errors import NotLeader, StoreError, StoreUnavailable
 from failover.store.address import EtcdAddress
-from failover.store.etcd import lending
+from failover.store.conversion import detach, detached_from, follow_store
+from failover.store.etcd import segment_transfer
 from failover.store.etcd.attaching import Attachment
 from failover.store.etcd.client import Client
 from failover.store.etcd.copying import from_etcd, to_etcd
-from failover.store.etcd.messages import end_of, get, pb
+from failover.store.etcd.messages import get, pb, prefix_end
 from failover.store.etcd.store import EtcdStore
 from failover.store.etcd.upkeep import clear_full_alarm
-from failover.store.moving import detach, detached_from, follow_store
 from failover.store.sqlite import SQLiteStore
 from failover.supervision import cancel_and_wait, start_task
 from tests.promises.test_segments import STORES, copy_of
@@ -53,7 +53,7 @@ async def following(address: EtcdAddress, state: Path) -> AsyncIterator[EtcdStor
 async def keys_in(address: EtcdAddress, folder: str) -> int:
     client, start = Client(address), f"/{address.prefix}/{folder}/".encode()
     try:
-        return len((await client.txn([get(start, end_of(start))])).responses[0].ranged.kvs)
+        return len((await client.txn([get(start, prefix_end(start))])).responses[0].ranged.kvs)
     finally:
         await client.close()
 
@@ -90,7 +90,7 @@ async def test_a_controller_gets_trimmed_entries_from_a_peer(known: int, etcd: E
 async def test_without_a_peer_a_new_controller_says_what_it_lacks_and_does_not_lead(
     etcd: Etcd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(lending, "PATIENCE_S", 0.3)
+    monkeypatch.setattr(segment_transfer, "SEGMENT_TIMEOUT_S", 0.3)
     address = etcd.address(tmp_path.name)
     async with following(address, tmp_path / "north") as north:
         await write_and_trim(north, 58)
@@ -192,7 +192,7 @@ async def test_a_detach_that_was_killed_before_its_rename_is_finished_by_the_nex
     async with following(address, tmp_path) as west:
         await write_and_trim(west, 20)
     with monkeypatch.context() as killed:
-        killed.setattr("failover.store.moving.finish_detach", lambda _: None)
+        killed.setattr("failover.store.conversion.finish_detach", lambda _: None)
         detach(tmp_path, address.prefix, 1_000_000, {})
     assert not await follow_store(tmp_path, address)
     assert (detached_from(tmp_path), len(verified(tmp_path))) == (address.prefix, 20)

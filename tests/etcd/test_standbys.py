@@ -71,7 +71,7 @@ def test_a_snapshot_that_is_restored_under_them_keeps_controllers_from_leading(s
             if take:
                 shutil.rmtree(data)
                 shutil.copytree(f"{data}.{take}", data)
-            lab.spawn_member(site)
+            lab.spawn_etcd_member(site)
 
     def heads() -> list[int]:
         found = []

@@ -9,12 +9,12 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 
 from failover.execution.guards.guard_context import GuardContext
-from failover.execution.guards.permits import HALTING, RULES_ASKED, grant
+from failover.execution.guards.permits import CHECKED_RULES, HALTING_RULES, grant
 from failover.execution.runs.fold import apply
-from failover.execution.runs.step_gate import WAITING
+from failover.execution.runs.step_gate import TEMPORARY_REFUSALS
 from failover.execution.runs.step_machine import (
     Attempt,
-    Close,
+    CloseRun,
     FailStep,
     FinishWait,
     Observe,
@@ -169,7 +169,7 @@ class TinyShell:
 
     def do(self, run: Run, action: object) -> None:
         match action:
-            case Close():
+            case CloseRun():
                 self.append(RunClosed(state=action.state, sentence=action.sentence))
             case FinishWait():
                 self.append(StepDone(step=action.step.id))
@@ -222,9 +222,9 @@ class TinyShell:
         situation = self.situation_now()
         answer = grant(intent, run, situation)
         if not isinstance(answer, Permit):
-            if answer.code in HALTING:
+            if answer.code in HALTING_RULES:
                 self.append(RunHalted(refusal=answer))
-            elif answer.code not in WAITING:
+            elif answer.code not in TEMPORARY_REFUSALS:
                 self.append(StepFailed(step=step.id, refusal=answer))
             return
         self.append(IntentRecorded(intent=intent))
@@ -270,7 +270,7 @@ class TinyShell:
             actor=run.actor,
             reason="a test",
             evidence=run.citations,
-            rules=RULES_ASKED,
+            rules=CHECKED_RULES,
         )
 
     def change(self, run: Run, step: ScaleStep | ChangeRecordsStep) -> Change:

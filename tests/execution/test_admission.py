@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from failover.execution.guards.admission import check_applications, check_run, select_applications
-from failover.execution.guards.rules import RULES, refuse, wrong_override
+from failover.execution.guards.rules import RULES, override_error, refuse
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import ApplicationName, RunId, Subject
 from failover.model.journal import RunState
@@ -107,7 +107,7 @@ def test_doubt_lease_and_journal_stop_a_person_too_and_cannot_be_overridden(code
     }
     plan = replace(evacuation(), overrides=(code,))
     assert code in refused(PERSON, plan, **changes[code])
-    assert code in wrong_override((code,))
+    assert code in override_error((code,))
 
 
 def test_a_hypothetical_plan_is_never_carried_out() -> None:
@@ -428,7 +428,7 @@ def test_only_keeps_the_named_applications() -> None:
 
 def test_every_rule_says_which_invariant_it_keeps_and_can_be_told_in_one_line() -> None:
     assert all(rule.invariant and rule.about and "\n" not in rule.about for rule in RULES.values())
-    assert "nonsense" in wrong_override(("capacity-floor", "nonsense", "lease"))
+    assert "nonsense" in override_error(("capacity-floor", "nonsense", "lease"))
 
 
 def test_names_that_a_persons_evacuation_could_not_change_follow_whatever_the_mode() -> None:

@@ -8,19 +8,19 @@ import pytest
 
 from failover.controller.state.run_history import Folded, RunHistory
 from failover.execution.runs.baseline_copies import (
-    Recovered,
+    RecoveredBaseline,
     baselines_of,
     records_in,
-    to_recover,
+    recovery_entry,
     wanted_copies,
 )
 from failover.lab.virtual import run_virtual
-from failover.model.baselines import BaselineCopy, ClusterBaseline, WorkloadBaselines, copy_in
+from failover.model.baseline_records import FormerLimits
+from failover.model.baselines import BaselineCopy, ClusterBaseline, WorkloadBaselines, parse_baseline_copy
 from failover.model.codec import digest
-from failover.model.fence_copies import text_of_copy
+from failover.model.fence_copies import encode_copy
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.journal import Run, RunState
-from failover.model.resting import FormerLimits
 from tests.controller.test_baseline_copies import lose_north
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import WEB, policy
@@ -64,13 +64,13 @@ def evacuation() -> Run:
 
 
 def test_a_copy_keeps_every_field_and_a_later_release_may_add_some() -> None:
-    assert copy_in(STORED) == copy_in(text_of_copy(COPY)) == COPY
+    assert parse_baseline_copy(STORED) == parse_baseline_copy(encode_copy(COPY)) == COPY
     absent = replace(
         BASELINES, clusters={SOUTH: ClusterBaseline(replicas=0, set_to=0, missing=True, unread=True)}
     )
     assert [baselines_of(records_in(one, NOW)) for one in (BASELINES, absent)] == [BASELINES, absent]
     newer = {key: value for key, value in json.loads(STORED).items() if key != "checksum"} | {"more": 1}
-    assert copy_in(json.dumps(newer | {"checksum": digest(newer)[:16]}, indent=2)) == COPY
+    assert parse_baseline_copy(json.dumps(newer | {"checksum": digest(newer)[:16]}, indent=2)) == COPY
 
 
 @pytest.mark.parametrize(
@@ -83,7 +83,7 @@ def test_a_copy_keeps_every_field_and_a_later_release_may_add_some() -> None:
         STORED[:-20],
         STORED.replace('"replicas":4', '"replicas":5'),
         json.dumps({"checksum": digest({})[:16]}),
-        text_of_copy(
+        encode_copy(
             replace(
                 COPY,
                 workloads=(replace(BASELINES, clusters={SOUTH: ClusterBaseline(replicas=-1, set_to=0)}),),
@@ -93,7 +93,7 @@ def test_a_copy_keeps_every_field_and_a_later_release_may_add_some() -> None:
     ids=["empty", "a list", "no number", "nested", "cut off", "edited", "no fields", "negative"],
 )
 def test_a_damaged_copy_is_no_copy(text: str) -> None:
-    assert copy_in(text) is None
+    assert parse_baseline_copy(text) is None
 
 
 def test_a_workload_that_does_not_fit_is_counted() -> None:
@@ -131,8 +131,8 @@ def test_the_newer_knowledge_wins(
     expected: str,
 ) -> None:
     known = [replace(evacuation, opened_at=NOW + run[0], state=run[1])] if run else []
-    recovered = [Recovered(workload=WEB, written_at=recovered_at)] if recovered_at else []
-    event = to_recover(SOUTH, copy, policy(), known, recovered)
+    recovered = [RecoveredBaseline(workload=WEB, written_at=recovered_at)] if recovered_at else []
+    event = recovery_entry(SOUTH, copy, policy(), known, recovered)
     outcomes = {"takes": ((BASELINES,), ()), "forgets": ((), (WEB,)), "keeps": None}
     assert (event and (event.workloads, event.at_baseline)) == outcomes[expected]
 
@@ -140,7 +140,7 @@ def test_the_newer_knowledge_wins(
 @pytest.mark.parametrize("state", [RunState.DONE, RunState.HALTED])
 def test_what_a_run_did_before_the_recovery_does_not_overwrite_it(evacuation: Run, state: RunState) -> None:
     run = replace(evacuation, state=state)
-    event = to_recover(SOUTH, replace(COPY, written_at=run.opened_at + MINUTE), policy(), [run], [])
+    event = recovery_entry(SOUTH, replace(COPY, written_at=run.opened_at + MINUTE), policy(), [run], [])
     assert event is not None
     folded = Folded().recovering(event, {run.id: run})
     assert baselines_of(RunHistory((run,), policy(), None, folded).moves.records[WEB]) == BASELINES

@@ -6,12 +6,12 @@ import pytest
 
 from failover.execution.runs.invariants import violations
 from failover.execution.runs.report import report
-from failover.lab.twins.store import StoreDisk
+from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import run_virtual
 from failover.model.journal import JournalEntry, RunState
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
 class MortalDisk(StoreDisk):
@@ -39,7 +39,7 @@ class MortalDisk(StoreDisk):
         self.left -= 1
 
 
-def of_run(fleet: TwinFleet, run: str) -> list[JournalEntry]:
+def of_run(fleet: FakeFleet, run: str) -> list[JournalEntry]:
     return [entry for entry in fleet.disk.journal if entry.run == run]
 
 

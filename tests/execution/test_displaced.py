@@ -5,13 +5,13 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
-from failover.controller.state.demand import DemandTracker, OpenMoves
+from failover.controller.state.demand import DemandTracker, MovesAwaitingFailback
 from failover.controller.state.run_history import RunHistory
-from failover.execution.guards.blast_radius import blast_radius
+from failover.execution.guards.blast_radius import blast_radius_refusals
 from failover.execution.runs.displaced import (
     displacements,
-    is_whole,
     moved_away,
+    moves_whole_clusters,
     summarise,
 )
 from failover.execution.runs.fold import fold, open_runs
@@ -204,7 +204,7 @@ def test_an_unfinished_run_counts_although_its_cluster_left_the_policy() -> None
     def refused(run: Run) -> list[str]:
         asked = situation(policy=replace(gone, guards=GuardSettings(regions_at_once=1, per_hour=1)))
         asked = replace(asked, history=(summarise(run, gone.fleet),))
-        return [item.code for item in blast_radius(south, asked, automatic=True)]
+        return [item.code for item in blast_radius_refusals(south, asked, automatic=True)]
 
     assert refused(run_of(evacuation(), StepDone(step=StepId("none")), state=None)) == ["regions-at-once"]
     assert refused(run_of(evacuation())) == []
@@ -214,10 +214,10 @@ def test_a_steering_of_one_broken_application_is_not_of_the_whole_cluster() -> N
     def steering(judgement: Any, **more: Any) -> Plan:
         return Seen().plan(RunKind.STEERING, NORTH, judgement=judgement, **more)
 
-    assert is_whole(evacuation())
-    assert is_whole(steering(judged(verdict(NORTH, VerdictKind.DATA_PLANE_DOWN))))
+    assert moves_whole_clusters(evacuation())
+    assert moves_whole_clusters(steering(judged(verdict(NORTH, VerdictKind.DATA_PLANE_DOWN))))
     own = judged(verdict(NORTH, VerdictKind.DATA_PLANE_DOWN, "shop"))
-    assert not is_whole(steering(own, applications=(SHOP,)))
+    assert not moves_whole_clusters(steering(own, applications=(SHOP,)))
 
 
 def test_entries_of_a_run_that_was_never_opened_are_nothing() -> None:
@@ -277,7 +277,7 @@ def demand_after(runs: list[Run], replicas: Mapping[ClusterName, int], deleted: 
             for name, count in counts.items()
         }
 
-    tracker.note(made, seen(dict.fromkeys((NORTH, SOUTH, WEST), 6)), OpenMoves(), NOW)
+    tracker.note(made, seen(dict.fromkeys((NORTH, SOUTH, WEST), 6)), MovesAwaitingFailback(), NOW)
     moves, now = RunHistory(tuple(runs), made).moves, seen(replicas)
     now |= {
         name: replace(one, workloads=(WorkloadState(ref=WEB, exists=False),))

@@ -4,21 +4,29 @@ from datetime import UTC, datetime
 
 import pytest
 
-from failover.execution.drills.ending import ending
+from failover.execution.drills.ending import final_entry
 from failover.execution.drills.fold import DrillRecord
-from failover.model.drills import Drill, DrillBegan, DrillMeasured, How, NotProven, Recovery, Requests
+from failover.model.drills import (
+    Drill,
+    DrillBegan,
+    DrillMeasured,
+    DrillMethod,
+    Recovery,
+    Requests,
+    UnprovenApplication,
+)
 from failover.model.ids import ApplicationName
 
 
 def sentence(requests: Requests, *not_proven: str) -> str:
     began = DrillBegan(
         id="monthly-1",
-        drill=Drill(name="monthly", domains=("region/north",), how=How.REGION),
+        drill=Drill(name="monthly", domains=("region/north",), how=DrillMethod.REGION),
         fleet="acme",
         domain="region/north",
         actor="ada",
         not_proven=tuple(
-            NotProven(application=ApplicationName(one), reason="HTTP 401") for one in not_proven
+            UnprovenApplication(application=ApplicationName(one), reason="HTTP 401") for one in not_proven
         ),
     )
     shop = Recovery(application=ApplicationName("shop"), seconds=20.0)
@@ -30,7 +38,7 @@ def sentence(requests: Requests, *not_proven: str) -> str:
         hash="",
         measured=DrillMeasured(id=began.id, recoveries=(shop,), requests=requests),
     )
-    return ending(record, (), requests, "", None).sentence
+    return final_entry(record, (), requests, "", None).sentence
 
 
 @pytest.mark.parametrize(

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from failover.execution.guards.admission import is_automatic
-from failover.execution.guards.guard_context import NO_READING
-from failover.execution.guards.permits import HALTING, RULES_ASKED, grant
-from failover.execution.guards.rules import RULES, Firmness
+from failover.execution.guards.guard_context import NO_READINESS
+from failover.execution.guards.permits import CHECKED_RULES, HALTING_RULES, grant
+from failover.execution.guards.rules import RULES, RuleStrictness
 from failover.execution.runs.fold import fold
-from failover.execution.runs.step_gate import WAITING
+from failover.execution.runs.step_gate import TEMPORARY_REFUSALS
 from failover.model.changes import EffectResult, Intent, ObjectChange, RaiseFence, RecordsChange
 from failover.model.deletion import Deletion
 from failover.model.ids import ApplicationName, Epoch, RunId, StepId, ZoneName
@@ -275,7 +275,7 @@ CASES: list[tuple[str, Callable[[], Asked]]] = [
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"readiness": READY, "judgement": judged(verdict(SOUTH, VerdictKind.DOWN), verdict("west-1", VerdictKind.DOWN))})),
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": FEWER})),
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": reading({(SOUTH, WEB): "no answer in time", (WEST, WEB): "429"})})),
-    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"readiness": NO_READING})),
+    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"readiness": NO_READINESS})),
     ("still-answered", lambda: Asked(plan=DRAIN, actor=PERSON, step="release", situation={"judgement": ALL_WELL, "readiness": replace(READY, answered="shop.example.test. is still answered with north-1")})),
     ("shed", giving_up),
     ("single-writer", lambda: Asked(situation={"policy": SINGLE})),
@@ -298,7 +298,7 @@ CASES: list[tuple[str, Callable[[], Asked]]] = [
     ("serving-member", lambda: moved(addresses(ALL[1]))),
     ("serving-member", lambda: moved(addresses(*ALL[1:]), before=addresses(*ALL, "203.0.113.9"))),
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step=MOVED, situation={"judgement": ALL_WELL, "readiness": FEWER})),
-    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step=MOVED, situation={"judgement": ALL_WELL, "readiness": NO_READING})),
+    ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step=MOVED, situation={"judgement": ALL_WELL, "readiness": NO_READINESS})),
 ]  # fmt: skip
 
 
@@ -316,7 +316,7 @@ def test_what_is_in_order_gets_a_permit_until_the_lease_less_its_margin(asked: A
     assert isinstance(permit, Permit), permit
     assert permit.epoch == 7
     assert permit.expires_mono == situation().acting_until
-    assert permit.rules == RULES_ASKED
+    assert permit.rules == CHECKED_RULES
 
 
 @pytest.mark.parametrize(("code", "made"), CASES, ids=[f"{n}-{code}" for n, (code, _) in enumerate(CASES)])
@@ -329,7 +329,7 @@ def test_each_rule_refuses_by_its_name(code: str, made: Callable[[], Asked]) -> 
 
 
 def test_the_table_above_leaves_no_rule_out() -> None:
-    assert {code for code, _ in CASES} == set(RULES_ASKED)
+    assert {code for code, _ in CASES} == set(CHECKED_RULES)
 
 
 @pytest.mark.parametrize(("code", "made"), CASES, ids=[f"{n}-{code}" for n, (code, _) in enumerate(CASES)])
@@ -345,11 +345,11 @@ def test_automation_overrides_nothing_and_a_person_only_what_they_may_by_name(
         assert refusal.code == code
     asked.actor = PERSON
     refusal = asked.answer()
-    if RULES[code].firmness is not Firmness.FIRM:
+    if RULES[code].firmness is not RuleStrictness.FIRM:
         assert isinstance(refusal, Permit) or refusal.code != code
     asked.plan = replace(asked.plan, overrides=tuple(name for name in RULES if name != code))
     again = asked.answer()
-    if RULES[code].firmness is Firmness.FIRM:
+    if RULES[code].firmness is RuleStrictness.FIRM:
         assert isinstance(again, Refusal)
         assert again.code == code, "naming every other rule does not help"
 
@@ -395,8 +395,8 @@ def test_a_scale_carries_a_number_that_is_not_negative() -> None:
 
 
 def test_every_refusal_halts_waits_or_fails_and_no_rule_does_two_of_them() -> None:
-    assert not HALTING & WAITING
-    assert set(RULES_ASKED) <= set(RULES)
+    assert not HALTING_RULES & TEMPORARY_REFUSALS
+    assert set(CHECKED_RULES) <= set(RULES)
     assert isinstance(Asked(situation={"judgement": Judgement(verdicts=())}).answer(), Refusal), (
         "no verdict is no permit"
     )

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from failover.execution.runs.external_changes import SetBack, set_back
+from failover.execution.runs.external_changes import RevertedCount, find_revert
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import Autoscaler, WorkloadState
 from failover.model.policy import WorkloadRef
@@ -29,25 +29,27 @@ def seen(wanted: int, autoscaler: Autoscaler | None = None, *managers: str) -> W
 
 
 def test_replicas_that_another_manager_lowered_name_that_manager() -> None:
-    assert set_back(GROWN, seen(6, None, "failover-e7")) is None
-    assert set_back(GROWN, seen(8, None, "failover-e7", "kubectl")) is None, "more is no harm"
-    found = set_back(GROWN, seen(2, None, "failover-e7", "argocd-controller"))
-    assert found == SetBack(manager="argocd-controller", what="deployment/shop/web", value=2)
+    assert find_revert(GROWN, seen(6, None, "failover-e7")) is None
+    assert find_revert(GROWN, seen(8, None, "failover-e7", "kubectl")) is None, "more is no harm"
+    found = find_revert(GROWN, seen(2, None, "failover-e7", "argocd-controller"))
+    assert found == RevertedCount(manager="argocd-controller", what="deployment/shop/web", value=2)
 
 
 def test_the_owner_of_an_autoscaler_is_named_for_its_minimum() -> None:
-    assert set_back(RAISED, seen(2, SCALER)) is None, "the autoscaler has not followed yet"
+    assert find_revert(RAISED, seen(2, SCALER)) is None, "the autoscaler has not followed yet"
     lowered = replace(SCALER, min_replicas=1, owner="ScaledObject web", managers=("failover-e7", "keda"))
     what = "minReplicas of horizontalpodautoscaler/shop/web"
-    assert set_back(RAISED, seen(6, lowered)) == SetBack(manager="ScaledObject web", what=what, value=1)
-    assert set_back(RAISED, seen(6, replace(lowered, owner=""))) == SetBack(
+    assert find_revert(RAISED, seen(6, lowered)) == RevertedCount(
+        manager="ScaledObject web", what=what, value=1
+    )
+    assert find_revert(RAISED, seen(6, replace(lowered, owner=""))) == RevertedCount(
         manager="keda", what=what, value=1
     )
-    assert set_back(RAISED, seen(6)) is None, "without the autoscaler there is no number"
+    assert find_revert(RAISED, seen(6)) is None, "without the autoscaler there is no number"
 
 
 def test_an_autoscaler_may_shrink_down_to_its_minimum_and_no_further() -> None:
     modest = replace(SCALER, min_replicas=3)
-    assert set_back(GROWN, seen(3, modest, "horizontal-pod-autoscaler")) is None
-    found = set_back(GROWN, seen(0, modest, "keda"))
-    assert found == SetBack(manager="keda", what="deployment/shop/web", value=0)
+    assert find_revert(GROWN, seen(3, modest, "horizontal-pod-autoscaler")) is None
+    found = find_revert(GROWN, seen(0, modest, "keda"))
+    assert found == RevertedCount(manager="keda", what="deployment/shop/web", value=0)

@@ -1,6 +1,6 @@
 """Journal entries become runs: many at once give the same as one after the other, and no run changes once it is handed out."""
 
-from failover.execution.runs.fold import AUTOMATION, apply, drafted, finished, fold
+from failover.execution.runs.fold import AUTOMATION, apply, as_draft, fold, freeze_draft
 from failover.model.ids import RunId
 from failover.model.journal import Entry, Run, RunClosed, RunOpened, RunState, StepDone, StepState
 from tests.execution.worlds import evacuation, journal
@@ -24,13 +24,13 @@ def test_many_entries_at_once_give_the_same_run_as_one_after_the_other() -> None
 def test_a_run_that_was_handed_out_stays_as_it_is() -> None:
     opened = apply(None, ENTRIES[0])
     assert opened is not None
-    later = drafted(opened)
+    later = as_draft(opened)
     for entry in ENTRIES[1:]:
         changed = apply(later, entry)
         assert changed is not None
         later = changed
     assert {item.state for item in opened.steps.values()} == {StepState.PENDING}
-    given = finished(later)
-    apply(drafted(given), ENTRIES[1])
+    given = freeze_draft(later)
+    apply(as_draft(given), ENTRIES[1])
     assert {item.state for item in given.steps.values()} == {StepState.DONE}
-    assert drafted(given) is not given
+    assert as_draft(given) is not given

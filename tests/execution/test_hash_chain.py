@@ -9,12 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from failover.execution.runs.hash_chain import (
-    PIECE,
-    Line,
+    HASH_CHUNK_CHARS,
+    StoredJournalLine,
     genesis,
     hash_of,
     line_of,
-    linked,
+    link_entry,
     sealed,
     verify,
     verify_anchors,
@@ -34,10 +34,10 @@ ENTRIES: tuple[Entry, ...] = (
 )
 
 
-def chain(entries: tuple[Entry, ...] = ENTRIES) -> list[Line]:
+def chain(entries: tuple[Entry, ...] = ENTRIES) -> list[StoredJournalLine]:
     lines, previous = [], FIRST
     for entry in journal(entries, run=""):
-        _, line = linked(entry, previous)
+        _, line = link_entry(entry, previous)
         lines.append(line)
         previous = line.hash
     return lines
@@ -47,7 +47,7 @@ LINES = chain()
 PLACES = st.integers(0, len(LINES) - 1)
 
 
-def fault(lines: list[Line]) -> tuple[int, str] | None:
+def fault(lines: list[StoredJournalLine]) -> tuple[int, str] | None:
     found = verify(lines, first_previous=FIRST)
     return None if found is None else (found.sequence, found.sentence)
 
@@ -62,7 +62,7 @@ def test_an_untouched_journal_verifies_whole_and_in_stretches() -> None:
 
 def test_an_entry_and_its_line_carry_the_same_hash() -> None:
     entry = journal(ENTRIES, run="")[2]
-    value, line = linked(entry, FIRST)
+    value, line = link_entry(entry, FIRST)
     assert sealed(entry, FIRST) == value
     assert line_of(value) == line
 
@@ -94,7 +94,7 @@ def test_a_deleted_entry_is_missing_unless_it_was_the_last(place: int) -> None:
 
 
 @given(st.permutations(LINES))
-def test_an_order_that_was_changed_is_found(lines: list[Line]) -> None:
+def test_an_order_that_was_changed_is_found(lines: list[StoredJournalLine]) -> None:
     assert (fault(lines) is None) == (lines == LINES)
 
 
@@ -135,7 +135,7 @@ def test_another_installations_journal_is_not_ours() -> None:
 def test_the_text_is_hashed_as_written_so_that_a_field_added_later_breaks_nothing() -> None:
     line = LINES[2]
     older = canonical_json({"kind": "person-said", "verb": "pause", "actor": "ada"})
-    _, kept = linked(journal(ENTRIES, run="")[0], FIRST)
+    _, kept = link_entry(journal(ENTRIES, run="")[0], FIRST)
     unsigned = replace(kept, text=older, hash="")
     signed = replace(unsigned, hash=hash_of(unsigned))
     assert verify([signed], first_previous=FIRST) is None
@@ -143,10 +143,10 @@ def test_the_text_is_hashed_as_written_so_that_a_field_added_later_breaks_nothin
     assert "größer" in line.text, "people's words are kept as they wrote them"
 
 
-@pytest.mark.parametrize("characters", [0, PIECE - 1, PIECE, 2 * PIECE + 3])
+@pytest.mark.parametrize("characters", [0, HASH_CHUNK_CHARS - 1, HASH_CHUNK_CHARS, 2 * HASH_CHUNK_CHARS + 3])
 def test_a_long_text_has_the_hash_that_it_always_had(characters: int) -> None:
     text = ('"größer" 🚀 \\ \n\t\x7f\u2028' * (characters // 10 + 1))[:characters]
-    line = replace(linked(journal(ENTRIES, run="")[0], FIRST)[1], text=text)
+    line = replace(link_entry(journal(ENTRIES, run="")[0], FIRST)[1], text=text)
     body = json.dumps(
         [line.sequence, line.epoch, line.at, line.run, text], separators=(",", ":"), ensure_ascii=False
     )

@@ -7,9 +7,9 @@ import pytest
 
 from failover.execution.guards.admission import check_run
 from failover.execution.guards.evidence import evidence_for
-from failover.execution.guards.permits import returned_sources
+from failover.execution.guards.permits import recovered_source_refusals
 from failover.execution.guards.ready_capacity import capacity_floor_refusal
-from failover.execution.runs.displaced import is_whole
+from failover.execution.runs.displaced import moves_whole_clusters
 from failover.execution.runs.fold import fold
 from failover.model.ids import RunId, VantageName
 from failover.model.journal import RunOpened
@@ -76,7 +76,7 @@ def test_a_region_that_serves_at_the_moment_may_lose_its_clients() -> None:
     plan = steering()
     assert refused() == set()
     assert plan.intermittent
-    assert is_whole(plan)
+    assert moves_whole_clusters(plan)
     assert not [step for step in plan.steps if isinstance(step, ScaleStep) and step.cluster == NORTH]
     assert "40 % of the requests there fail, again and again" in plan.reasons
     assert not [item for item in plan.assumptions if item.what == NORTH], "its verdict changes all the time"
@@ -124,5 +124,5 @@ def test_a_run_cites_the_failures_and_ends_when_the_region_is_well() -> None:
     plan = steering()
     run = fold(journal([RunOpened(plan=plan, actor="automation")]))[RunId("run-1")]
     assert {item.vantage for item in evidence_for(plan, situation(judgement=FAILING))} == set(SEEN_BY)
-    assert not list(returned_sources(run, situation(judgement=FAILING)))
-    assert codes(returned_sources(run, situation(judgement=ALL_WELL))) == {"still-serving"}
+    assert not list(recovered_source_refusals(run, situation(judgement=FAILING)))
+    assert codes(recovered_source_refusals(run, situation(judgement=ALL_WELL))) == {"still-serving"}

@@ -8,10 +8,10 @@ import pytest
 from failover.execution.runs.fold import AUTOMATION, fold
 from failover.execution.runs.outcome import differs, is_refused_everywhere, outcome_of
 from failover.execution.runs.report import report
-from failover.execution.runs.step_machine import Close, next_actions
+from failover.execution.runs.step_machine import CloseRun, next_actions
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind, StepId
 from failover.model.journal import Entry, Run, RunClosed, RunOpened, RunState, StepDone, StepFailed
-from failover.model.objects import ObjectRef, ObjectStanding
+from failover.model.objects import ObjectRef, ObjectSyncStatus
 from failover.model.plan import ApplicationPlan, ObjectRow, Plan, RunKind
 from failover.model.policy import Mode
 from failover.model.reasons import Refusal
@@ -23,12 +23,12 @@ WEB = ApplicationName("web")
 WRITER = Refusal(code="single-writer", sentence="db has a single writer", overridable=True)
 
 
-def row(cluster: str, standing: ObjectStanding, kind: str = "ConfigMap", **more: Any) -> ObjectRow:
+def row(cluster: str, standing: ObjectSyncStatus, kind: str = "ConfigMap", **more: Any) -> ObjectRow:
     ref = ObjectRef(group="", kind=kind, namespace="" if kind == "Namespace" else "web", name="web")
     return ObjectRow(cluster=ClusterName(cluster), object=ref, standing=standing, **more)
 
 
-CHANGED = row("east", ObjectStanding.DIFFERS, applied=True)
+CHANGED = row("east", ObjectSyncStatus.DIFFERS, applied=True)
 
 
 def about_objects(*rows: ObjectRow, kind: RunKind = RunKind.DEPLOY, **more: Any) -> Plan:
@@ -76,7 +76,7 @@ def carried_out(plan: Plan, *, actor: str = "ada", failure: str = "") -> Run:
         StepFailed(step=one.id, refusal=refusal) if failure else StepDone(step=one.id) for one in plan.steps
     ]
     (close,) = next_actions(next(iter(fold(journal(entries)).values())), WALL).actions
-    assert isinstance(close, Close)
+    assert isinstance(close, CloseRun)
     (run,) = fold(journal([*entries, RunClosed(state=close.state, sentence=close.sentence)])).values()
     return run
 
@@ -84,14 +84,14 @@ def carried_out(plan: Plan, *, actor: str = "ada", failure: str = "") -> Run:
 @pytest.mark.parametrize(
     ("standing", "command"),
     [
-        (ObjectStanding.REFUSED, "failover deploy web"),
-        (ObjectStanding.CONFLICT, "failover deploy web --override conflict"),
-        (ObjectStanding.NOT_OURS, "failover deploy web --adopt"),
-        (ObjectStanding.DIFFERS, "failover deploy web"),
-        (ObjectStanding.MISSING, "failover deploy web"),
+        (ObjectSyncStatus.REFUSED, "failover deploy web"),
+        (ObjectSyncStatus.CONFLICT, "failover deploy web --override conflict"),
+        (ObjectSyncStatus.NOT_OURS, "failover deploy web --adopt"),
+        (ObjectSyncStatus.DIFFERS, "failover deploy web"),
+        (ObjectSyncStatus.MISSING, "failover deploy web"),
     ],
 )
-def test_an_object_that_is_not_applied_is_missing(standing: ObjectStanding, command: str) -> None:
+def test_an_object_that_is_not_applied_is_missing(standing: ObjectSyncStatus, command: str) -> None:
     left = row("west", standing, detail="the reason")
     alone, beside = about_objects(left), about_objects(CHANGED, left)
     assert (outcome_of(alone).state, outcome_of(beside, carried_out(beside)).state) == (REFUSED, PARTIAL)
@@ -105,12 +105,12 @@ def test_an_object_that_is_not_applied_is_missing(standing: ObjectStanding, comm
 @pytest.mark.parametrize(
     ("left", "is_different"),
     [
-        (row("east", ObjectStanding.NOT_OURS, "Namespace"), True),
-        (row("east", ObjectStanding.DIFFERS, "Namespace"), True),
-        (row("east", ObjectStanding.NOT_OURS, equal=True), False),
-        (row("east", ObjectStanding.EXTRA), True),
-        (row("east", ObjectStanding.UNKNOWN), False),
-        (row("east", ObjectStanding.SAME), False),
+        (row("east", ObjectSyncStatus.NOT_OURS, "Namespace"), True),
+        (row("east", ObjectSyncStatus.DIFFERS, "Namespace"), True),
+        (row("east", ObjectSyncStatus.NOT_OURS, equal=True), False),
+        (row("east", ObjectSyncStatus.EXTRA), True),
+        (row("east", ObjectSyncStatus.UNKNOWN), False),
+        (row("east", ObjectSyncStatus.SAME), False),
     ],
 )
 def test_a_deploy_is_done_beside_objects_that_it_need_not_change(left: ObjectRow, is_different: bool) -> None:
@@ -120,7 +120,7 @@ def test_a_deploy_is_done_beside_objects_that_it_need_not_change(left: ObjectRow
 
 @pytest.mark.parametrize("kind", [RunKind.DEPLOY, RunKind.DELETION, RunKind.PRUNE])
 def test_a_silent_cluster_is_a_warning_unless_no_cluster_got_it_or_strict(kind: RunKind) -> None:
-    silent = (row("west", ObjectStanding.OWED), row("west", ObjectStanding.UNKNOWN, "Namespace"))
+    silent = (row("west", ObjectSyncStatus.OWED), row("west", ObjectSyncStatus.UNKNOWN, "Namespace"))
     plan = about_objects(CHANGED, *silent, kind=kind)
     found = outcome_of(plan, carried_out(plan))
     assert (found.state, found.warnings[0].code) == (DONE, "owed")
@@ -129,7 +129,7 @@ def test_a_silent_cluster_is_a_warning_unless_no_cluster_got_it_or_strict(kind: 
 
 
 def test_a_claim_that_the_plan_shows_as_staying_is_a_warning() -> None:
-    claim = row("east", ObjectStanding.SAME, "PersistentVolumeClaim", detail="it holds data")
+    claim = row("east", ObjectSyncStatus.SAME, "PersistentVolumeClaim", detail="it holds data")
     data = Refusal(code="data", sentence="data would be lost")
     found = outcome_of(about_objects(claim, kind=RunKind.DELETION, held_back=(data,)), strict=True)
     assert found.state is DONE
@@ -182,7 +182,7 @@ def test_a_run_that_changed_nothing_is_refused_only_if_somebody_said_no(code: st
 
 
 def test_the_next_command_of_a_rollback_never_goes_forward_again() -> None:
-    refused = row("west", ObjectStanding.REFUSED)
+    refused = row("west", ObjectSyncStatus.REFUSED)
     assert outcome_of(replace(about_objects(refused), previous=True)).next_command.endswith("--previous")
     plan = replace(about_objects(CHANGED, refused), previous=True)
     found = outcome_of(plan, carried_out(plan))

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import failover
-from failover.execution.guards.rules import RULES, Firmness, refuse, wrong_override
+from failover.execution.guards.rules import RULES, RuleStrictness, override_error, refuse
 from failover.model import reasons
 from failover.planner.databases.situation import OVERRIDABLE
 
@@ -43,12 +43,12 @@ def refusals_in_the_source() -> Iterator[tuple[str, str, bool]]:
 def test_what_is_shown_as_overridable_can_be_overridden() -> None:
     found = list(refusals_in_the_source())
     assert len(found) > 20
-    wrong = [(place, code) for place, code, overridable in found if overridable and wrong_override([code])]
+    wrong = [(place, code) for place, code, overridable in found if overridable and override_error([code])]
     assert not wrong
 
 
 def test_what_a_database_shows_as_overridable_can_be_overridden() -> None:
-    assert {RULES[code].firmness for code in OVERRIDABLE} == {Firmness.BY_NAME}
+    assert {RULES[code].firmness for code in OVERRIDABLE} == {RuleStrictness.BY_NAME}
 
 
 def test_every_rule_of_the_planner_stands_in_the_table() -> None:
@@ -78,18 +78,18 @@ def test_every_rule_of_the_planner_stands_in_the_table() -> None:
 
 
 def test_firm_is_only_what_makes_a_change_ours_and_exact() -> None:
-    assert {code for code, rule in RULES.items() if rule.firmness is Firmness.FIRM} == FIRM
+    assert {code for code, rule in RULES.items() if rule.firmness is RuleStrictness.FIRM} == FIRM
 
 
 @pytest.mark.parametrize("code", RULES)
 def test_the_flag_of_a_refusal_is_the_table_s(code: str) -> None:
-    taken = not wrong_override([code])
-    assert refuse(code, "no").overridable == (RULES[code].firmness is Firmness.BY_NAME)
-    assert taken == (RULES[code].firmness is not Firmness.FIRM)
+    taken = not override_error([code])
+    assert refuse(code, "no").overridable == (RULES[code].firmness is RuleStrictness.BY_NAME)
+    assert taken == (RULES[code].firmness is not RuleStrictness.FIRM)
 
 
 def test_a_wrong_name_is_answered_with_the_right_ones() -> None:
-    assert "did you mean capacity-floor?" in wrong_override(["capacityfloor"])
-    assert "still-serving" in wrong_override(["nothing-like-it"])
-    assert "cannot be overridden by anybody" in wrong_override(["lease"])
-    assert wrong_override(["frozen", "cordoned"]) == ""
+    assert "did you mean capacity-floor?" in override_error(["capacityfloor"])
+    assert "still-serving" in override_error(["nothing-like-it"])
+    assert "cannot be overridden by anybody" in override_error(["lease"])
+    assert override_error(["frozen", "cordoned"]) == ""

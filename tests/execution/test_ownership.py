@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from failover.execution.guards.owned_names import owned_by
+from failover.execution.guards.owned_names import newly_managed_names
 from failover.execution.guards.permits import grant
 from failover.model.changes import EffectResult, RecordsChange
 from failover.model.journal import EffectRecorded
@@ -39,4 +39,4 @@ def test_a_name_becomes_ours_when_a_change_of_it_has_landed() -> None:
     ours = {(change.zone, change.application, *item.after.key) for item in change.changes}
     for result in EffectResult:
         event = EffectRecorded(intent=intent.id, step=intent.step, result=result)
-        assert owned_by(run, event) == (ours if result.landed else set()), result
+        assert newly_managed_names(run, event) == (ours if result.landed else set()), result

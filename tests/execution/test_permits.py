@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from failover.execution.guards.guard_context import NO_READING
-from failover.execution.guards.permits import HALTING, RULES_ASKED, grant
+from failover.execution.guards.guard_context import NO_READINESS
+from failover.execution.guards.permits import CHECKED_RULES, HALTING_RULES, grant
 from failover.execution.guards.rules import RULES
 from failover.execution.runs.fold import apply
-from failover.execution.runs.step_gate import WAITING
+from failover.execution.runs.step_gate import TEMPORARY_REFUSALS
 from failover.model.changes import EffectResult, Intent, RaiseFence, RecordsChange, ScaleChange
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import ApplicationName, Epoch, StepId
@@ -105,8 +105,8 @@ def test_a_permit_is_for_one_intent_of_one_epoch_and_ends_with_the_lease() -> No
     assert isinstance(permit, Permit)
     assert (permit.intent, permit.epoch, permit.target) == (intent.id, 7, intent.change.target)
     assert permit.field_manager == "failover-e7"
-    assert permit.still_good(NOW.mono + 9.9)
-    assert not permit.still_good(NOW.mono + 10)
+    assert permit.is_valid_at(NOW.mono + 9.9)
+    assert not permit.is_valid_at(NOW.mono + 10)
 
 
 NORTH_IS_NOT_IN_THE_POLICY = replace(
@@ -137,7 +137,7 @@ def test_what_stops_automation_is_asked_before_each_single_change(
 ) -> None:
     intent, run = what()
     assert code(grant(intent, run, situation(**changes))) == expected
-    assert expected in HALTING
+    assert expected in HALTING_RULES
 
 
 @pytest.mark.parametrize("what", [scale, records])
@@ -322,7 +322,7 @@ def test_replicas_are_taken_away_only_after_the_rest_is_ready_and_published() ->
         run = apply(run, entry)
     assert run is not None
     here = situation(policy=seen.policy, judgement=ALL_WELL)
-    unread = replace(here, readiness=NO_READING)
+    unread = replace(here, readiness=NO_READINESS)
     assert code(grant(step_intent(run, release, seen), run, unread)) == "capacity-floor", "nobody has looked"
     here = replace(here, readiness=reading({(row.cluster, row.workload): row.after for row in rows_of(plan)}))
     assert code(grant(step_intent(run, release, seen), run, here)) == "permit"
@@ -459,7 +459,7 @@ def test_nothing_dead_is_published_also_by_a_ramp_whose_home_dies_again() -> Non
     assert code(answer_to((N, S), (S, W), judgement=unknown)) == "permit", "unknown is not down"
     ramp = answer_to((S, W), (N, S, W), actor=PERSON, run_kind=RunKind.FAILBACK)
     assert code(ramp) == "dead-endpoint"
-    assert "dead-endpoint" in WAITING
+    assert "dead-endpoint" in TEMPORARY_REFUSALS
 
 
 def test_a_failback_takes_out_only_a_stand_in_that_keeps_nothing() -> None:
@@ -564,8 +564,8 @@ def test_overrides_are_a_persons_and_by_name() -> None:
 
 
 def test_every_rule_that_a_change_is_asked_is_in_the_table() -> None:
-    assert set(RULES_ASKED) <= set(RULES)
-    assert not HALTING & WAITING
+    assert set(CHECKED_RULES) <= set(RULES)
+    assert not HALTING_RULES & TEMPORARY_REFUSALS
 
 
 def test_a_conflict_is_not_a_write_and_an_unknown_outcome_may_be_one() -> None:

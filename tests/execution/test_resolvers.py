@@ -10,7 +10,7 @@ from failover.execution.runs.resolver_checks import (
     GRACE_S,
     LATE_MAX_S,
     MARGIN_S,
-    due_questions,
+    due_resolver_queries,
     old_answers_until,
 )
 from failover.model.changes import EffectResult
@@ -55,7 +55,7 @@ def served(at_s: float = SERVED_S, run: str = "run-1") -> Run:
 
 def due(seconds: float, *runs: Run, made: Policy | None = None) -> list[tuple[str, float]]:
     now = WALL + timedelta(seconds=seconds)
-    found = due_questions(runs, (made or with_resolvers()).zones, now)
+    found = due_resolver_queries(runs, (made or with_resolvers()).zones, now)
     return [(item.run, (item.until - WALL).total_seconds()) for item in found]
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from failover.execution.runs.fold import apply
 from failover.execution.runs.step_gate import (
-    PATIENCE_S,
+    BLOCKED_TIMEOUT_S,
     REFUSAL_GAP_MAX_S,
     SILENCE_MAX_S,
     TARGET_ERROR,
@@ -18,7 +18,7 @@ from failover.execution.runs.step_gate import (
     retry_order,
     wait_began,
 )
-from failover.execution.runs.step_machine import Agenda, FailStep, missing, next_actions
+from failover.execution.runs.step_machine import Agenda, FailStep, describe_failed_steps, next_actions
 from failover.model.changes import EffectResult
 from failover.model.ids import IntentId, StepId
 from failover.model.journal import (
@@ -80,8 +80,8 @@ def refused(code: str, *seconds: float, before: BlockedStep | None = None) -> Bl
     return blocked
 
 
-OFTEN = tuple(float(second) for second in range(0, int(PATIENCE_S) + 1, 10))
-LATER = PATIENCE_S + 10
+OFTEN = tuple(float(second) for second in range(0, int(BLOCKED_TIMEOUT_S) + 1, 10))
+LATER = BLOCKED_TIMEOUT_S + 10
 BACK_OFF = EffectRecorded(
     intent=IntentId("i"),
     step=SOUTH_SCALE.id,
@@ -194,7 +194,7 @@ def test_what_cannot_be_read_back_ends_as_unknown_and_the_run_as_partial() -> No
     )
     (close,) = at(over, 620).actions
     assert close.state is RunState.PARTIAL  # type: ignore[union-attr]
-    assert missing(over) == (f"{step_name(SOUTH_SCALE)}: {action.refusal.sentence}",), (
+    assert describe_failed_steps(over) == (f"{step_name(SOUTH_SCALE)}: {action.refusal.sentence}",), (
         "causes, not what merely followed"
     )
 
@@ -228,8 +228,11 @@ def test_patience_is_counted_from_when_a_step_could_go() -> None:
 def test_causes_are_listed_up_to_a_few() -> None:
     refusal = Refusal(code="target-rejects", sentence="no")
     run = run_with(*((1.0, StepFailed(step=step.id, refusal=refusal)) for step in PLAN.steps))
-    assert len(missing(run)) == len(PLAN.steps)
-    assert missing(run, at_most=1) == (f"{step_name(PLAN.steps[0])}: no", f"and {len(PLAN.steps) - 1} more")
+    assert len(describe_failed_steps(run)) == len(PLAN.steps)
+    assert describe_failed_steps(run, at_most=1) == (
+        f"{step_name(PLAN.steps[0])}: no",
+        f"and {len(PLAN.steps) - 1} more",
+    )
 
 
 def test_automations_abort_after_a_record_change_is_not_carried_out_a_persons_is() -> None:

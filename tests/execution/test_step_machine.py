@@ -11,7 +11,7 @@ from failover.execution.runs.fold import apply, fold, open_runs
 from failover.execution.runs.step_gate import ATTEMPTS_MAX
 from failover.execution.runs.step_machine import (
     BACK_OFF_MAX_S,
-    Close,
+    CloseRun,
     FailStep,
     FinishWait,
     back_off,
@@ -57,7 +57,7 @@ def told(*entries: Entry, approved: bool = True, plan: object = PLAN) -> Run:
 def doing(run: Run, after_s: float = 60.0) -> list[tuple[str, str]]:
     agenda = next_actions(run, WALL + timedelta(seconds=after_s))
     return [
-        (type(item).__name__, item.sentence if isinstance(item, Close) else item.step.id)
+        (type(item).__name__, item.sentence if isinstance(item, CloseRun) else item.step.id)
         for item in agenda.actions
     ]
 
@@ -136,7 +136,7 @@ def test_a_step_that_is_tried_in_vain_is_given_up_and_the_source_stays_in_dns() 
         *(StepFailed(step=s.id, refusal=why) for s in (READY, RECORDS)),
     )
     (close,) = next_actions(run, WALL + timedelta(minutes=1)).actions
-    assert isinstance(close, Close)
+    assert isinstance(close, CloseRun)
     assert close.state in (RunState.FAILED, RunState.PARTIAL), "never DONE"
 
 
@@ -180,7 +180,7 @@ def test_an_abort_before_dns_keeps_the_additions_and_begins_nothing_more() -> No
     assert sentence.startswith("aborted by ada@desk: false alarm; 1 ")
     assert sentence.endswith("done and are kept, DNS was not changed")
     (close,) = next_actions(run, WALL).actions
-    assert isinstance(close, Close)
+    assert isinstance(close, CloseRun)
     assert close.state is RunState.ABORTED
 
 
@@ -188,13 +188,13 @@ def test_a_preparation_that_a_run_takes_over_does_not_read_like_a_failure() -> N
     plan = replace(PLAN, run_kind=RunKind.PREPARATION, steps=(FIRST, SECOND))
     taken = AbortRequested(actor="automation", reason="run evacu-2 supersedes it")
     (close,) = next_actions(told(StepDone(step=FIRST.id), taken, plan=plan), WALL).actions
-    assert close == Close(
+    assert close == CloseRun(
         state=RunState.ABORTED,
         sentence="needed no longer: run evacu-2 supersedes it; 1 of 2 changes were done",
     )
     both = (StepDone(step=FIRST.id), StepDone(step=SECOND.id))
     (close,) = next_actions(told(*both, taken, plan=plan), WALL).actions
-    assert close == Close(state=RunState.DONE, sentence="all 2 changes done and read back")
+    assert close == CloseRun(state=RunState.DONE, sentence="all 2 changes done and read back")
 
 
 def test_an_abort_settles_what_was_sent_before_it_closes() -> None:

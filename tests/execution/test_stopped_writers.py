@@ -4,8 +4,8 @@ import pytest
 
 from failover.execution.runs.fold import fold
 from failover.execution.runs.reservations import busy_applications
-from failover.execution.runs.step_gate import BlockedStep, May, may_go, starts_again
-from failover.execution.runs.step_machine import Close, next_actions
+from failover.execution.runs.step_gate import BlockedStep, StepClearance, is_writer_restart, may_go
+from failover.execution.runs.step_machine import CloseRun, next_actions
 from failover.execution.runs.stopped_writers import with_restarts
 from failover.model.changes import EffectResult
 from failover.model.ids import ClusterName, RunId
@@ -63,7 +63,7 @@ def gives_way(*lost: ClusterName) -> AbortRequested:
 def test_a_writer_whose_target_is_lost_starts_again_at_its_source() -> None:
     run = run_after(StepDone(step=GONE.id), gives_way(TARGET))
     assert busy_applications(run) == (SHOP,), "it still brings the writer to a safe point"
-    assert may_go(run, WALL)[START.id].may is May.FAIL
+    assert may_go(run, WALL)[START.id].may is StepClearance.FAIL
     assert with_restarts(run) is None, "not before it is certain that it starts nowhere else"
     failed = run_after(StepDone(step=GONE.id), gives_way(TARGET), StepFailed(step=START.id, refusal=LOST))
     plan = with_restarts(failed)
@@ -85,7 +85,7 @@ def test_a_writer_whose_target_is_lost_starts_again_at_its_source() -> None:
             ]
         )
     )[RunId("run-1")]
-    assert may_go(widened, WALL)[again.id].may is May.GO
+    assert may_go(widened, WALL)[again.id].may is StepClearance.GO
     assert with_restarts(widened) is None, "once"
 
 
@@ -93,7 +93,7 @@ def test_a_run_that_nobody_aborted_starts_its_writer_again_too() -> None:
     run = run_after(StepFailed(step=START.id, refusal=Refusal(code="target-silent", sentence="no answer")))
     plan = with_restarts(run)
     assert plan is not None
-    assert starts_again(plan.steps[-1])
+    assert is_writer_restart(plan.steps[-1])
 
 
 @pytest.mark.parametrize("result", [EffectResult.APPLIED, EffectResult.UNKNOWN])
@@ -106,7 +106,7 @@ def test_a_run_that_gives_way_and_has_changed_nothing_is_closed_at_once() -> Non
     run = fold(journal([OPENED, gives_way(TARGET)]))[RunId("run-1")]
     assert busy_applications(run) == ()
     (close,) = next_actions(run, WALL).actions
-    assert isinstance(close, Close)
+    assert isinstance(close, CloseRun)
     assert close.state is RunState.ABORTED
     assert "a loss" in close.sentence
 
@@ -117,5 +117,8 @@ def test_a_run_that_gives_way_waits_less_than_a_minute_for_guards() -> None:
             refusal=Refusal(code="capacity-floor", sentence="too few replicas"), blocked_s=60.0
         )
     }
-    assert may_go(run_after(StepDone(step=GONE.id)), WALL, blocked)[START.id].may is May.WAIT
-    assert may_go(run_after(StepDone(step=GONE.id), gives_way()), WALL, blocked)[START.id].may is May.FAIL
+    assert may_go(run_after(StepDone(step=GONE.id)), WALL, blocked)[START.id].may is StepClearance.WAIT
+    assert (
+        may_go(run_after(StepDone(step=GONE.id), gives_way()), WALL, blocked)[START.id].may
+        is StepClearance.FAIL
+    )

@@ -46,9 +46,9 @@ def test_what_was_just_permitted_counts_before_it_is_sent() -> None:
         now = situation(policy=guarded(changes_per_second=rate))
         for _ in range(permitted):
             assert code(grant(intent, run, now)) == "permit"
-            now = now.sending("south-1")
+            now = now.with_change_sent("south-1")
         assert code(grant(intent, run, now)) == "velocity"
-        assert code(grant(intent, run, now.sending("west-1"))) == "velocity"
+        assert code(grant(intent, run, now.with_change_sent("west-1"))) == "velocity"
 
 
 def test_the_share_is_never_rounded_up() -> None:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from failover.execution.guards.guard_context import GuardContext, ReadinessReading, ReadyReplicas
+from failover.execution.guards.guard_context import GuardContext, ReadinessSnapshot, ReadyReplicas
 from failover.execution.runs.displaced import RunSummary
 from failover.model.ids import (
     ApplicationName,
@@ -262,7 +262,7 @@ def counts(replicas: Mapping[tuple[ClusterName, WorkloadRef], int], ref: Workloa
     return {cluster: count for (cluster, which), count in replicas.items() if which == ref}
 
 
-def reading(ready: ReadyReplicas) -> ReadinessReading:
+def reading(ready: ReadyReplicas) -> ReadinessSnapshot:
     """These replicas are ready for the 18 that clients need. No record set tells where the clients go."""
     need = Need(demand=18, resting=dict.fromkeys((NORTH, SOUTH, WEST), 6), follows_names=False)
-    return ReadinessReading(ready, clients=Clients({}, {}, (), known=False), needs={WEB: need})
+    return ReadinessSnapshot(ready, clients=Clients({}, {}, (), known=False), needs={WEB: need})

@@ -2,7 +2,7 @@
 
 import pytest
 
-from failover.health.checks.meaning import meaning_of
+from failover.health.checks.interpretation import interpret_answer
 from failover.model.checks import Answer, Certificate
 
 HTTP, HTTPS = Certificate.NOT_ASKED, Certificate.TRUSTED
@@ -27,11 +27,11 @@ HTTP, HTTPS = Certificate.NOT_ASKED, Certificate.TRUSTED
 def test_by_where_the_check_has_passed_with_https(
     answer: Answer, certificate: Certificate, never: bool | None, before: bool | None, elsewhere: bool | None
 ) -> None:
-    assert meaning_of(answer, certificate, before=None, elsewhere=None) is never
-    assert meaning_of(answer, certificate, before=HTTPS, elsewhere=None) is before
-    assert meaning_of(answer, certificate, before=None, elsewhere=HTTPS) is elsewhere
+    assert interpret_answer(answer, certificate, before=None, elsewhere=None) is never
+    assert interpret_answer(answer, certificate, before=HTTPS, elsewhere=None) is before
+    assert interpret_answer(answer, certificate, before=None, elsewhere=HTTPS) is elsewhere
 
 
 @pytest.mark.parametrize("certificate", list(Certificate))
 def test_an_application_on_plain_http_needs_no_certificate(certificate: Certificate) -> None:
-    assert meaning_of(Answer.PASSED, certificate, before=HTTP, elsewhere=HTTP) is True
+    assert interpret_answer(Answer.PASSED, certificate, before=HTTP, elsewhere=HTTP) is True

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from failover.health import expected
-from failover.health.expectation import (
+from failover.health import describe_detection_quality
+from failover.health.detection_model import (
     BLIP_MEAN_S,
     confirm_s,
     detection_s,
@@ -52,9 +52,11 @@ def test_without_anybody_to_dissent_confirm_is_longer_and_the_rate_still_worse()
 
 def test_without_a_quorum_outside_nothing_is_evacuated_falsely_or_otherwise() -> None:
     assert false_evacuations(FAST, outside=2, quorum=3) == 0.0
-    sentence = expected(fleet_policy(vantages=("north", "south", "east", "far-1"), regions=("north",) * 1))[0]
+    sentence = describe_detection_quality(
+        fleet_policy(vantages=("north", "south", "east", "far-1"), regions=("north",) * 1)
+    )[0]
     assert "the outage of a region is confirmed" in sentence
-    blind = expected(fleet_policy(vantages=("north", "south"), regions=("north", "south")))
+    blind = describe_detection_quality(fleet_policy(vantages=("north", "south"), regions=("north", "south")))
     assert len(blind) == 1
     assert "only 1 outside" in blind[0]
 
@@ -76,7 +78,7 @@ def test_without_jitter_the_slowest_case_is_the_sum_of_its_parts() -> None:
 
 
 def test_the_recommended_fleet_is_told_its_figures() -> None:
-    sentences = expected(fleet_policy(vantages=FIVE, timing=FAST))
+    sentences = describe_detection_quality(fleet_policy(vantages=FIVE, timing=FAST))
     assert "profile fast" in sentences[0]
     assert "4.9 s (5.0 s in 99 of 100 cases) where it refuses connections" in sentences[0]
     assert "5.8 s (6.1 s in 99 of 100 cases) where it is silent" in sentences[0]
@@ -89,11 +91,11 @@ def test_the_recommended_fleet_is_told_its_figures() -> None:
 
 def test_exactly_a_quorum_outside_is_told_what_it_costs() -> None:
     policy = fleet_policy(vantages=("north", "far-1", "far-2"), regions=("north", "south"), timing=FAST)
-    sentences = expected(policy)
+    sentences = describe_detection_quality(policy)
     assert "32.8 s" in sentences[0]
     assert "`confirm` takes 30 s there, and one silent vantage stops automation" in sentences[2]
 
 
 def test_three_vantages_outside_every_region_are_the_least_that_can_dissent() -> None:
-    sentences = expected(fleet_policy(vantages=THREE, timing=BALANCED))
+    sentences = describe_detection_quality(fleet_policy(vantages=THREE, timing=BALANCED))
     assert "0.0028 false evacuations" in sentences[1]

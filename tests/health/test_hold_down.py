@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from msgspec import structs
 
 from failover.health import durable, initial_state, release_hold_down, restore
-from failover.health.damping import held, note_verdict, release
-from failover.health.state import History
+from failover.health.damping import is_held_down, note_verdict, release
+from failover.health.state import VerdictHistory
 from failover.model.ids import Subject
 from failover.model.time import Now
 from failover.model.timing import Timing
@@ -22,7 +22,9 @@ UP, DOWN = VerdictKind.HEALTHY, VerdictKind.DOWN
 NORTH_SUBJECT = Subject(cluster=NORTH)
 
 
-def flapped(times: int, *, start: float = 0.0, pace: float = 10.0, history: History | None = None) -> History:
+def flapped(
+    times: int, *, start: float = 0.0, pace: float = 10.0, history: VerdictHistory | None = None
+) -> VerdictHistory:
     """A history of so many turns, `pace` seconds apart, the last one at `start` + times * pace."""
     made = history or note_verdict(None, UP, TIMING, start)
     for number in range(1, times + 1):
@@ -83,7 +85,7 @@ def test_a_turn_while_held_begins_the_same_hold_again() -> None:
 
 def test_an_ack_releases_and_the_next_hold_is_longer_all_the_same() -> None:
     history = release(flapped(3))
-    assert not held(history, 31.0)
+    assert not is_held_down(history, 31.0)
     assert flapped(3, start=100.0, history=history).escalations == 2
 
 
@@ -97,7 +99,7 @@ def test_an_ack_of_a_cluster_is_one_of_its_applications_too() -> None:
         },
     )
     released = release_hold_down(state, NORTH_SUBJECT)
-    still = {str(subject) for subject, history in released.histories.items() if held(history, 100.0)}
+    still = {str(subject) for subject, history in released.histories.items() if is_held_down(history, 100.0)}
     assert still == {"south-1"}
 
 

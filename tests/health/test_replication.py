@@ -3,7 +3,7 @@
 import pytest
 
 from failover.health.replication import after_answer
-from failover.model.replication import Look, MemberRole, Replication
+from failover.model.replication import MemberReport, MemberRole, Replication
 from tests.support.database_fleet import NORTH
 
 WRITER, COPY, STOPPED, UNKNOWN = MemberRole
@@ -18,7 +18,7 @@ def test_a_lifted_fence_is_spared_until_the_member_is_set_or_seen_to_write(
 ) -> None:
     seen = Replication()
     for mono, look in enumerate(
-        (Look(configured=STOPPED, role=STOPPED), Look(configured=configured, role=role))
+        (MemberReport(configured=STOPPED, role=STOPPED), MemberReport(configured=configured, role=role))
     ):
         seen = after_answer(seen, NORTH, look, asked_mono=mono, when_asked=seen, deposed=[NORTH])
     assert seen.member(NORTH).was_fenced is spared

@@ -1,6 +1,6 @@
 """One vantage's series: fall and rise, what counts, what is fresh, and that nothing counts twice."""
 
-from failover.health.series import Series, extend, forgive
+from failover.health.series import Series, discard_failures, extend
 from failover.model.ids import ClusterName, Subject, VantageName
 from failover.model.observation import Observation, Outcome, Signal
 from failover.model.verdict import Vote
@@ -117,7 +117,7 @@ def test_a_vantage_that_suspects_itself_adds_successes_but_no_failures() -> None
     series = fold([OK] * 6)
     assert extend(series, seen(BAD, 7), 6 * STEP, BALANCED, excused=True).failures == 0
     assert extend(series, seen(OK, 7), 6 * STEP, BALANCED, excused=True).successes == 7
-    assert forgive(fold([OK] * 6 + [BAD] * 2)).failures == 0
+    assert discard_failures(fold([OK] * 6 + [BAD] * 2)).failures == 0
 
 
 def test_a_success_counts_as_the_latest_until_a_failure_follows_or_it_grows_stale() -> None:

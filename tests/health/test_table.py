@@ -2,7 +2,7 @@
 
 import pytest
 
-from failover.health.table import application_verdict_of, verdict_of
+from failover.health.verdict_table import application_verdict_of, verdict_of
 from failover.model.verdict import SignalState, VerdictKind
 
 UP, DOWN, SPLIT, UNKNOWN = SignalState.UP, SignalState.DOWN, SignalState.SPLIT, SignalState.UNKNOWN

@@ -5,8 +5,8 @@ from dataclasses import replace
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover.health.series import Series, extend, forgive
-from failover.health.votes import Seat, vote_of
+from failover.health.series import Series, discard_failures, extend
+from failover.health.votes import VantageVoter, vote_of
 from failover.model.ids import Subject, VantageName
 from failover.model.observation import Observation, Outcome, Signal
 from failover.model.verdict import Vote
@@ -164,11 +164,11 @@ def test_a_vantage_that_finds_itself_at_fault_takes_back_its_failures() -> None:
     down = told([Outcome.TIMEOUT] * 5)
     assert down is not None
     assert down.vote(5.0, FAST) is Vote.DOWN
-    assert forgive(down).vote(5.0, FAST) is Vote.UNKNOWN
+    assert discard_failures(down).vote(5.0, FAST) is Vote.UNKNOWN
 
 
 def test_every_unknown_vote_says_why() -> None:
-    outside = Seat(vantage=VantageName("control"), outside=True)
+    outside = VantageVoter(vantage=VantageName("control"), outside=True)
     inside = replace(outside, outside=False)
     suspect = replace(outside, abstains="it distrusts itself: no reference answers")
     signal = Signal.DATA_PLANE

@@ -12,14 +12,14 @@ from failover.authority import new_authority
 from failover.cli.client.client_file import ClientContext
 from failover.cli.exit_codes import Stop
 from failover.cli.install import clouds, incidents
-from failover.cli.install.conclusion import for_other_clients
+from failover.cli.install.conclusion import client_update_notices
 from failover.cli.install.images import choose_images
 from failover.cli.install.record import Record
 from failover.cli.install.site import APPS, CORE, Data, Site
 from failover.cli.install.storage import STORAGE, storage_obstacles
 from failover.cli.install.survey import Layout
 from failover.cli.install.values import with_proposals
-from failover.rendering.releases import rendered
+from failover.rendering.releases import render_chart
 from failover.web.served_certificate import warning_of
 from tests.install.test_parts import THREE
 
@@ -59,7 +59,7 @@ def site_with(found: Data, name: str = "east", **fields: Any) -> Site:
 def test_auto_mode_gets_a_public_balancer_and_a_class() -> None:
     values = with_proposals(site_with(AUTO_MODE))
     objects = {
-        (one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(rendered(values)) if one
+        (one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(render_chart(values)) if one
     }
     assert objects["Service", "failover"]["metadata"]["annotations"] == clouds.NLB_BY_AUTO_MODE
     assert objects["Service", "failover"]["spec"]["loadBalancerClass"] == "eks.amazonaws.com/nlb"
@@ -77,7 +77,7 @@ def test_the_persons_values_win(own: Data, cluster: Data, read: tuple[str, str])
     site.values = with_proposals(site)
     assert read in site.values["service"]["annotations"].items()
     assert (site.values["storageClass"], "newStorageClass" in site.values) == ("mine", False)
-    assert "internal load balancer" in next(clouds.new_ports(site))
+    assert "internal load balancer" in next(clouds.describe_new_ports(site))
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,9 @@ def test_the_persons_values_win(own: Data, cluster: Data, read: tuple[str, str])
     ],
 )
 def test_the_plan_counts_only_annotations_that_are_read(cluster: Data, own: Data, words: str) -> None:
-    assert words in next(clouds.new_ports(site_with(cluster, values={"service": {"annotations": own}})))
+    assert words in next(
+        clouds.describe_new_ports(site_with(cluster, values={"service": {"annotations": own}}))
+    )
 
 
 def test_an_existing_installation_gets_no_proposal() -> None:
@@ -119,7 +121,9 @@ def test_the_class_can_change_until_a_claim_is_bound(volume: str, refused: bool)
 @pytest.mark.usefixtures("renderers")
 def test_the_chart_sets_architecture_quota_and_live_page() -> None:
     def pods(**more: Any) -> list[Data]:
-        text = rendered({"controllers": THREE, "etcd": {"enabled": True}, "architecture": "amd64", **more})
+        text = render_chart(
+            {"controllers": THREE, "etcd": {"enabled": True}, "architecture": "amd64", **more}
+        )
         return [
             one["spec"]["template"]
             for one in yaml.safe_load_all(text)
@@ -188,8 +192,8 @@ def test_other_people_learn_of_new_addresses() -> None:
     before = ClientContext(
         name="prod", fleet="prod", controllers=("https://a.test:7443",), ca="CA", token="t"
     )
-    assert list(for_other_clients(before, before)) == list(for_other_clients(None, before)) == []
-    (sentence,) = for_other_clients(before, replace(before, controllers=("https://b.test:7443",)))
+    assert list(client_update_notices(before, before)) == list(client_update_notices(None, before)) == []
+    (sentence,) = client_update_notices(before, replace(before, controllers=("https://b.test:7443",)))
     assert "https://b.test:7443" in sentence
 
 

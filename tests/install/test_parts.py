@@ -15,9 +15,9 @@ import yaml
 from failover.cli.membership.field_edits import with_field
 from failover.lab.free_ports import free_ports
 from failover.model.errors import LocalFault
-from failover.rendering.releases import rendered
+from failover.rendering.releases import render_chart
 from failover.shipped import CHART, SYSTEMD
-from failover.web.health import STILL_S, Health
+from failover.web.health import STALL_MAX_S, Health
 from tests.e2e.rig.images import failover_layout
 from tests.notifiers.test_sender import private
 
@@ -57,7 +57,7 @@ def test_a_field_is_set_and_the_rest_stays(text: str) -> None:
 )
 def test_the_chart_refuses_contradictions(values: dict[str, Any], words: str) -> None:
     with pytest.raises(LocalFault, match=words):
-        rendered(values)
+        render_chart(values)
 
 
 @pytest.mark.usefixtures("renderers")
@@ -67,7 +67,9 @@ def test_the_chart_holds_no_secret_and_blocks_no_drain() -> None:
         name: {"enabled": True}
         for name in ("etcd", "heartbeat", "networkPolicy", "serviceMonitor", "alertRules")
     }
-    found = {one["kind"]: one for one in yaml.safe_load_all(rendered({"controllers": THREE, **on})) if one}
+    found = {
+        one["kind"]: one for one in yaml.safe_load_all(render_chart({"controllers": THREE, **on})) if one
+    }
     assert not found.keys() & {"Secret", "PodDisruptionBudget"}
     assert found.keys() >= {"NetworkPolicy", "ServiceMonitor", "PriorityClass"}
     assert found["PrometheusRule"]["spec"] == yaml.safe_load((CHART / "files/rules.yaml").read_text())
@@ -76,7 +78,7 @@ def test_the_chart_holds_no_secret_and_blocks_no_drain() -> None:
 @pytest.mark.usefixtures("renderers")
 @pytest.mark.parametrize("annotations", [{}, {"azure.workload.identity/client-id": "an-identity"}])
 def test_pods_with_an_azure_identity_get_the_label_that_it_needs(annotations: dict[str, str]) -> None:
-    found = yaml.safe_load_all(rendered({"serviceAccount": {"annotations": annotations}}))
+    found = yaml.safe_load_all(render_chart({"serviceAccount": {"annotations": annotations}}))
     (pods,) = [one["spec"]["template"] for one in found if one and one["kind"] == "StatefulSet"]
     assert pods["metadata"]["labels"].get("azure.workload.identity/use") == ("true" if annotations else None)
 
@@ -106,7 +108,7 @@ def test_the_image_has_run_time_packages_only(tmp_path: Path) -> None:
 
 def test_liveness_fails_only_when_the_loop_stands_still() -> None:
     assert [Health().answer(path)[0] for path in ("/livez", "/readyz")] == [200, 503]
-    assert Health(ready=True, turned_at=time.monotonic() - STILL_S - 1).answer("/livez")[0] == 503
+    assert Health(ready=True, turned_at=time.monotonic() - STALL_MAX_S - 1).answer("/livez")[0] == 503
 
 
 def test_a_vantage_takes_its_options_from_the_environment(tmp_path: Path) -> None:

@@ -13,13 +13,13 @@ from failover.kube.apply.client import APPLY
 from failover.kube.cluster import MERGE
 from failover.kube.fence import OBJECTS_FENCE
 from failover.kube.permissions.rbac import manifest
-from failover.lab.twins.objects import TwinObjects, address_of
+from failover.lab.fakes.objects import InMemoryObjects, parse_api_path
 from failover.model.changes import ObjectChange, RaiseFence
 from failover.model.errors import FencedOff, TargetError
 from failover.model.ids import ApplicationName, ClusterName, Epoch
 from failover.model.objects import Manifest, Manifests, ObjectRef, ObjectState, WantedObject
 from failover.model.ports import Cluster
-from tests.kube.places import TwinPlace, open_with, permit, the_lab, the_simulated_one, the_twin
+from tests.kube.places import FakePlace, open_with, permit, the_lab, the_simulated_one, the_twin
 from tests.support.policies import policy
 
 SHOP = ApplicationName("shop")
@@ -155,13 +155,13 @@ class ServedObjectPlace(ObjectPlace):
 
 
 @dataclass
-class TwinObjectPlace(ObjectPlace):
+class FakeObjectPlace(ObjectPlace):
     """One in memory."""
 
-    objects: TwinObjects
+    objects: InMemoryObjects
 
     def _write(self, method: str, path: str, content: str, body: dict[str, Any]) -> None:
-        self.objects.write(address_of(path), method, content, body)
+        self.objects.write(parse_api_path(path), method, content, body)
 
     async def create_as(self, manager: str, item: dict[str, Any]) -> None:
         path = path_of(ref_of(item)).rpartition("/")[0]
@@ -171,21 +171,21 @@ class TwinObjectPlace(ObjectPlace):
         self._write("PATCH", f"{path_of(ref)}?fieldManager={manager}", MERGE, patch)
 
     async def read(self, ref: ObjectRef) -> dict[str, Any]:
-        found = self.objects.find(address_of(path_of(ref)).key)
+        found = self.objects.find(parse_api_path(path_of(ref)).key)
         assert found is not None
         return found
 
 
 async def the_twin_of_objects(folder: Path) -> AsyncIterator[ObjectPlace]:
     async for place in the_twin(folder):
-        assert isinstance(place, TwinPlace)
-        yield TwinObjectPlace(cluster=place.cluster, objects=place.world.objects)
+        assert isinstance(place, FakePlace)
+        yield FakeObjectPlace(cluster=place.cluster, objects=place.world.objects)
 
 
 async def the_simulated_one_of_objects(folder: Path) -> AsyncIterator[ObjectPlace]:
     async for place in the_simulated_one(folder):
-        assert isinstance(place, TwinPlace)
-        yield TwinObjectPlace(cluster=place.cluster, objects=place.world.objects)
+        assert isinstance(place, FakePlace)
+        yield FakeObjectPlace(cluster=place.cluster, objects=place.world.objects)
 
 
 async def the_lab_of_objects(folder: Path) -> AsyncIterator[ObjectPlace]:

@@ -16,7 +16,9 @@ from failover.kube.fence import FENCE_NAME
 from failover.kube.permissions.rbac import fence_policy, manifest
 from failover.kube.workloads.objects import autoscaler_path, object_path
 from failover.lab.certificates import write_certificates
-from failover.lab.kubeapi.access import EVERYTHING, TokenTable
+from failover.lab.fakes.cluster import ClusterWorld, InMemoryCluster
+from failover.lab.fakes.objects import parse_api_path
+from failover.lab.kubeapi.access import ALLOW_ALL_RULES, TokenTable
 from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.objects import ObjectStore
 from failover.lab.kubeapi.server import ApiServer
@@ -24,8 +26,6 @@ from failover.lab.region import create_objects
 from failover.lab.simulation.controller_processes import ProcessClock, SimProcess
 from failover.lab.simulation.simulated_ports import SimClusterPort
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.cluster import ClusterWorld, TwinCluster
-from failover.lab.twins.objects import address_of
 from failover.model.changes import ScaleChange
 from failover.model.errors import NotFound
 from failover.model.ids import ClusterName, Epoch, IntentId
@@ -242,7 +242,7 @@ class LabPlace(ServedPlace):
 
 
 @dataclass
-class TwinPlace(Place):
+class FakePlace(Place):
     """The twin on the machine's clock."""
 
     world: ClusterWorld
@@ -256,7 +256,7 @@ class TwinPlace(Place):
         )
 
     async def add_cron_job(self) -> None:
-        self.world.objects.write(address_of(CRON_JOBS), "POST", "", cron_job())
+        self.world.objects.write(parse_api_path(CRON_JOBS), "POST", "", cron_job())
 
     async def fill_quota(self) -> None:
         self.world.limits.append(2)
@@ -275,8 +275,8 @@ async def the_twin(folder: Path) -> AsyncIterator[Place]:
     del folder
     world = ClusterWorld("c", SystemClock(), nodes=3, ready_s=0.1, stop_s=0.1)
     world.add(WEB, 2)
-    twin = TwinCluster(world)
-    yield TwinPlace(cluster=twin, least=twin, world=world)
+    twin = InMemoryCluster(world)
+    yield FakePlace(cluster=twin, least=twin, world=world)
 
 
 async def the_simulated_one(folder: Path) -> AsyncIterator[Place]:
@@ -289,7 +289,7 @@ async def the_simulated_one(folder: Path) -> AsyncIterator[Place]:
     place.add(WEB, 2)
     process = SimProcess(holder="controller-1", clock=ProcessClock(world.clock), paths=world.paths)
     port = SimClusterPort(world, place, process)
-    yield TwinPlace(cluster=port, least=port, world=place)
+    yield FakePlace(cluster=port, least=port, world=place)
 
 
 def open_with(path: Path, context: str = "") -> KubeCluster:
@@ -304,7 +304,7 @@ async def the_lab(folder: Path) -> AsyncIterator[Place]:
     certificates = write_certificates(folder, ["127.0.0.1"], ["localhost"])
     store = ObjectStore()
     create_objects(store, LAB_CLUSTER | {"nodes": 3}, [{"namespace": "shop", "name": "web", "replicas": 2}])
-    access = TokenTable({"everything": ("admin", EVERYTHING)})
+    access = TokenTable({"everything": ("admin", ALLOW_ALL_RULES)})
     kubelets = Kubelets(store=store, ready_s=0.1)
     server = ApiServer(store, access, kubelets, host="127.0.0.1", port=0, tls=certificates.server())
     await server.start()

@@ -29,7 +29,7 @@ from failover.model.errors import (
     Unavailable,
 )
 from failover.model.ids import Epoch
-from failover.model.resources import Resources, places_on
+from failover.model.resources import Resources, replicas_that_fit
 from failover.model.steps import ScaleField
 from tests.kube.places import WEB, permit
 from tests.kube.servers import (
@@ -363,7 +363,7 @@ async def test_whatever_nodes_give_and_pods_take_is_counted(script: Script, clus
     big = seen.nodes[0].free
     assert (big.cpu_m, big.memory, big.pods, dict(big.extended)["example.com/gpu"]) == (3250, 6 << 30, 8, 0)
     wanted = Resources(cpu_m=100, extended=(("example.com/gpu", 1),))
-    assert not any(places_on(one.free, wanted) for one in seen.nodes)
+    assert not any(replicas_that_fit(one.free, wanted) for one in seen.nodes)
     assert seen.allocatable.by_name()["example.com/gpu"] == 4
 
 
@@ -440,7 +440,7 @@ async def test_no_change_goes_after_its_permit_however_long_credentials_took(
     def refuse_late(request: web.BaseRequest) -> Answer:
         if request.method == "GET":
             return UID
-        while soon.still_good(SystemClock().now().mono):
+        while soon.is_valid_at(SystemClock().now().mono):
             time.sleep(0.05)
         file.write_text("new\n")
         return failure(401, "Unauthorized", "Unauthorized")

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from failover.kube.apply.client import UNTRIED
+from failover.kube.apply.client import NO_DRY_RUN_NOTE
 from failover.kube.apply.differences import differing_fields, field_name
 from failover.kube.apply.field_owners import without
 from failover.kube.apply.writer import hide_values
@@ -76,4 +76,4 @@ async def test_a_webhook_that_allows_no_dry_run_leaves_the_digest_to_tell(tmp_pa
             ]
         finally:
             await cluster.close()
-    assert [(state.refused, state.differs) for state in found] == [("", ()), ("", (UNTRIED,))]
+    assert [(state.refused, state.differs) for state in found] == [("", ()), ("", (NO_DRY_RUN_NOTE,))]

@@ -66,7 +66,7 @@ def test_a_file_is_parsed_once_for_all_its_clusters_and_again_when_it_changed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     parsed = []
-    monkeypatch.setattr(files, "decoded", lambda data: parsed.append(1) or data.decode())
+    monkeypatch.setattr(files, "decode_text", lambda data: parsed.append(1) or data.decode())
     policy = fleet(tmp_path, **{f"c{number}": {"token": "t"} for number in range(50)})
     found, _ = open_clusters(policy, SystemClock())
     again, _ = open_clusters(policy, SystemClock(), found)

@@ -20,7 +20,7 @@ from failover.model.errors import Conflict, FencedOff, LocalFault, NotFound, Rej
 from failover.model.fence_copies import CopyKey
 from failover.model.ids import Epoch
 from failover.model.inventory import WaitCause, WaitingReplicas, WorkloadState
-from failover.model.resources import places_on
+from failover.model.resources import replicas_that_fit
 from failover.model.steps import ScaleField
 from tests.kube.places import (
     GHOST,
@@ -80,7 +80,7 @@ async def test_replicas_without_a_node_wait_in_the_schedulers_words(place: Place
     assert not (await place.least.inventory([WEB])).workloads[0].waiting
     await place.close_nodes()
     seen = await place.least.inventory([WEB])
-    room = sum(places_on(node.free, before.requests) for node in seen.nodes)
+    room = sum(replicas_that_fit(node.free, before.requests) for node in seen.nodes)
     began = seen.taken_mono
     await place.least.scale(permit(), change(before, 2 + room + 3, ""))
     found = await waiting(place, WaitCause.NO_NODE, 3)

@@ -146,7 +146,7 @@ def test_each_kind_is_judged_by_its_own_conditions(
 ) -> None:
     found = judged(group, kind, {"listeners": [{"name": "https"}]}, status)
     assert found.progress == progress
-    assert found.holds_up == (progress in ("pending", "failed"))
+    assert found.blocks_deploy == (progress in ("pending", "failed"))
 
 
 AT_STEP = {

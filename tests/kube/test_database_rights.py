@@ -8,13 +8,13 @@ import yaml
 from failover.controller.diagnostics.database_checks import scaled_members
 from failover.kube.permissions.rbac import manifest
 from failover.model.databases import DatabaseMember, Driver
-from failover.model.rbac import Right, rules_of
+from failover.model.rbac import RbacPermission, rules_of
 from tests.support.database_fleet import NORTH, SOUTH, database_policy
 from tests.support.policies import WEB
 
 MEMBER = DatabaseMember(cluster=NORTH, namespace="data", name="orders", stateful_set="db")
 ELSEWHERE = DatabaseMember(cluster=SOUTH, namespace="data", name="other", stateful_set="other")
-ASKED: dict[str, Right] = {
+ASKED: dict[str, RbacPermission] = {
     "role": ("patch", "postgresql.cnpg.io", "clusters", "", "data", "orders"),
     "position": ("get", "", "pods", "proxy", "data", "https:orders-3:8000"),
     "stop": ("patch", "apps", "statefulsets", "", "data", "db"),
@@ -47,7 +47,7 @@ def test_rights_name_the_members_and_workloads_of_that_cluster(
         (one["metadata"].get("namespace"), rule) for one in documents for rule in rules_of(one.get("rules"))
     ]
 
-    def allowed(right: Right) -> bool:
+    def allowed(right: RbacPermission) -> bool:
         return any(rule.allows(right) for namespace, rule in rules if namespace in (None, right[4]))
 
     assert [name for name, right in ASKED.items() if allowed(right)] == granted

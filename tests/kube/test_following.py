@@ -16,7 +16,7 @@ from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.connection.responses import NoAnswer
 from failover.kube.reading import follower, tables
 from failover.kube.reading.reader import Reader
-from failover.kube.reading.tables import TooManyPods, differences
+from failover.kube.reading.tables import TooManyPods, count_mismatches
 from failover.kube.workloads.objects import list_path, object_path
 from failover.lab.free_ports import free_ports
 from failover.model.errors import OutcomeUnknown, TargetError
@@ -31,7 +31,7 @@ PATIENCE_S = 240.0
 
 @pytest.fixture(autouse=True)
 def _every_cluster_is_large(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(follower, "SMALL", -1)
+    monkeypatch.setattr(follower, "SMALL_CLUSTER_PODS", -1)
 
 
 @asynccontextmanager
@@ -108,7 +108,10 @@ async def equals_a_list(way: Between, direct: KubeCluster, replicas: int) -> Non
     listed = await answered(lambda: direct._reader.list_tables([WEB], direct._clock.now()))
     kept: Any = way.cluster.follower
     assert seen.taken_mono >= asked
-    assert (differences(kept.pods.table, listed.pods), differences(kept.nodes.table, listed.nodes)) == (
+    assert (
+        count_mismatches(kept.pods.table, listed.pods),
+        count_mismatches(kept.nodes.table, listed.nodes),
+    ) == (
         0,
         0,
     ), way.asked

@@ -4,7 +4,13 @@ from typing import Any
 
 import pytest
 
-from failover.kube.capacity.growth import Growth, as_quantities, of_node_groups, of_node_pools, overestimate
+from failover.kube.capacity.growth import (
+    Growth,
+    as_quantities,
+    describe_overestimate,
+    growth_of_node_groups,
+    growth_of_node_pools,
+)
 
 TAINTED = {"taints": [{"key": "gpu", "effect": "NoSchedule"}]}
 STATUS = """\
@@ -55,31 +61,35 @@ def test_node_pools_leave_their_limits_less_their_nodes() -> None:
         pool(limits={"cpu": "1k"}, template={"spec": TAINTED}),
         pool(replicas=3),
     ]
-    assert told(of_node_pools(pools)) == ("limits", "90", "340Gi", "900")
+    assert told(growth_of_node_pools(pools)) == ("limits", "90", "340Gi", "900")
 
 
 def test_an_assumed_capacity_above_the_present_limits_is_named() -> None:
-    lowered = of_node_pools([pool({"cpu": "8"}, limits={"cpu": 10})])
-    assert "leaves {cpu: 2, memory: 4Gi, pods: 20}" in overestimate({"cpu": 64_000}, lowered)
+    lowered = growth_of_node_pools([pool({"cpu": "8"}, limits={"cpu": 10})])
+    assert "leaves {cpu: 2, memory: 4Gi, pods: 20}" in describe_overestimate({"cpu": 64_000}, lowered)
     assert (
-        overestimate({"cpu": 2_000}, lowered) == overestimate({"cpu": 999_000}, of_node_pools([pool()])) == ""
+        describe_overestimate({"cpu": 2_000}, lowered)
+        == describe_overestimate({"cpu": 999_000}, growth_of_node_pools([pool()]))
+        == ""
     )
-    assert "all tainted" in overestimate({"cpu": 1}, of_node_pools([pool(template={"spec": TAINTED})]))
+    assert "all tainted" in describe_overestimate(
+        {"cpu": 1}, growth_of_node_pools([pool(template={"spec": TAINTED})])
+    )
 
 
 def test_node_pools_without_limits_or_for_no_ordinary_pod() -> None:
-    assert told(of_node_pools([pool()]))[0] == "guess"
-    assert told(of_node_pools([pool(template={"spec": TAINTED})]))[0] == "proposal"
-    assert of_node_pools([pool(replicas=3)]) is None
+    assert told(growth_of_node_pools([pool()]))[0] == "guess"
+    assert told(growth_of_node_pools([pool(template={"spec": TAINTED})]))[0] == "proposal"
+    assert growth_of_node_pools([pool(replicas=3)]) is None
 
 
 @pytest.mark.parametrize("status", [STATUS, OLD_STATUS])
 def test_node_groups_add_nodes_like_their_own(status: str) -> None:
     nodes = [node("work", "4"), node("system", "2"), node("gpu", "32", **TAINTED)]
-    assert told(of_node_groups(status, nodes)) == ("limits", "12", "48Gi", "90")
-    assert told(of_node_groups(status, nodes[2:]))[0] == "proposal"
+    assert told(growth_of_node_groups(status, nodes)) == ("limits", "12", "48Gi", "90")
+    assert told(growth_of_node_groups(status, nodes[2:]))[0] == "proposal"
 
 
 @pytest.mark.parametrize("status", ["", "autoscalerStatus: Running", "{not yaml"])
 def test_an_autoscaler_without_groups_adds_nothing(status: str) -> None:
-    assert of_node_groups(status, [node("work", "4")]) is None
+    assert growth_of_node_groups(status, [node("work", "4")]) is None

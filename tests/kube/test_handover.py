@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 import trustme
 
-from failover.kube.apply.client import APPLY, HELD
+from failover.kube.apply.client import APPLY, HELD_MINIMUM_NOTE
 from failover.model.errors import Rejected
 from failover.model.objects import FieldConflict, ObjectState, OwnedObject
-from failover.policy.manifests.appliable import appliable
+from failover.policy.manifests.appliable import normalize_for_apply
 from tests.kube.object_places import SHOP, change_of, path_of, ref_of, wanted
 from tests.kube.places import permit
 from tests.kube.real_objects import Item, RealObjects
@@ -136,7 +136,7 @@ async def test_an_autoscaler_changes_and_keeps_the_minimum_that_a_failover_needs
     await real.apply(first)
     patch(real, first, "failover-e7", {"spec": {"minReplicas": 6, "maxReplicas": 6}})
     assert await deploy(first, "d1", 6) == ((), 6, 6)
-    assert await deploy(autoscaler(minReplicas=3, maxReplicas=4), "d2", 6) == ((HELD,), 6, 6)
+    assert await deploy(autoscaler(minReplicas=3, maxReplicas=4), "d2", 6) == ((HELD_MINIMUM_NOTE,), 6, 6)
     assert (await deploy(autoscaler(minReplicas=3, maxReplicas=9), "d3", 8))[1:] == (6, 9), (
         "never above what it has"
     )
@@ -179,7 +179,7 @@ async def test_a_bundle_that_was_injected_over_a_placeholder_stays(real: RealObj
     def version(*fields: str) -> Item:
         item = definition(f"{real.name}.example", *fields)
         item["spec"]["conversion"] = converted("Cg==")
-        return appliable(ref_of(item), item)
+        return normalize_for_apply(ref_of(item), item)
 
     injected = converted(base64.b64encode(trustme.CA().cert_pem.bytes()).decode())
     await real.apply(version("size"))

@@ -15,7 +15,7 @@ from failover.kube.reading.shapes import Node, Pod
 from failover.kube.reading.tables import NodeTable, PodTable
 from failover.kube.reading.template_shapes import LimitRange, ResourceQuota
 from failover.kube.workloads.objects import workload_state
-from failover.kube.workloads.pods import PodsSeen
+from failover.kube.workloads.pods import PodSummaries
 from failover.model.ids import ClusterName
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.policy import WorkloadRef
@@ -57,7 +57,7 @@ def inventory(
         seen.put(one)
     for pod in items(Pod, pods).items:
         table.put(pod)
-    running = PodsSeen(table.replicas(), NOW)
+    running = PodSummaries(table.replicas(), NOW)
     rules.add_quotas(items(ResourceQuota, quotas))
     rules.add_defaults(items(LimitRange, ranges))
     template = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [ONE_CORE], **spec}}

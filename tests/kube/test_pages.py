@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from failover.kube.reading.pages import PageDecoder, in_turn
+from failover.kube.reading.pages import PageDecoder, run_in_own_iteration
 from failover.kube.reading.shapes import Pod
 
 PODS = PageDecoder(Pod)
@@ -66,8 +66,8 @@ async def test_each_page_has_a_turn_of_the_loop_for_itself() -> None:
             await asyncio.sleep(0)
 
     counting = asyncio.ensure_future(count())
-    await asyncio.gather(*(in_turn(lambda: taken.append(turn)) for _ in range(5)))
+    await asyncio.gather(*(run_in_own_iteration(lambda: taken.append(turn)) for _ in range(5)))
     with pytest.raises(ZeroDivisionError):
-        await in_turn(lambda: 1 // 0)
+        await run_in_own_iteration(lambda: 1 // 0)
     counting.cancel()
     assert [one - taken[0] for one in taken] == [0, 1, 2, 3, 4]

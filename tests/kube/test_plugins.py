@@ -13,7 +13,7 @@ from failover.controller.clock import SystemClock
 from failover.kube.connection import plugins
 from failover.kube.connection.config import ClusterConfig, ExecPlugin
 from failover.kube.connection.credentials import Credentials
-from failover.kube.connection.plugins import last_words, run_plugin
+from failover.kube.connection.plugins import last_stderr_line, run_plugin
 from failover.model.errors import LocalFault
 from failover.model.time import Now
 
@@ -111,7 +111,7 @@ async def test_a_plugin_sees_the_environment_without_what_is_our_own(
     ],
 )
 def test_the_last_words_of_a_plugin_are_plain_text_without_secrets(said: bytes, shown: str | None) -> None:
-    assert last_words(said.decode(errors="replace")) == (said.decode() if shown is None else shown)
+    assert last_stderr_line(said.decode(errors="replace")) == (said.decode() if shown is None else shown)
 
 
 async def test_a_plugin_that_gives_a_certificate(tmp_path: Path) -> None:

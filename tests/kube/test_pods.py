@@ -9,7 +9,7 @@ import pytest
 from failover.kube.reading.pages import PageDecoder
 from failover.kube.reading.shapes import Pod
 from failover.kube.reading.tables import PodTable
-from failover.kube.workloads.pods import WORDS_MAX, PodsSeen, plain
+from failover.kube.workloads.pods import MESSAGE_CHARS_MAX, PodSummaries, plain
 from failover.model.inventory import WaitCause, WaitingReplicas
 from failover.model.policy import WorkloadRef
 from failover.model.time import Now
@@ -42,11 +42,11 @@ def pod(
     }
 
 
-def seen(*pods: Any) -> PodsSeen:
+def seen(*pods: Any) -> PodSummaries:
     table = PodTable("c", [WEB, BOOKS])
     for item in PageDecoder(Pod).decode(json.dumps({"items": pods}).encode()).items:
         table.put(item)
-    return PodsSeen(table.replicas(), NOW)
+    return PodSummaries(table.replicas(), NOW)
 
 
 def waiting(*pods: Any, ref: WorkloadRef = WEB) -> tuple[WaitingReplicas, ...]:
@@ -154,13 +154,13 @@ def test_the_longest_start_leaves_out_pods_that_lost_their_readiness_later() -> 
 def test_refused_pods_wait_in_the_api_servers_words(message: str, cause: WaitCause) -> None:
     failure = condition("ReplicaFailure", "True", reason="FailedCreate", message=message)
     item = {"status": {"conditions": [failure]}}
-    (found,) = PodsSeen((), NOW).refused(item, 2)
+    (found,) = PodSummaries((), NOW).refused(item, 2)
     assert (found.replicas, found.cause, found.message) == (2, cause, message)
-    assert PodsSeen((), NOW).refused(item, 0) == ()
-    assert PodsSeen((), NOW).refused({}, 2) == ()
+    assert PodSummaries((), NOW).refused(item, 0) == ()
+    assert PodSummaries((), NOW).refused({}, 2) == ()
 
 
 def test_a_message_becomes_one_short_line_that_steers_no_terminal() -> None:
     assert plain("a\x1b[2J\nb\u202ec\t d") == "a [2J b c d"
-    assert len(plain("long " * 999)) == WORDS_MAX
+    assert len(plain("long " * 999)) == MESSAGE_CHARS_MAX
     assert plain(None) == ""

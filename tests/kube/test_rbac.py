@@ -5,14 +5,14 @@ from dataclasses import replace
 
 import yaml
 
-from failover.kube.apply.rights import plural_of
+from failover.kube.apply.object_permissions import plural_of
 from failover.kube.permissions import spare_roles
-from failover.kube.permissions.rbac import manifest, namespaces_elsewhere
-from failover.kube.permissions.table import helpful_rights, needed_rights
+from failover.kube.permissions.rbac import cluster_specific_namespaces, manifest
+from failover.kube.permissions.table import optional_permissions, required_permissions
 from failover.lab.kubeapi.kinds import KINDS
 from failover.model.objects import Manifests, ObjectRef
 from failover.model.policy import PlacementRule
-from failover.model.rbac import Right
+from failover.model.rbac import RbacPermission
 from tests.kube.object_places import manifests_in_use
 from tests.support.policies import policy
 
@@ -21,7 +21,7 @@ OWN_TOKEN = ("create", "", "serviceaccounts", "token", "failover", "failover")
 """Used by cron, not by the controller."""
 
 
-def granted(*, fence: bool, manifests: Sequence[Manifests] = ()) -> Iterator[Right]:
+def granted(*, fence: bool, manifests: Sequence[Manifests] = ()) -> Iterator[RbacPermission]:
     for document in yaml.safe_load_all(manifest(policy(), fence=fence, manifests=manifests)):
         namespace = document["metadata"].get("namespace") or spare_roles.namespace_of(
             document["metadata"]["name"]
@@ -35,9 +35,9 @@ def granted(*, fence: bool, manifests: Sequence[Manifests] = ()) -> Iterator[Rig
                             yield verb, group, plain, sub, namespace, name
 
 
-def needed() -> set[Right]:
+def needed() -> set[RbacPermission]:
     refs = [item.ref for app in policy().applications for item in app.workloads]
-    return {*needed_rights(refs, fence=True), *helpful_rights(refs)}
+    return {*required_permissions(refs, fence=True), *optional_permissions(refs)}
 
 
 def test_everything_that_is_needed_is_granted() -> None:
@@ -62,7 +62,7 @@ def test_a_cluster_gets_no_role_in_a_namespace_that_it_does_not_need() -> None:
         workload, ref=replace(workload.ref, namespace="pay"), placement=(PlacementRule(cluster=there),)
     )
     made = replace(policy(), applications=(replace(shop, workloads=(workload, elsewhere)), *others))
-    assert namespaces_elsewhere(made)["pay"] == (there,)
+    assert cluster_specific_namespaces(made)["pay"] == (there,)
     assert ("pay" in manifest(made, fence=False, cluster=here)) is False
     text = manifest(made, fence=False, cluster=there)
     assert "pay" in text.splitlines()[0], "the namespaces that have to exist come first"

@@ -8,10 +8,10 @@ import json
 import pytest
 
 from failover.kube.connection.responses import (
+    AdmissionUndecided,
     FenceUnreadable,
     Forbidden,
-    MissingRight,
-    Undecided,
+    MissingPermission,
     error_of_response,
 )
 from failover.kube.fence import FENCE_NAME, NEWER_EPOCH, NO_EPOCH
@@ -32,22 +32,22 @@ AWAY = 'Internal error occurred: failed calling webhook "sizes.example.com": fai
 QUOTA = "exceeded quota: few, requested: pods=1, used: pods=2, limited: pods=2"
 
 REFUSALS: dict[str, tuple[int, str, type[TargetError]]] = {
-    "a missing right": (403, WEB + RIGHT, MissingRight),
+    "a missing right": (403, WEB + RIGHT, MissingPermission),
     "a missing right to the fence": (
         403,
         f'configmaps "{FENCE_NAME}" is forbidden: {FENCE_RIGHT}',
-        MissingRight,
+        MissingPermission,
     ),
     "a newer leader": (422, WEB + POLICY + NEWER_EPOCH, FencedOff),
     "a newer leader, and a long name": (422, "x" * 400 + POLICY + NEWER_EPOCH, FencedOff),
     "a fence that cannot compare": (422, WEB + POLICY + "expression resulted in error", FenceUnreadable),
     "a manager without an epoch": (422, WEB + POLICY + NO_EPOCH, FenceUnreadable),
-    "a fence that is not synced yet": (422, WEB + POLICY + NOT_SYNCED, Undecided),
-    "a server that has just started": (403, WEB + "not yet ready to handle request", Undecided),
+    "a fence that is not synced yet": (422, WEB + POLICY + NOT_SYNCED, AdmissionUndecided),
+    "a server that has just started": (403, WEB + "not yet ready to handle request", AdmissionUndecided),
     "another policy": (422, WEB + OTHER_POLICY, Rejected),
     "a webhook": (403, WEBHOOK, Rejected),
     "a webhook with a status of its own": (500, WEBHOOK, Rejected),
-    "a webhook that is away": (500, AWAY, Undecided),
+    "a webhook that is away": (500, AWAY, AdmissionUndecided),
     "a quota": (403, f'pods "web" is forbidden: {QUOTA}', Rejected),
     "a proxy": (403, "no", Forbidden),
 }

@@ -8,7 +8,7 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 from failover.kube.connection.responses import ListExpired, NoAnswer
-from failover.kube.reading.follower import LISTS_MAX, Follower, place_to_list
+from failover.kube.reading.follower import LISTS_MAX, Follower, acquire_list_slot
 from failover.kube.reading.reader import Reader
 from failover.kube.reading.stream import NEVER
 from failover.lab.virtual import run_virtual
@@ -116,7 +116,7 @@ def test_watches_that_lag_behind_the_reads_prove_an_earlier_read() -> None:
 def test_first_lists_go_before_those_that_waited_longer() -> None:
     async def story() -> None:
         async def listing(name: str) -> None:
-            async with place_to_list(first=name == "first"):
+            async with acquire_list_slot(first=name == "first"):
                 begun.append(name)
                 await asyncio.sleep(1)
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from failover.kube.joining.survey import infrastructure_of, survey
+from failover.kube.joining.survey import infrastructure_reason, survey
 from tests.federation.newcomer import deployment
 
 
@@ -23,11 +23,11 @@ from tests.federation.newcomer import deployment
     ],
 )
 def test_by_names_and_images(name: str, image: str, why: str) -> None:
-    assert infrastructure_of(deployment(name, image=image)) == why
+    assert infrastructure_reason(deployment(name, image=image)) == why
 
 
 def test_a_workload_that_an_operator_made_is_left_to_it() -> None:
-    assert infrastructure_of(deployment("shop/db", metadata={"ownerReferences": [{"controller": True}]}))
+    assert infrastructure_reason(deployment("shop/db", metadata={"ownerReferences": [{"controller": True}]}))
 
 
 @pytest.mark.parametrize("has_argo", [True, False])

@@ -11,7 +11,7 @@ from aiohttp import web
 
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection import transport
-from failover.kube.reading import questions
+from failover.kube.reading import query_runner
 from failover.model.errors import LocalFault, TargetError, Throttled, Unavailable
 from failover.model.policy import WorkloadRef
 from tests.kube.places import WEB
@@ -74,7 +74,7 @@ async def served(tmp_path: Path) -> AsyncIterator[Served]:
 @pytest.fixture
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(transport, "PATIENCE_S", 1.0)
-    monkeypatch.setattr(questions, "STALLED_S", 0.02)
+    monkeypatch.setattr(query_runner, "STALLED_S", 0.02)
 
 
 @pytest.mark.usefixtures("impatient")
@@ -147,7 +147,7 @@ async def test_namespaces_that_hang_go_last_and_only_a_few_are_waited_for(served
     hanging = [replace(PAGES, namespace=f"blog-{number}") for number in range(14)]
     served.instead["/blog-"] = HANGS
     await served.cluster.inventory([*hanging, WEB])
-    assert served.asked("/blog-") <= questions.WORKERS_MAX * questions.SILENCES_MAX
+    assert served.asked("/blog-") <= query_runner.WORKERS_MAX * query_runner.TIMEOUTS_MAX
     seen = await served.cluster.inventory([*hanging, WEB])
     assert ([state.ref for state in seen.workloads], len(seen.unread)) == ([WEB], 14)
 

@@ -9,7 +9,7 @@ import botocore.config
 import dns.asyncquery
 import dns.message
 
-from failover.lab.providers.standin import StandIn
+from failover.lab.providers.provider_fake import ProviderFake
 from tests.support.providers import Route53Console
 
 APEX = "example.test."
@@ -56,19 +56,19 @@ class Route53Api:
         return str(made["HealthCheck"]["Id"])
 
 
-async def ask(fake: StandIn, name: str = SHOP, kind: str = "A") -> dns.message.Message:
+async def ask(fake: ProviderFake, name: str = SHOP, kind: str = "A") -> dns.message.Message:
     """One answer of the first name server."""
     server = fake.name_servers.servers[0]
     question = dns.message.make_query(name, kind)
     return await dns.asyncquery.udp(question, server.address, port=server.port, timeout=30)
 
 
-async def counted(fake: StandIn, name: str = SHOP, kind: str = "A", *, queries: int) -> Counter[str]:
+async def counted(fake: ProviderFake, name: str = SHOP, kind: str = "A", *, queries: int) -> Counter[str]:
     """How often each answer came. An answer is its sorted values, joined by blanks."""
     answers = [await ask(fake, name, kind) for _ in range(queries)]
     return Counter(" ".join(sorted(str(item) for rrset in one.answer for item in rrset)) for one in answers)
 
 
-async def answered(fake: StandIn, name: str = SHOP, kind: str = "A") -> set[str]:
+async def answered(fake: ProviderFake, name: str = SHOP, kind: str = "A") -> set[str]:
     """The different answers to a name. One with a share of a quarter is missed once in 10^10 calls."""
     return set(await counted(fake, name, kind, queries=80))

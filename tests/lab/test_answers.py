@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from failover.lab.answers import joined, report_answer, the_answer
+from failover.lab.outage_runs import combined_report, group_by_outage, runs_to_report
 from failover.model.ids import RunId
 from failover.model.journal import Run
 from failover.model.plan import RunKind
@@ -24,9 +24,9 @@ REPLICAS, NAMES = part("one", ScaleStep), part("two", ChangeRecordsStep)
 
 
 def test_replicas_and_then_names_are_one_answer_with_one_report() -> None:
-    assert joined([REPLICAS, NAMES]) == [(REPLICAS, NAMES)]
+    assert group_by_outage([REPLICAS, NAMES]) == [(REPLICAS, NAMES)]
     entries = [replace(entry, run=name) for name in (REPLICAS.id, NAMES.id) for entry in ENTRIES]
-    whole, told = report_answer((WHOLE,), ENTRIES), report_answer((REPLICAS, NAMES), entries)
+    whole, told = combined_report((WHOLE,), ENTRIES), combined_report((REPLICAS, NAMES), entries)
     assert told.records == whole.records
     assert told.records.changed > 0
     assert told.phases.dns_effective_s == whole.phases.dns_effective_s is not None
@@ -35,12 +35,12 @@ def test_replicas_and_then_names_are_one_answer_with_one_report() -> None:
 
 def test_a_thing_that_changes_twice_is_a_second_answer() -> None:
     again = replace(NAMES, id=RunId("three"))
-    assert joined([REPLICAS, NAMES, again]) == [(REPLICAS, NAMES), (again,)]
+    assert group_by_outage([REPLICAS, NAMES, again]) == [(REPLICAS, NAMES), (again,)]
 
 
 def test_a_planned_run_and_another_loss_stand_alone() -> None:
     home = part("home", ChangeRecordsStep, run_kind=RunKind.FAILBACK)
     other = replace(NAMES, plan=replace(NAMES.plan, sources=()))
-    assert joined([REPLICAS, home]) == [(REPLICAS,), (home,)]
-    assert joined([REPLICAS, other]) == [(REPLICAS,), (other,)]
-    assert the_answer([home, REPLICAS, NAMES]) == (REPLICAS, NAMES)
+    assert group_by_outage([REPLICAS, home]) == [(REPLICAS,), (home,)]
+    assert group_by_outage([REPLICAS, other]) == [(REPLICAS,), (other,)]
+    assert runs_to_report([home, REPLICAS, NAMES]) == (REPLICAS, NAMES)

@@ -5,7 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from failover.lab.database.truth import check_printed_time
+from failover.lab.database.truth import check_recovery_point
 
 STORY = """
 story: The writer moves by plan, is replaced after a loss, is cloned anew, and returns.
@@ -41,8 +41,8 @@ def test_a_switch_a_fenced_promotion_and_a_clone(tmp_path: Path) -> None:
 
 def test_a_lost_write_before_the_printed_time_is_a_violation() -> None:
     early, late = "2026-01-01T12:00:03+00:00", "2026-01-01T12:00:04+00:00"
-    assert check_printed_time({"first_lost": late, "safe_until": early}) == []
-    assert check_printed_time({"first_lost": early, "safe_until": late}) == [
+    assert check_recovery_point({"first_lost": late, "safe_until": early}) == []
+    assert check_recovery_point({"first_lost": early, "safe_until": late}) == [
         "the write of 12:00:03.0 UTC is lost, and the plan said safe until 12:00:04.0 UTC"
     ]
-    assert check_printed_time({"first_lost": early, "safe_until": None}) != []
+    assert check_recovery_point({"first_lost": early, "safe_until": None}) != []

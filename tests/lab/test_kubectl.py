@@ -12,7 +12,7 @@ import trustme
 import yaml
 
 from failover.kube.permissions.rbac import manifest
-from failover.lab.kubeapi.access import EVERYTHING, AccessRule, TokenTable
+from failover.lab.kubeapi.access import ALLOW_ALL_RULES, AccessRule, TokenTable
 from failover.lab.kubeapi.kinds import KINDS
 from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.objects import ObjectStore
@@ -22,7 +22,7 @@ from failover.lab.region import create_objects
 from tests.support.lab_clusters import LAB_CLUSTER
 from tests.support.policies import policy
 
-USERS = {"all": ("root", EVERYTHING), "few": ("viewer", (AccessRule(("list",), ("pods",), "shop"),))}
+USERS = {"all": ("root", ALLOW_ALL_RULES), "few": ("viewer", (AccessRule(("list",), ("pods",), "shop"),))}
 
 
 @asynccontextmanager

@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 
 from failover.lab.nameserver import empty_zone
 from failover.lab.nameserver.content import RRset, ZoneContent, with_records
+from failover.lab.nameserver.fast_path import plain_answer
 from failover.lab.nameserver.faults import Faults
 from failover.lab.nameserver.messages import Responder
-from failover.lab.nameserver.plain import plain_answer
 
 APEX = dns.name.from_text("example.test")
 

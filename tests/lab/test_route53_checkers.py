@@ -10,7 +10,7 @@ from typer.testing import CliRunner
 
 from failover.cli.commands.registry import app
 from failover.lab.faults import FAULTS
-from failover.lab.play import dns_of
+from failover.lab.play import dns_lab_options
 from failover.lab.providers.alias_targets import LoadBalancer
 from failover.lab.providers.checkers import Checkers, passes, probed_address
 from failover.lab.providers.route53_checks import HealthCheck
@@ -129,21 +129,21 @@ def answers_of(fake: Route53Console) -> set[str]:
 
 
 def test_a_lab_is_served_by_the_providers_that_are_asked_for() -> None:
-    assert dns_of((), weights=False) == {
+    assert dns_lab_options((), weights=False) == {
         "dns": ["rfc2136"],
         "weights": False,
         "prepare": False,
         "steer": False,
     }
-    assert dns_of(("route53", "clouddns"), weights=True)["prepare"]
-    assert not dns_of(("clouddns",), weights=True)["prepare"]
+    assert dns_lab_options(("route53", "clouddns"), weights=True)["prepare"]
+    assert not dns_lab_options(("clouddns",), weights=True)["prepare"]
     for providers, weights, said in (
         (("route66",), False, "there is no DNS provider 'route66'"),
         (("rfc2136",), True, "rfc2136 has no weighted records"),
         (("route53", "route53"), False, "each DNS provider once"),
     ):
         with pytest.raises(ScenarioError, match=said):
-            dns_of(providers, weights=weights)
+            dns_lab_options(providers, weights=weights)
 
 
 def test_the_help_of_lab_fault_names_every_fault() -> None:

@@ -14,11 +14,11 @@ import yaml
 
 from failover.lab.faults import switch
 from failover.lab.owner_records import owner_records
-from failover.lab.play import dns_of
+from failover.lab.play import dns_lab_options
 from failover.lab.presets import make_lab
 from failover.lab.processes import LabProcesses
 from failover.lab.scenario import ScenarioError
-from failover.lab.truth import check_as_written, check_home
+from failover.lab.truth import check_failed_back, check_owner_records
 from failover.policy import load_directory
 
 from .stand_ins import Row
@@ -58,7 +58,7 @@ def upsert(lab: LabProcesses, row: Row) -> None:
 
 @pytest.mark.parametrize("provider", ["route53", "clouddns"])
 def test_the_policy_says_only_that_the_name_is_steered(provider: str, tmp_path: Path) -> None:
-    made = LabProcesses(make_lab(**dns_of([provider], weights=False, steer=True)), tmp_path / "lab")
+    made = LabProcesses(make_lab(**dns_lab_options([provider], weights=False, steer=True)), tmp_path / "lab")
     try:
         made.prepare()
     finally:
@@ -70,9 +70,9 @@ def test_the_policy_says_only_that_the_name_is_steered(provider: str, tmp_path: 
 
 def test_steering_needs_a_provider_with_routing_records_and_no_weights_of_ours() -> None:
     with pytest.raises(ScenarioError, match="rfc2136 has no routing records"):
-        dns_of((), weights=False, steer=True)
+        dns_lab_options((), weights=False, steer=True)
     with pytest.raises(ScenarioError, match="its owner's weights"):
-        dns_of(("route53",), weights=True, steer=True)
+        dns_lab_options(("route53",), weights=True, steer=True)
 
 
 def test_the_zones_resolver_knows_the_load_balancers(lab: LabProcesses) -> None:
@@ -87,13 +87,13 @@ def test_the_lab_is_home_only_with_the_owners_weights_and_a_lost_change_changes_
     lab: LabProcesses,
 ) -> None:
     deadline = time.monotonic() + 120
-    while wrong := check_home(lab):
+    while wrong := check_failed_back(lab):
         assert time.monotonic() < deadline, wrong
     row = owner_records(lab.lab, "route53")[0]
     switch(lab, "dns-provider", "route53", on=True, options={"lose_changes": 1})
     upsert(lab, row | {"Weight": 49})
-    assert check_as_written(lab) == []
+    assert check_owner_records(lab) == []
     upsert(lab, row | {"Weight": 49})
-    lacking, foreign = check_as_written(lab)
+    lacking, foreign = check_owner_records(lab)
     assert '"Weight": 50' in lacking
     assert '"Weight": 49' in foreign

@@ -1,7 +1,7 @@
 """The twin of a cluster puts whole replicas on nodes."""
 
 from failover.controller.clock import SystemClock
-from failover.lab.twins.cluster import ClusterWorld
+from failover.lab.fakes.cluster import ClusterWorld
 from failover.model.policy import WorkloadRef
 from failover.model.resources import Resources
 

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from failover.model.expiry import ExpiryStage, ending
+from failover.model.expiry import ExpiryStage, expiry_stage
 
 
 @pytest.mark.parametrize(
@@ -26,4 +26,4 @@ from failover.model.expiry import ExpiryStage, ending
     ],
 )
 def test_the_days_that_are_left(left: float, life: float, level: ExpiryStage) -> None:
-    assert ending(timedelta(days=left), timedelta(days=life)) is level
+    assert expiry_stage(timedelta(days=left), timedelta(days=life)) is level

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover.controller.state.operator_state import People
+from failover.controller.state.operator_state import OperatorState
 from failover.model.codec import DecodeError, from_plain
 
 CORDON = {"target": "region/north", "by": "a", "reason": "", "at": "2026-01-01T00:00:00Z"}
@@ -14,8 +14,8 @@ CORDON = {"target": "region/north", "by": "a", "reason": "", "at": "2026-01-01T0
 def test_unknown_fields_outlast_a_change() -> None:
     stored = json.dumps({"doubt": "why", "freezes": [1], "cordons": [CORDON | {"until": "later"}]})
     with pytest.raises(DecodeError, match="freezes"):
-        from_plain(People, json.loads(stored))
-    people = People.from_json(stored)
+        from_plain(OperatorState, json.loads(stored))
+    people = OperatorState.from_json(stored)
     written = json.loads(replace(people, doubt="").to_json(stored))
     assert (written["doubt"], written["freezes"], written["cordons"]) == (
         "",

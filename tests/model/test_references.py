@@ -3,12 +3,12 @@
 import json
 
 from failover.model.objects import ObjectRef
-from failover.model.references import needs_of
+from failover.model.references import referenced_objects
 
 
 def needs(group: str, kind: str, spec: object) -> set[str]:
     ref = ObjectRef(group=group, kind=kind, namespace="shop", name="web")
-    return {str(item) for item in needs_of(ref, json.dumps({"kind": kind, "spec": spec}))}
+    return {str(item) for item in referenced_objects(ref, json.dumps({"kind": kind, "spec": spec}))}
 
 
 def test_pods_need_what_they_mount_read_and_pull_with() -> None:

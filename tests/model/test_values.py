@@ -25,7 +25,7 @@ from failover.model.inventory import (
     NodeState,
     Resources,
     WorkloadState,
-    places_on,
+    replicas_that_fit,
 )
 from failover.model.journal import RunState
 from failover.model.observation import Outcome, Signal
@@ -103,8 +103,8 @@ def test_what_is_no_fence_of_ours_is_never_taken_for_one(text: str) -> None:
 
 def test_a_permit_ends_with_the_lease_less_its_margin_and_names_the_epoch() -> None:
     permit = Permit(intent=IntentId("r/s/1"), epoch=Epoch(7), target="north-1", rules=(), expires_mono=100.0)
-    assert permit.still_good(99.999)
-    assert not permit.still_good(100.0)
+    assert permit.is_valid_at(99.999)
+    assert not permit.is_valid_at(100.0)
     assert permit.field_manager == "failover-e7"
     with pytest.raises(FrozenInstanceError):
         permit.expires_mono = 1e9  # type: ignore[misc]
@@ -122,7 +122,7 @@ def test_a_replica_never_straddles_nodes(free: list[tuple[int, int, int]], cpu: 
         for number, (c, m, p) in enumerate(free)
     )
     for node in nodes:
-        fits = places_on(node.free, wanted)
+        fits = replicas_that_fit(node.free, wanted)
         assert 0 <= fits <= node.free.pods
         assert fits * cpu <= node.free.cpu_m
         assert fits * memory <= node.free.memory

@@ -11,18 +11,18 @@ from failover.model.records import RecordSet, RecordType
 from failover.model.timing import Timing
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
 from tests.support.policies import FAST, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 PAGER = Notifier(name="pager", type=NotifierType.PAGERDUTY)
 CHAT = Notifier(name="chat", type=NotifierType.SLACK, severities=())
 INCIDENT = "incident/north"
 
 
-async def a_told_fleet(*notifiers: Notifier, **changes: Any) -> TwinFleet:
+async def a_told_fleet(*notifiers: Notifier, **changes: Any) -> FakeFleet:
     return await a_healthy_fleet(notifiers=notifiers or (PAGER,), **changes)
 
 
-async def many_applications(count: int, mode: Mode, timing: Timing = FAST) -> TwinFleet:
+async def many_applications(count: int, mode: Mode, timing: Timing = FAST) -> FakeFleet:
     """Each has a workload and a name of its own."""
     base = policy(mode=mode, timing=timing)
     (shop,) = base.applications
@@ -37,7 +37,7 @@ async def many_applications(count: int, mode: Mode, timing: Timing = FAST) -> Tw
         )
         for number in range(count)
     )
-    fleet = TwinFleet(replace(base, applications=applications, notifiers=(PAGER,)), VirtualClock(), seed=1)
+    fleet = FakeFleet(replace(base, applications=applications, notifiers=(PAGER,)), VirtualClock(), seed=1)
     addresses = tuple(sorted(entry.ipv4[0] for entry in base.fleet.clusters))
     for one in applications:
         for world in fleet.clusters.values():
@@ -52,7 +52,7 @@ async def many_applications(count: int, mode: Mode, timing: Timing = FAST) -> Tw
     return fleet
 
 
-async def flap_three_times(fleet: TwinFleet, *, down_s: float, up_s: float) -> int:
+async def flap_three_times(fleet: FakeFleet, *, down_s: float, up_s: float) -> int:
     """North fails and returns; a person approves each run that waits. Returns the number of these decisions."""
     controller, decisions = fleet.controller, 0
     assert controller is not None

@@ -10,14 +10,14 @@ import pytest
 from failover.cli import render
 from failover.cli.views import status_tables, survivability
 from failover.dashboard.pages import overview_page
-from failover.execution.drills.turns import began_for
+from failover.execution.drills.selection import first_entry_for
 from failover.lab.virtual import run_virtual
 from failover.model.drills import (
     DRILLS,
     Drill,
     DrillEnded,
+    DrillMethod,
     DrillOutcome,
-    How,
     IncidentMeasured,
     Lag,
     Recovery,
@@ -27,25 +27,25 @@ from failover.model.policy import DataProbe
 from failover.status.condition import Condition
 from failover.status.conditions import conditions_of, is_healthy
 from failover.status.headline import headline_of
-from failover.telemetry.sinks import Fan, MetricsSink
+from failover.telemetry.sinks import FanOutSink, MetricsSink
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
 from tests.support.database_fleet import database_policy
 from tests.support.policies import SLOW_PROBES, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 MONTHLY = Drill(
     name="monthly",
     cron="0 10 15 * *",
     timezone="Europe/Berlin",
     domains=("region/north", "region/south"),
-    how=How.REGION,
+    how=DrillMethod.REGION,
     hold_s=60.0,
 )
 WARNED = replace(CHAT, severities=("page", "warn"))
 
 
-def play(story: Callable[[TwinFleet], Awaitable[None]], rto_s: float = 180.0, **changes: Any) -> None:
+def play(story: Callable[[FakeFleet], Awaitable[None]], rto_s: float = 180.0, **changes: Any) -> None:
     async def whole() -> None:
         shop = replace(policy().applications[0], rto_s=rto_s, data_probe=DataProbe(path="/shop"))
         fleet = await a_told_fleet(
@@ -58,36 +58,36 @@ def play(story: Callable[[TwinFleet], Awaitable[None]], rto_s: float = 180.0, **
     run_virtual(whole())
 
 
-def conditions(fleet: TwinFleet) -> dict[str, Condition]:
+def conditions(fleet: FakeFleet) -> dict[str, Condition]:
     found = conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())
     return {one.code: one for one in found}
 
 
-def headline(fleet: TwinFleet) -> str:
+def headline(fleet: FakeFleet) -> str:
     return ": ".join(headline_of(fleet.controller.status(), list(conditions(fleet).values())))
 
 
-def chat(fleet: TwinFleet) -> list[tuple[MessageEvent, str]]:
+def chat(fleet: FakeFleet) -> list[tuple[MessageEvent, str]]:
     return [
         (one.message.event, one.message.title) for one in fleet.receivers.received if one.notifier == "chat"
     ]
 
 
-async def order(fleet: TwinFleet, verb: str, **fields: Any) -> Any:
+async def order(fleet: FakeFleet, verb: str, **fields: Any) -> Any:
     return await fleet.controller.command({**PERSON, "verb": verb, **fields})
 
 
-async def begin(fleet: TwinFleet) -> None:
+async def begin(fleet: FakeFleet) -> None:
     answer = await order(fleet, "drill-run")
     assert answer["outcome"] is None, answer
 
 
-async def held(fleet: TwinFleet) -> None:
+async def held(fleet: FakeFleet) -> None:
     await begin(fleet)
     await fleet.until(lambda: "holds" in fleet.controller.context.drill_doing, seconds=300, step=1)
 
 
-async def ended(fleet: TwinFleet) -> None:
+async def ended(fleet: FakeFleet) -> None:
     await fleet.until(lambda: fleet.controller.context.journal.drills.under_way is None, seconds=900, step=1)
     await fleet.clock.sleep(40)
 
@@ -95,14 +95,14 @@ async def ended(fleet: TwinFleet) -> None:
 def test_a_drill_is_shown_told_once_across_leaders_and_never_pages(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         metrics = MetricsSink()
         await held(fleet)
         assert headline(fleet) == "RUNNING: drill monthly of region/north is under way."
         assert not any(one.commands for one in conditions(fleet).values())
         await ended(fleet)
         await fleet.crash()
-        log, fleet.log = fleet.log, Fan([fleet.log, metrics])
+        log, fleet.log = fleet.log, FanOutSink([fleet.log, metrics])
         fleet.boot()
         await fleet.clock.sleep(120)
         status = fleet.controller.status()
@@ -136,7 +136,7 @@ def test_a_drill_is_shown_told_once_across_leaders_and_never_pages(
 
 @pytest.mark.parametrize("stopped", [False, True])
 def test_a_pause_in_the_drain_pages_nobody_and_a_stop_leaves_a_warning(stopped: bool) -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         await begin(fleet)
         await order(fleet, "pause")
         await fleet.clock.sleep(60)
@@ -155,7 +155,7 @@ def test_a_pause_in_the_drain_pages_nobody_and_a_stop_leaves_a_warning(stopped: 
 
 
 def test_a_drill_that_cannot_get_home_pages_until_the_failback() -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         await held(fleet)
         await fleet.until(lambda: len(runs(fleet)) == 2, seconds=120, step=0.1)
         await order(fleet, "abort", run=runs(fleet)[1].id)
@@ -171,7 +171,7 @@ def test_a_drill_that_cannot_get_home_pages_until_the_failback() -> None:
 
 
 def test_a_real_loss_during_a_drill_pages() -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         await held(fleet)
         fleet.kill_cluster("south-1")
         await fleet.clock.sleep(60)
@@ -181,14 +181,16 @@ def test_a_real_loss_during_a_drill_pages() -> None:
 
 
 def test_two_unplayed_drills_warn_and_only_the_scheduled_one_is_told() -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         context = fleet.controller.context
         for actor, outcome in (
             ("ada", DrillOutcome.REFUSED),
             ("schedule/drill/monthly", DrillOutcome.MISSED),
         ):
             assert conditions(fleet) == {}
-            began = began_for(MONTHLY, "region/north", fleet.policy, context.now().wall, context.journal.head)
+            began = first_entry_for(
+                MONTHLY, "region/north", fleet.policy, context.now().wall, context.journal.head
+            )
             end = DrillEnded(id=began.id, outcome=outcome, sentence="no controller acted")
             await context.append([(DRILLS, replace(began, actor=actor)), (DRILLS, end)])
         await fleet.clock.sleep(60)
@@ -203,7 +205,7 @@ def test_two_unplayed_drills_warn_and_only_the_scheduled_one_is_told() -> None:
 
 
 def test_the_latest_incident_counts_against_the_promises() -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         context = fleet.controller.context
         for seconds, behind, warns in ((200.0, 1.0, True), (20.0, 9.0, True), (None, 1.0, False)):
             incident = IncidentMeasured(
@@ -224,7 +226,7 @@ def test_the_latest_incident_counts_against_the_promises() -> None:
 
 
 def test_an_rto_that_is_too_short_is_a_broken_promise(capsys: pytest.CaptureFixture[str]) -> None:
-    async def story(fleet: TwinFleet) -> None:
+    async def story(fleet: FakeFleet) -> None:
         assert survivability.show(await order(fleet, "survivability"), render.Format.WIDE) == 3
         text = " ".join(capsys.readouterr().out.split())
         assert "! shop promises an rto of 10 s, but needs" in text

@@ -21,14 +21,14 @@ from tests.paging.stories import (
     flap_three_times,
     many_applications,
 )
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
-def events(fleet: TwinFleet, notifier: str = "pager") -> list[str]:
+def events(fleet: FakeFleet, notifier: str = "pager") -> list[str]:
     return [one.message.event for one in fleet.receivers.received if one.notifier == notifier]
 
 
-def sentence(fleet: TwinFleet, code: str) -> str:
+def sentence(fleet: FakeFleet, code: str) -> str:
     found = conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())
     return next((one.sentence for one in found if one.code == code), "")
 

@@ -6,21 +6,28 @@ from typing import Any
 
 import pytest
 
-from failover.lab.twins.cluster import TwinCluster
-from failover.lab.twins.store import StoreDisk
+from failover.lab.fakes.cluster import InMemoryCluster
+from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import run_virtual
-from failover.model.fence_copies import CopyKey, text_of_copy
+from failover.model.fence_copies import CopyKey, encode_copy
 from failover.model.ids import ClusterName
 from failover.model.notifier import MessageEvent
-from failover.paging.open_pages import PAGES_BYTES_MAX, PageCopy, adopt, fitting, open_pages, page_copy_in
-from failover.paging.outbox import Outbox, PageDelivery, Thread, waiting
-from failover.paging.topics import Topic
+from failover.paging.alerts import PagingAlert
+from failover.paging.open_pages import (
+    PAGES_BYTES_MAX,
+    PageCopy,
+    adopt,
+    open_pages,
+    pages_that_fit,
+    parse_page_copy,
+)
+from failover.paging.outbox import Outbox, PageDelivery, Thread, sendable_messages
 from tests.controller.test_baseline_copies import restore
 from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NOON = datetime(2026, 1, 1, 12, tzinfo=UTC)
-TOPIC = Topic(
+TOPIC = PagingAlert(
     key="refused", code="refused", severity="page", title="A run was refused", details=("A detail.",)
 )
 SENT = Thread(topic=TOPIC, began=NOON, deliveries=(PageDelivery(notifier="pager", fired=True),))
@@ -28,12 +35,12 @@ SENT = Thread(topic=TOPIC, began=NOON, deliveries=(PageDelivery(notifier="pager"
 LATER = NOON + timedelta(minutes=1)
 
 
-def copied(fleet: TwinFleet, cluster: str = "west-1") -> set[str]:
-    copy = page_copy_in(fleet.clusters[ClusterName(cluster)].copies[CopyKey.PAGES])
+def copied(fleet: FakeFleet, cluster: str = "west-1") -> set[str]:
+    copy = parse_page_copy(fleet.clusters[ClusterName(cluster)].copies[CopyKey.PAGES])
     return {one.key for one in copy.pages} if copy else set()
 
 
-def messages(fleet: TwinFleet, notifier: str) -> list[MessageEvent]:
+def messages(fleet: FakeFleet, notifier: str) -> list[MessageEvent]:
     received = (one for one in fleet.receivers.received if one.notifier == notifier)
     return [one.message.event for one in received if one.message.key.endswith(INCIDENT)]
 
@@ -131,7 +138,7 @@ def test_an_outdated_copy_neither_repeats_a_resolution_nor_hides_the_next_page(s
 
 
 def test_no_page_waits_for_the_copy(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def hang(cluster: TwinCluster, key: CopyKey) -> None:
+    async def hang(cluster: InMemoryCluster, key: CopyKey) -> None:
         await cluster._world.clock.sleep(3600)
 
     async def story() -> None:
@@ -140,7 +147,7 @@ def test_no_page_waits_for_the_copy(monkeypatch: pytest.MonkeyPatch) -> None:
         await fleet.until(lambda: INCIDENT in fleet.receivers.pages("pager"), seconds=30)
         await fleet.stop()
 
-    monkeypatch.setattr(TwinCluster, "read_copy", hang)
+    monkeypatch.setattr(InMemoryCluster, "read_copy", hang)
     run_virtual(story())
 
 
@@ -162,14 +169,14 @@ def test_no_page_waits_for_the_copy(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_page_joins_the_thread_that_has_its_key(own: Thread, owed: list[MessageEvent]) -> None:
     outbox = adopt(Outbox(threads=(own,)), [PAGE], {"pager"})
     assert [one.id for one in outbox.threads] == [own.id]
-    assert [event for _, event in waiting(outbox, "pager")] == owed
+    assert [event for _, event in sendable_messages(outbox, "pager")] == owed
     assert adopt(outbox, [PAGE], {"pager"}) == outbox
 
 
 def test_a_page_that_was_on_its_way_is_sent_before_it_is_resolved() -> None:
     sending = replace(SENT, ended=LATER, deliveries=(PageDelivery(notifier="pager"),))
     outbox = adopt(Outbox(), open_pages(Outbox(threads=(sending,))), {"pager"})
-    assert [event for _, event in waiting(outbox, "pager")] == [MessageEvent.FIRING]
+    assert [event for _, event in sendable_messages(outbox, "pager")] == [MessageEvent.FIRING]
 
 
 def test_a_page_of_a_notifier_that_was_removed_is_not_adopted() -> None:
@@ -178,13 +185,15 @@ def test_a_page_of_a_notifier_that_was_removed_is_not_adopted() -> None:
 
 def test_a_copy_is_bounded_prefers_pages_and_holds_no_details() -> None:
     warnings = [replace(PAGE, key=f"warning/{number}", severity="warn") for number in range(1000)]
-    pages, left_out = fitting([*warnings, replace(PAGE, began=LATER)])
-    text = text_of_copy(copy := PageCopy(fleet="production", pages=pages, left_out=left_out))
-    assert (pages[0].key, len(pages) + left_out, page_copy_in(text)) == ("refused", 1001, copy)
+    pages, left_out = pages_that_fit([*warnings, replace(PAGE, began=LATER)])
+    text = encode_copy(copy := PageCopy(fleet="production", pages=pages, left_out=left_out))
+    assert (pages[0].key, len(pages) + left_out, parse_page_copy(text)) == ("refused", 1001, copy)
     assert len(text) < PAGES_BYTES_MAX + 200
     assert "A detail" not in text
 
 
 @pytest.mark.parametrize("change", [{"severity": "loud"}, {"code": "incident"}, {"began": "noon"}])
 def test_a_copy_with_an_unusable_page_counts_as_damaged(change: dict[str, Any]) -> None:
-    assert page_copy_in(text_of_copy(PageCopy(fleet="production", pages=(replace(PAGE, **change),)))) is None
+    assert (
+        parse_page_copy(encode_copy(PageCopy(fleet="production", pages=(replace(PAGE, **change),)))) is None
+    )

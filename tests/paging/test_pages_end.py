@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from failover.controller.schedule.calendar import REPEAT_S
-from failover.lab.twins.store import StoreDisk
+from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import run_virtual
 from failover.model.ids import DomainKind
 from failover.model.schedule import JobKind

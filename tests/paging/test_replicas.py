@@ -17,7 +17,7 @@ from tests.controller.test_intended_state import ended, start, told
 from tests.paging.stories import INCIDENT, PAGER, a_told_fleet
 from tests.support.manifests import NGINX, SITE, SiteFleet, site
 from tests.support.policies import FAST, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 (SHOP,) = policy().applications
 CLUSTERS = SHOP.clusters
@@ -26,22 +26,22 @@ CART = replace(WEB, name="cart")
 TWICE = "writer-runs-twice"
 
 
-def condition(fleet: TwinFleet, code: str) -> Condition:
+def condition(fleet: FakeFleet, code: str) -> Condition:
     found = conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())
     (one,) = (one for one in found if one.code == code)
     return one
 
 
-def row(fleet: TwinFleet, application: str) -> dict[str, Any]:
+def row(fleet: FakeFleet, application: str) -> dict[str, Any]:
     return next(one for one in fleet.controller.status()["applications"] if one["name"] == application)
 
 
-def scale_everywhere(fleet: TwinFleet, ref: WorkloadRef, replicas: int) -> None:
+def scale_everywhere(fleet: FakeFleet, ref: WorkloadRef, replicas: int) -> None:
     for world in fleet.clusters.values():
         world.set_replicas(ref, replicas, "kubectl")
 
 
-def autoscale(fleet: TwinFleet, **fields: Any) -> None:
+def autoscale(fleet: FakeFleet, **fields: Any) -> None:
     scaler = Autoscaler(name="web", min_replicas=1, max_replicas=9, resource_version="1")
     for world in fleet.clusters.values():
         world.workloads[WEB].autoscaler = replace(scaler, **fields)
@@ -183,7 +183,7 @@ def test_a_deploy_with_zero_replicas_stops_the_application_and_pages_nobody(prob
     run_virtual(story())
 
 
-async def a_fleet_with_a_writer(*running: str, said: bool = False) -> TwinFleet:
+async def a_fleet_with_a_writer(*running: str, said: bool = False) -> FakeFleet:
     """`said`: the policy says `writers: single`. Otherwise the workload is a single writer because it is a StatefulSet."""
     rules = tuple(PlacementRule(cluster=name) for name in CLUSTERS)
     writer = Workload(ref=DATA, placement=rules, writers=Writers.SINGLE, writers_said=said)

@@ -21,18 +21,18 @@ from failover.execution.runs.report import report
 from failover.lab.virtual import run_virtual
 from failover.model.checks import Answer
 from failover.model.codec import to_plain
-from failover.model.drills import Drill, How
+from failover.model.drills import Drill, DrillMethod
 from failover.model.observation import Outcome
 from failover.model.policy import PlacementRule, Writers
 from failover.model.timing import Timing
 from failover.paging.messages import headline, plain_text
 from failover.status.conditions import conditions_of
 from failover.status.headline import headline_of
-from failover.status.offers import tasks_of
+from failover.status.suggested_commands import tasks_of
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.paging.stories import CHAT, PAGER, a_told_fleet
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 TIMING: Timing = replace(SLOW_PROBES, stable_s=40.0)
 LOOK_EVERY_S = 4.0
@@ -63,7 +63,7 @@ def request_of(command: str) -> dict[str, Any] | None:
 class Reader:
     """`seen`: every sentence so far. `tried`: the commands that have had a dry run. `now`: the last screen."""
 
-    def __init__(self, fleet: TwinFleet) -> None:
+    def __init__(self, fleet: FakeFleet) -> None:
         self.fleet, self.controller = fleet, fleet.controller
         self.seen: set[str] = set()
         self.tried: set[str] = set()
@@ -236,7 +236,9 @@ def test_a_drill_that_meets_a_loss_names_the_region_and_needs_no_sync() -> None:
         assert "ended stopped: region south was lost during the drill; " in reader.now
         assert "failover sync shop" not in reader.tried
 
-    play(story, drills=(Drill(name="monthly", domains=("region/north",), how=How.REGION, hold_s=60.0),))
+    play(
+        story, drills=(Drill(name="monthly", domains=("region/north",), how=DrillMethod.REGION, hold_s=60.0),)
+    )
 
 
 def test_a_name_does_not_lack_the_standby_that_an_aborted_failback_has_taken_out() -> None:

@@ -11,18 +11,18 @@ from failover.model.timing import Timing
 from failover.model.user import Role, User
 from failover.status.conditions import conditions_of
 from failover.status.headline import headline_of
-from failover.status.offers import tasks_of
 from failover.status.outages import verdict_shown
+from failover.status.suggested_commands import tasks_of
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
 from tests.support.policies import REGIONS, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 TIMING = Timing(stable_s=300.0)
 FAILBACK = "failover failback region/north"
 
 
-async def three_vantages(timing: Timing = TIMING) -> TwinFleet:
+async def three_vantages(timing: Timing = TIMING) -> FakeFleet:
     """The controller in south acts. The notifier `chat` gets warnings too."""
     vantages = tuple(
         VantageEntry(name=VantageName(f"v-{region}"), region=region, controller=region == "south")
@@ -32,30 +32,30 @@ async def three_vantages(timing: Timing = TIMING) -> TwinFleet:
     return await a_told_fleet(PAGER, replace(CHAT, severities=("page", "warn")), fleet=fleet)
 
 
-def first_line(fleet: TwinFleet) -> str:
+def first_line(fleet: FakeFleet) -> str:
     status = fleet.controller.status()
     return ": ".join(headline_of(status, conditions_of(status, fleet.clock.now().wall.timestamp())))
 
 
-def offered(fleet: TwinFleet, user: User | None = None) -> tuple[list[str], list[str]]:
+def offered(fleet: FakeFleet, user: User | None = None) -> tuple[list[str], list[str]]:
     """The commands that pass now, and the sentences about the others."""
     status, now = fleet.controller.status(), fleet.clock.now().wall.timestamp()
     tasks = tasks_of(status, conditions_of(status, now), now, user)
     return [one for task in tasks for one in task.commands], [one for task in tasks for one in task.later]
 
 
-def fired(fleet: TwinFleet, notifier: str) -> list[str]:
+def fired(fleet: FakeFleet, notifier: str) -> list[str]:
     found = (one.message for one in fleet.receivers.received if one.notifier == notifier)
     return [one.key.split("/", 2)[2] for one in found if one.event == "firing"]
 
 
-async def lose_north(fleet: TwinFleet) -> None:
+async def lose_north(fleet: FakeFleet) -> None:
     before = len(runs(fleet))
     fleet.kill_cluster("north-1")
     await fleet.until(lambda: runs(fleet)[before:] and runs(fleet)[-1].state.final, seconds=120, step=1)
 
 
-async def fail_back(fleet: TwinFleet) -> None:
+async def fail_back(fleet: FakeFleet) -> None:
     """Types what `status` offers, as soon as it does. None of it may be refused."""
     await fleet.until(lambda: FAILBACK in offered(fleet)[0], seconds=400, step=1)
     if offered(fleet)[0] == ["failover ack north-1", FAILBACK]:
@@ -108,7 +108,7 @@ def test_a_failback_ends_the_incident_so_that_a_loss_right_after_it_pages() -> N
     run_virtual(story())
 
 
-def north(fleet: TwinFleet) -> str:
+def north(fleet: FakeFleet) -> str:
     return verdict_shown(fleet.controller.status()["clusters"][0])
 
 

@@ -5,7 +5,8 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from failover.execution.runs.resting_records import fold_resting, in_force
+from failover.execution.runs.baseline_records import active_baselines, fold_baselines
+from failover.model.baseline_records import RestingRecords
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import (
     ApplicationName,
@@ -39,8 +40,7 @@ from failover.model.policy import (
     Writers,
 )
 from failover.model.records import RecordSet, RecordType, ZoneState
-from failover.model.resting import RestingRecords
-from failover.model.snapshot import Cordon, Displacement, Needed, Reservation, Snapshot
+from failover.model.snapshot import Cordon, Displacement, NeededObject, Reservation, Snapshot
 from failover.model.steps import Step, is_change
 from failover.model.time import Now
 from failover.model.verdict import Judgement, SignalState, SignalView, Verdict, VerdictKind
@@ -227,7 +227,7 @@ class World:
     releases: list[Release] = field(default_factory=list)
     objects: dict[str, ClusterObjects] = field(default_factory=dict)
     unproven: set[tuple[ApplicationName, str]] = field(default_factory=set)
-    needed: list[Needed] = field(default_factory=list)
+    needed: list[NeededObject] = field(default_factory=list)
     failing_checks: dict[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
     uncovered_names: dict[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
 
@@ -276,7 +276,7 @@ class World:
             demands=tuple(self.demands),
             cordons=tuple(self.cordons),
             displacements=tuple(self.displacements),
-            resting=in_force(self.resting, {name for _, name in away}, ()),
+            resting=active_baselines(self.resting, {name for _, name in away}, ()),
             suspected=self.suspected,
             away=away,
             busy=tuple(self.busy),
@@ -327,7 +327,7 @@ class World:
             self.displacements.append(
                 Displacement(run=RunId(run), domain=done.domain, plan=done, finished_at=at)
             )
-        self.resting = fold_resting([finished_run(done, done.steps, run, at)], self.resting)
+        self.resting = fold_baselines([finished_run(done, done.steps, run, at)], self.resting)
         return self
 
     def _scaled(self, step: Any) -> None:

@@ -10,7 +10,7 @@ from failover.model.policy import OnShortage
 from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind, Vote, VoteView
 from failover.model.zones import Publish
-from failover.planner.clients.harm import ready_before_clients_move
+from failover.planner.clients.ready_threshold import ready_before_clients_move
 from tests.planner.fleet import (
     World,
     address,

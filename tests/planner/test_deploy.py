@@ -10,8 +10,8 @@ from failover.model.objects import (
     ClusterObjects,
     FieldConflict,
     ObjectRef,
-    ObjectStanding,
     ObjectState,
+    ObjectSyncStatus,
     OwnedObject,
     Release,
     WantedObject,
@@ -20,7 +20,7 @@ from failover.model.objects import (
 from failover.model.plan import Plan, RunKind
 from failover.model.steps import ObjectStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
-from failover.planner.objects.standing import without_settled
+from failover.planner.objects.comparison import without_unchanged_rows
 from tests.planner.fleet import NOW, REQUESTS, THREE, World, address, left_out, records, ref, state, totals
 
 SHOP = ApplicationName("shop")
@@ -109,7 +109,7 @@ def test_a_first_deploy_creates_everything_in_order_and_divides_the_replicas() -
 def test_a_second_deploy_changes_nothing() -> None:
     made = deploy(everywhere(3, 3, 3))
     assert made.is_empty
-    assert {row.standing for part in made.applications for row in part.objects} == {ObjectStanding.SAME}
+    assert {row.standing for part in made.applications for row in part.objects} == {ObjectSyncStatus.SAME}
 
 
 def test_a_higher_number_is_placed_and_what_runs_stays() -> None:
@@ -122,7 +122,7 @@ def test_a_run_keeps_the_workloads_of_its_plan_and_no_object_that_is_as_it_shoul
     world = everywhere(3, 3, 3)
     world.objects["west"] = look("west", *(there(item) for item in ALL if item != ALL[2]))
     made = deploy(world)
-    kept = without_settled(made)
+    kept = without_unchanged_rows(made)
     assert kept.hash == made.hash
     rows = {(row.cluster, row.object) for part in kept.applications for row in part.objects}
     workloads = {(name, item) for name in THREE for item in ALL if item.workload is not None}
@@ -164,7 +164,7 @@ def test_fields_of_another_manager_stay_until_a_person_says_so() -> None:
     world.objects["east"] = look("east", edited, *(there(item) for item in ALL if item != SETTINGS))
     made = deploy(world)
     (row,) = [
-        row for part in made.applications for row in part.objects if row.standing is ObjectStanding.CONFLICT
+        row for part in made.applications for row in part.objects if row.standing is ObjectSyncStatus.CONFLICT
     ]
     assert made.is_empty
     assert row.detail == ".data.greeting belongs to kubectl-edit"
@@ -179,7 +179,7 @@ def test_what_no_manifest_names_any_more_stays_and_is_told() -> None:
     world.objects["east"] = look("east", there(old), *(there(item) for item in ALL))
     made = deploy(world)
     assert made.is_empty
-    assert [row.object for row in made.applications[0].objects if row.standing is ObjectStanding.EXTRA] == [
+    assert [row.object for row in made.applications[0].objects if row.standing is ObjectSyncStatus.EXTRA] == [
         old
     ]
 

@@ -6,12 +6,12 @@ from dataclasses import replace
 import pytest
 
 from failover.execution.runs.outcome import outcome_of
+from failover.model.baseline_records import BaselineRecord, BaselineReplicas
 from failover.model.ids import RunId
 from failover.model.inventory import Autoscaler
 from failover.model.plan import Plan, RunKind
 from failover.model.records import RecordType
-from failover.model.resting import RestingRecord, RestingReplicas
-from failover.model.scheduling import QuotaRoom, Scheduling
+from failover.model.scheduling import QuotaAllowance, Scheduling
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitStep
 from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
@@ -354,7 +354,9 @@ def test_half_a_region_that_returns_takes_its_share_of_all_replicas() -> None:
 def test_a_refusal_for_lack_of_capacity_names_the_quota() -> None:
     world = World()
     world.finished(world.plan(RunKind.DRAIN, "west", by_person=True))
-    world.hold("west", state(ref(), 0, scheduling=Scheduling(quotas=(QuotaRoom(name="nopods", replicas=0),))))
+    world.hold(
+        "west", state(ref(), 0, scheduling=Scheduling(quotas=(QuotaAllowance(name="nopods", replicas=0),)))
+    )
     (part,) = world.plan(RunKind.FAILBACK, "west", by_person=True).applications
     assert part.left_out is not None
     assert "the quota nopods allows no more" in part.left_out.sentence
@@ -369,12 +371,12 @@ def test_freed_capacity_starts_no_replica_of_a_deploy_that_a_rule_has_kept_out(
     world.finished(world.plan(RunKind.DRAIN, "west", by_person=True))
     world.applications.append(other)
     world.hold("east", state(ref(), 9), state(ref("other"), 1, scheduling=Scheduling(at_most=at_most)))
-    row = RestingReplicas(
+    row = BaselineReplicas(
         application=other.name, workload=ref("other"), cluster=EAST, replicas=2, derived=True
     )
     world.resting = {
         **world.resting,
-        ref("other"): {EAST: RestingRecord(resting=row, run=RunId("deploy"), set_to=1)},
+        ref("other"): {EAST: BaselineRecord(resting=row, run=RunId("deploy"), set_to=1)},
     }
     (part,) = world.plan(RunKind.FAILBACK, "west", by_person=True).applications
     assert len(part.sheds) == regained

@@ -6,8 +6,8 @@ from datetime import timedelta
 from hypothesis import given
 from hypothesis import strategies as st
 
+from failover.model.dns_batches import split_changes
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind, Epoch, RunId, ZoneName
-from failover.model.parts import in_parts
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Policy
@@ -382,7 +382,7 @@ def test_parts_end_where_the_whole_ends_and_no_name_loses_a_value_before_all_hav
     held = {change.after.key: change.before for change in whole}
     removed = False
     room = replace(CAPABILITIES["clouddns"], atomic_names=able)
-    parts = in_parts(whole, room, "example.test.")
+    parts = split_changes(whole, room, "example.test.")
     for part in parts:
         for change in part:
             assert held[change.after.key] == change.before, "each part builds on the one before"

@@ -5,7 +5,7 @@ from fractions import Fraction
 import pytest
 
 from failover.model.ids import ClusterName
-from failover.planner.intended.overload import needed_replicas
+from failover.planner.desired.overload import needed_replicas
 
 EAST, WEST = ClusterName("east"), ClusterName("west")
 

@@ -8,7 +8,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage
 from failover.model.steps import ScaleField, ScaleStep
 from failover.model.verdict import VerdictKind
-from failover.planner import end_preparation
+from failover.planner import end_prescaling
 from tests.planner.fleet import (
     NOW,
     THREE,
@@ -39,7 +39,7 @@ def prepared(world: World) -> World:
 def ended(world: World) -> Plan:
     """The end of the preparation, after west has recovered."""
     standing = ((RunId("prepa-1"), suspect(World())),)
-    return end_preparation(world.judge("west", VerdictKind.HEALTHY).snapshot, world.policy, standing)
+    return end_prescaling(world.judge("west", VerdictKind.HEALTHY).snapshot, world.policy, standing)
 
 
 def test_it_adds_the_missing_replicas_and_does_nothing_else() -> None:

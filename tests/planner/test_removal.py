@@ -9,17 +9,17 @@ import pytest
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import (
     ClusterObjects,
+    ContainedObject,
     Listing,
     ObjectAction,
     ObjectRef,
-    ObjectStanding,
     ObjectState,
-    Occupant,
+    ObjectSyncStatus,
     OwnedObject,
     RemovalFacts,
 )
 from failover.model.plan import Plan, RunKind
-from failover.model.snapshot import Needed
+from failover.model.snapshot import NeededObject
 from failover.model.steps import ObjectStep
 from failover.model.verdict import VerdictKind
 from tests.planner.fleet import THREE, World, ref, state
@@ -28,7 +28,7 @@ from tests.planner.test_deploy import ALL, NAMESPACE, SHOP, WEB, look, order_of,
 CLAIM = ObjectRef(group="", kind="PersistentVolumeClaim", namespace="shop", name="disk")
 
 
-def holding(*objects: Occupant, **more: Any) -> RemovalFacts:
+def holding(*objects: ContainedObject, **more: Any) -> RemovalFacts:
     """The application's namespace with these objects in it."""
     return RemovalFacts(contents={NAMESPACE: Listing(objects=objects, **more)})
 
@@ -95,7 +95,7 @@ def test_a_cluster_that_cannot_be_asked_delays_no_other() -> None:
     made = delete(world)
     assert {step.cluster for step in made.steps if isinstance(step, ObjectStep)} == {"east"}
     rows = [row for part in made.applications for row in part.objects]
-    assert {row.cluster for row in rows if row.standing is ObjectStanding.OWED} == {"north", "west"}
+    assert {row.cluster for row in rows if row.standing is ObjectSyncStatus.OWED} == {"north", "west"}
 
 
 def test_nothing_goes_while_names_send_clients_there() -> None:
@@ -135,7 +135,7 @@ def test_a_namespace_goes_after_what_other_applications_have_in_it() -> None:
 def test_what_another_application_needs_stays_until_that_is_gone() -> None:
     world = deployed_world()
     world.needed = [
-        Needed(
+        NeededObject(
             cluster=ClusterName("north"),
             object=ALL[1],
             by=ApplicationName("pay"),
@@ -165,12 +165,12 @@ def test_what_is_gone_already_is_only_forgotten() -> None:
         for row in part.objects
         if row.cluster == "north"
     }
-    assert (rows[WEB].standing, rows[WEB].action) == (ObjectStanding.MISSING, ObjectAction.DELETE)
+    assert (rows[WEB].standing, rows[WEB].action) == (ObjectSyncStatus.MISSING, ObjectAction.DELETE)
     assert rows[WEB].detail == "gone already"
     assert isinstance(found.owned[0], OwnedObject)
 
 
-THEIRS = Occupant(ref=replace(CLAIM, kind="ConfigMap", name="theirs"), uid="theirs")
+THEIRS = ContainedObject(ref=replace(CLAIM, kind="ConfigMap", name="theirs"), uid="theirs")
 
 
 @pytest.mark.parametrize(

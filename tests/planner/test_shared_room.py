@@ -6,10 +6,10 @@ import pytest
 
 from failover.model.inventory import ClusterInventory
 from failover.model.policy import OnShortage
-from failover.model.scheduling import QuotaRoom, Scheduling
+from failover.model.scheduling import QuotaAllowance, Scheduling
 from tests.planner.fleet import World, application, inventory, ref, state, totals, workload
 
-TEAM = Scheduling(quotas=(QuotaRoom(name="shop/team", replicas=4),))
+TEAM = Scheduling(quotas=(QuotaAllowance(name="shop/team", replicas=4),))
 FAST = Scheduling(pool=1, because="nodeSelector")
 
 

@@ -12,7 +12,7 @@ from failover.model.ids import StepId
 from failover.model.inventory import Autoscaler
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.step_share import movable, running
+from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ProveGoneStep, ScaleField, ScaleStep
 from failover.model.verdict import VerdictKind
 from failover.planner import plan, widen
@@ -39,7 +39,7 @@ def obeys(made: Plan, share: float) -> None:
     """Every step moves what one change may move, and every link waits for nothing but the one before."""
     earlier: dict[tuple[object, ...], ScaleStep] = {}
     for step in scales(made):
-        limit = movable(running(made.applications, step.workload), share)
+        limit = movable_replicas(running_replicas(made.applications, step.workload), share)
         assert 1 <= abs(step.after - step.before) <= limit
         number = (step.cluster, step.workload, step.field)
         if number in earlier:
@@ -141,7 +141,9 @@ def test_a_run_that_widens_half_way_through_a_chain_goes_on_within_the_share(don
     latest = lost(world, 0.15)
     made = widen(former, frozenset(step.id for step in begun), latest, share=0.15)
     for step in scales(made):
-        assert abs(step.after - step.before) <= movable(running(made.applications, step.workload), 0.15)
+        assert abs(step.after - step.before) <= movable_replicas(
+            running_replicas(made.applications, step.workload), 0.15
+        )
     known = {step.id for step in made.steps}
     assert all(set(step.needs) <= known for step in made.steps)
 

@@ -10,7 +10,7 @@ from failover.model.plan import Plan
 from failover.model.policy import OnShortage
 from failover.model.resources import Resources
 from failover.model.steps import Phase, ScaleStep, WaitReadyStep
-from failover.planner.moves.stuck import patience_s
+from failover.planner.moves.stuck import stuck_after_s
 from tests.planner.fleet import NOW, World, application, entry, ref, state, totals
 
 READ_S = 5.0
@@ -90,7 +90,7 @@ def test_nodes_that_are_made_on_demand_get_five_minutes() -> None:
 def test_one_that_starts_gets_twice_the_longest_recent_start(
     longest_s: float | None, patience: float
 ) -> None:
-    found = patience_s(WaitCause.STARTING, entry("north"), application(), state(ref(), 1), longest_s)
+    found = stuck_after_s(WaitCause.STARTING, entry("north"), application(), state(ref(), 1), longest_s)
     assert found == patience
 
 

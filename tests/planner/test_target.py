@@ -9,7 +9,7 @@ from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Mode, OnShortage, PlacementRule
 from failover.model.verdict import VerdictKind
-from failover.planner.intended.differences import compare
+from failover.planner.desired.drift import find_drift
 from failover.planner.planning import plan
 from tests.planner.fleet import EAST, NORTH, THREE, WEST, placed
 from tests.planner.whole.stage import App, Part, Stage
@@ -27,7 +27,7 @@ def running(stage: Stage, application: str = "shop") -> dict[str, int]:
 
 
 def differences(stage: Stage) -> list[str]:
-    return [one.code for _, some in compare(stage.snapshot, stage.policy).values() for one in some]
+    return [one.code for _, some in find_drift(stage.snapshot, stage.policy).values() for one in some]
 
 
 def edited(stage: Stage, **more: object) -> Stage:
@@ -162,7 +162,7 @@ def test_what_was_shed_stays_in_the_total_and_returns_with_the_failback() -> Non
     stage = two_in_a_full_fleet()
     stage.lose(EAST)
     assert running(stage, "blog") == {EAST: 4, NORTH: 2, WEST: 2}
-    assert compare(stage.snapshot, stage.policy)[stage.apps[1].application.name][0].replicas == {
+    assert find_drift(stage.snapshot, stage.policy)[stage.apps[1].application.name][0].replicas == {
         stage.apps[1].ref(stage.apps[1].parts[0]): 12
     }
     stage.fail_back(EAST)
@@ -188,7 +188,9 @@ def test_a_baseline_that_does_not_fit_takes_no_room_that_another_application_has
     snapshot = replace(stage.snapshot, usual=usual)
     stage.carry_out(plan(snapshot, stage.policy, stage.request(RunKind.SYNC, by_person=True)))
     assert running(stage) == running(stage, "blog") == dict.fromkeys(THREE, 4)
-    shop_now, _ = compare(replace(stage.snapshot, usual=usual), stage.policy)[stage.apps[0].application.name]
+    shop_now, _ = find_drift(replace(stage.snapshot, usual=usual), stage.policy)[
+        stage.apps[0].application.name
+    ]
     assert (shop_now.replicas[web], shop_now.starved) == (18, ()), (
         "4 replicas have always served the clients of west"
     )
@@ -221,7 +223,7 @@ def test_an_application_that_was_never_deployed_needs_a_deploy_and_no_sync() -> 
         replace(seen, workloads=tuple(replace(one, exists=False) for one in seen.workloads))
         for seen in stage.snapshot.inventories
     )
-    ((_, found),) = compare(replace(stage.snapshot, inventories=empty, objects=()), stage.policy).values()
+    ((_, found),) = find_drift(replace(stage.snapshot, inventories=empty, objects=()), stage.policy).values()
     assert [(one.code, one.command) for one in found] == [("not-deployed", "failover deploy shop")]
     assert differences(stage.start()) == []
 
@@ -244,7 +246,7 @@ def nine_each_in_a_full_fleet() -> Stage:
 def test_shedding_leaves_a_replica_where_a_name_sends_clients() -> None:
     stage = nine_each_in_a_full_fleet()
     stage.lose(NORTH)
-    (short,) = compare(stage.snapshot, stage.policy)[stage.apps[1].application.name][1]
+    (short,) = find_drift(stage.snapshot, stage.policy)[stage.apps[1].application.name][1]
     assert short.sentence.startswith("blog has 3 of 9 replicas")
     stage.lose(EAST)
     assert (running(stage)[WEST], running(stage, "blog")[WEST]) == (5, 1)
@@ -260,7 +262,7 @@ def test_an_edit_of_the_weights_during_a_move_gives_no_cluster_more_than_fits() 
 
 def test_a_sync_is_offered_only_once_there_is_capacity_for_the_missing_replicas() -> None:
     def commands() -> list[str]:
-        return [one.command for one in compare(stage.snapshot, stage.policy)["shop"][1]]
+        return [one.command for one in find_drift(stage.snapshot, stage.policy)["shop"][1]]
 
     stage = Stage([App((Part("web", 12),))], room=dict.fromkeys(THREE, 5)).start()
     stage.lose(EAST)

@@ -7,7 +7,12 @@ from failover.model.observation import Outcome
 from failover.model.policy import VantageEntry
 from failover.model.verdict import Judgement, Vote, VoteView
 from failover.planner import Survivability, survivability
-from failover.planner.what_if.witnesses import blind_vantages, lost_by_cordon, needed_vantages, unseen_losses
+from failover.planner.what_if.witnesses import (
+    blind_vantages,
+    cordon_warnings,
+    needed_vantages,
+    undetectable_losses,
+)
 from tests.planner.fleet import NOW, THREE, World, application
 
 FIVE = ("far", "off", *THREE)
@@ -30,7 +35,7 @@ def lost_by(world: World, vantage: str, *cordoned: str) -> tuple[str, ...]:
     """What the cordon of one more vantage costs."""
     known = frozenset(map(VantageName, cordoned))
     fleet = world.policy.fleet
-    return lost_by_cordon(
+    return cordon_warnings(
         fleet, blind_vantages(fleet, world.snapshot.judgement, known, NOW), VantageName(vantage)
     )
 
@@ -51,7 +56,7 @@ def vote(world: World, cluster: str, vantage: str, *, cast: Vote = Vote.UNKNOWN,
 def test_five_vantages_see_every_loss_with_one_to_spare() -> None:
     found = asked(fleet_of(*FIVE))
     assert [(len(item.seeing), item.quorum) for item in found.witnesses] == [(4, 3)] * 3
-    assert (unseen_losses(found.witnesses), needed_vantages(found.witnesses)) == ((), ())
+    assert (undetectable_losses(found.witnesses), needed_vantages(found.witnesses)) == ((), ())
     assert found.broken == ()
 
 
@@ -65,7 +70,7 @@ def test_one_cordoned_vantage_leaves_none_to_spare() -> None:
 
 def test_two_cordoned_vantages_make_losses_invisible_and_break_the_promise() -> None:
     found = asked(fleet_of(*FIVE), "off", "far")
-    (told,) = unseen_losses(found.witnesses)
+    (told,) = undetectable_losses(found.witnesses)
     assert told.startswith(
         "the loss of east, north or west could not be seen: only 2 vantages outside would vote"
     )
@@ -85,7 +90,7 @@ def test_a_vantage_that_sees_no_cluster_of_a_region_is_away_there_and_only_there
     for name in ("far", "off"):
         vote(world, "east", name)
         vote(world, "north", name, cast=Vote.UP, age_s=1)
-    (told,) = unseen_losses(asked(world).witnesses)
+    (told,) = undetectable_losses(asked(world).witnesses)
     assert told.startswith("the loss of east could not be seen")
     assert f"far: {BLIND}" in told
 
@@ -94,7 +99,7 @@ def test_a_vantage_that_waits_for_its_next_probe_still_sees() -> None:
     world = fleet_of(*FIVE)
     for name in ("far", "off"):
         vote(world, "east", name, age_s=1)
-    assert unseen_losses(asked(world).witnesses) == ()
+    assert undetectable_losses(asked(world).witnesses) == ()
 
 
 def test_a_vantage_that_sees_one_cluster_of_the_region_is_a_witness() -> None:

@@ -5,14 +5,14 @@ from dataclasses import replace
 import pytest
 
 from failover.model.ids import RegionName, VantageName
-from failover.model.members import Member, Resting, Routing
+from failover.model.members import BaselineWeight, Member, Routing
 from failover.model.observation import Outcome
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage, VantageEntry
 from failover.model.records import RecordChange
 from failover.model.verdict import VerdictKind, Vote, VoteView
 from failover.planner.clients.latest_probes import LatestProbes
-from failover.planner.clients.worse_off import ServedShares
+from failover.planner.clients.served_shares import ServedShares
 from failover.planner.fleet_view import published_values
 from failover.planner.records.clients import clients_of
 from tests.planner.fleet import (
@@ -188,7 +188,7 @@ def test_a_cluster_that_awaits_its_failback_returns_after_a_loss_unless_its_weig
     held = replace(
         records(*map(address, THREE)),
         weights=(20, 0, 10),
-        resting=(Resting(value=address(NORTH), weight=weight),),
+        resting=(BaselineWeight(value=address(NORTH), weight=weight),),
     )
     world = World(applications=[shop], record_sets=[held], away={(NORTH, shop.name)})
     world.hold(NORTH, state(ref(), 4), room=0).hold(WEST, state(ref(), 10), room=0).hold(

@@ -5,7 +5,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Policy
 from failover.model.snapshot import Snapshot
-from failover.planner.planning import all_of, plan
+from failover.planner.planning import combined_domain, plan
 
 
 def what_if(snapshot: Snapshot, policy: Policy, *domains: Domain) -> Plan:
@@ -17,6 +17,6 @@ def what_if(snapshot: Snapshot, policy: Policy, *domains: Domain) -> Plan:
         snapshot,
         policy,
         PlanRequest(
-            run_kind=RunKind.EVACUATION, domain=all_of(domains), sources=sources, assume_down=sources
+            run_kind=RunKind.EVACUATION, domain=combined_domain(domains), sources=sources, assume_down=sources
         ),
     )

@@ -6,14 +6,14 @@ from typing import Any
 import pytest
 
 from failover.model.policy import ClusterAccess, ClusterEntry, Mode, PlacementRule, Policy
-from failover.policy.consequences import Consequence, OpenMove, consequences_of
+from failover.policy.consequences import Consequence, OngoingMove, consequences_of
 from tests.support.policies import NAME, cluster, policy
 
 BEFORE = policy()
 (SHOP,) = BEFORE.applications
 NORTH, SOUTH, WEST = BEFORE.fleet.clusters
 OURS: Any = {("example-test", "shop", NAME, "A")}
-DRAIN = OpenMove(
+DRAIN = OngoingMove(
     title="drain of region/west", sources=(WEST.name,), stand_ins=(NORTH.name,), applications=(SHOP.name,)
 )
 ELSEWHERE: dict[str, Any] = {"ipv4": ("203.0.113.9",), "hostname": ""}

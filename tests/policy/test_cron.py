@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from failover.policy.cron import CronError, first_due, translated, trigger_of
+from failover.policy.cron import CronError, first_due, parse_cron, trigger_of
 
 MONDAY = datetime(2026, 11, 23, tzinfo=UTC)
 
@@ -44,7 +44,7 @@ def test_weekdays_mean_what_they_say(cron: str, runs: str) -> None:
 
 
 def test_months_step_as_they_say_and_a_day_or_a_weekday_means_either() -> None:
-    assert translated("0 0 1 jan-mar/2 *")["month"] == "1,3"
+    assert parse_cron("0 0 1 jan-mar/2 *")["month"] == "1,3"
     first = first_due("0 0 1 12 mon", "UTC", datetime(2026, 11, 30, 12, tzinfo=UTC))
     assert first == datetime(2026, 12, 1, tzinfo=UTC)  # a Tuesday: the day of the month suffices
     assert first_due("0 0 1 12 mon", "UTC", first) == datetime(2026, 12, 7, tzinfo=UTC)
@@ -159,4 +159,4 @@ def test_short_forms_and_the_nth_weekday(cron: str, due: str) -> None:
 
 def test_the_nth_weekday_takes_no_day() -> None:
     with pytest.raises(CronError, match="write \\* for the day"):
-        translated("0 10 15 * tue#1")
+        parse_cron("0 10 15 * tue#1")

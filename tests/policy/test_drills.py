@@ -6,7 +6,7 @@ import pytest
 
 from failover.cli.views.policy_diff import changes_between
 from failover.model.codec import canonical_json
-from failover.model.drills import Drill, How
+from failover.model.drills import Drill, DrillMethod
 from failover.policy import load
 from failover.policy.bundle import bundle_of
 from failover.policy.loader import load_texts
@@ -31,8 +31,10 @@ def test_a_drill_and_the_promises_compile(tmp_path: Path) -> None:
     )
     policy = load(folder_with(tmp_path, *documents)).policy
     assert policy.drills == (
-        Drill(name="asked", domains=("cluster/south-1",), how=How.REGION),
-        Drill(name="monthly", cron="0 10 1 * *", domains=("region/south",), how=How.REGION, stop_at=2.5),
+        Drill(name="asked", domains=("cluster/south-1",), how=DrillMethod.REGION),
+        Drill(
+            name="monthly", cron="0 10 1 * *", domains=("region/south",), how=DrillMethod.REGION, stop_at=2.5
+        ),
     )
     assert (policy.applications[0].rto_s, policy.databases[0].rpo_s) == (180, 0)
 
@@ -78,7 +80,7 @@ def test_drills_that_never_meet_are_valid(tmp_path: Path) -> None:
 
 def test_a_traffic_drill_compiles_and_switches_no_database(tmp_path: Path) -> None:
     (compiled,) = load(folder_with(tmp_path / "valid", drill(how="traffic"))).policy.drills
-    assert compiled.how is How.TRAFFIC
+    assert compiled.how is DrillMethod.TRAFFIC
     (found,) = problems(tmp_path / "wrong", database("patroni"), drill(how="traffic", databases=["orders"]))
     assert "spec.databases" in found
     assert "switches no database" in found

@@ -10,7 +10,7 @@ import yaml
 
 from failover.model.codec import digest
 from failover.model.errors import PolicyError
-from failover.policy import load, not_looked_at
+from failover.policy import find_ignored_files, load
 from tests.benchmarks.policies import write_policies
 from tests.policy.test_broken_input import copy_of_the_example, edit, told
 
@@ -109,7 +109,7 @@ def test_what_is_not_read_is_told(folder: Path) -> None:
         f"{folder}/shop.json:1:1: warning: is not read: {folder}/applications.yaml holds this Application already"
     ]
     others = {
-        item.file.removeprefix(f"{folder}/"): item.policy for item in not_looked_at(folder, result.files)
+        item.file.removeprefix(f"{folder}/"): item.policy for item in find_ignored_files(folder, result.files)
     }
     assert others == {"dns.yaml~": False, "shop.yaml.txt": True, "apps/shop.yaml": True}
 
@@ -121,7 +121,7 @@ def test_folders_that_the_fleet_names_are_read_with_all_below(folder: Path) -> N
     edit("fleet.yaml", "  profile: balanced", "  folders: [apps]\n  profile: balanced")(folder)
     result = load(folder)
     assert {"fourth", "fifth"} <= {one.name for one in result.policy.applications}
-    assert [item.file for item in not_looked_at(folder, result.files)] == [f"{folder}/old/shop.yaml"]
+    assert [item.file for item in find_ignored_files(folder, result.files)] == [f"{folder}/old/shop.yaml"]
     edit("fleet.yaml", "folders: [apps]", "folders: [apps, app, ..]")(folder)
     assert [problem for problem in told(folder) if "there is no folder" in problem] == [
         f"fleet.yaml:10:19: spec.folders[1]: there is no folder 'app' in {folder}",

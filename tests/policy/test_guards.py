@@ -7,7 +7,7 @@ import yaml
 
 from failover.model.guard_settings import GuardSettings
 from failover.policy import load
-from failover.policy.lint.guards import losses_left_to_people
+from failover.policy.lint.guards import manual_failover_cases
 from tests.policy.test_broken_input import POLICIES
 
 
@@ -78,7 +78,7 @@ def test_a_written_limit_keeps_its_value_and_validate_says_what_it_leaves_to_peo
 
 
 def test_validate_names_the_smallest_losses_that_wait(tmp_path: Path) -> None:
-    at_once, one_more = losses_left_to_people(load(folder_with(tmp_path, 5)).policy)
+    at_once, one_more = manual_failover_cases(load(folder_with(tmp_path, 5)).policy)
     assert at_once.startswith("the loss of r1 and r2 in the same moment would wait")
     assert one_more.startswith("the loss of r3 after r1 and r2 would wait")
     assert "regionsAtOnce is 2" in one_more

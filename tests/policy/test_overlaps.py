@@ -8,8 +8,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from failover.model.schedule import Window
-from failover.policy.lint.window_overlaps import FIRST_DAY, overlap
-from failover.policy.windows import trigger_for
+from failover.policy.lint.window_overlaps import FIRST_DAY, find_overlap
+from failover.policy.windows import cached_trigger
 
 HOUR = 3600.0
 
@@ -19,7 +19,7 @@ def window(name: str, cron: str, hours: float, timezone: str = "UTC") -> Window:
 
 
 def first(*windows: Window) -> tuple[str, str, str] | None:
-    found = overlap(windows)
+    found = find_overlap(windows)
     return None if found is None else (found[0].name, found[1].name, f"{found[2]:%Y-%m-%d %H:%M}")
 
 
@@ -84,7 +84,7 @@ def by_the_calendar(windows: tuple[Window, ...], until: date) -> datetime | None
     rows: list[tuple[datetime, float]] = []
     for one in windows:
         at = datetime.combine(FIRST_DAY, datetime.min.time(), UTC) + timedelta(days=4)
-        trigger = trigger_for(one.cron, one.timezone)
+        trigger = cached_trigger(one.cron, one.timezone)
         while (found := trigger.get_next_fire_time(None, at)) is not None and found.date() < until:
             rows.append((found.astimezone(UTC), one.duration_s))
             at = found.astimezone(UTC) + timedelta(microseconds=1)
@@ -101,7 +101,7 @@ def test_nothing_that_the_calendar_would_run_is_overlooked(windows: tuple[Window
     """Over two years; the windows of the calendar that overlap are found, and no others."""
     named = tuple(Window(**{**_plain(one), "name": str(number)}) for number, one in enumerate(windows))
     truth = by_the_calendar(named, date(2026, 1, 1))
-    found = overlap(named)
+    found = find_overlap(named)
     if truth is not None:
         assert found is not None
         assert found[2] <= truth

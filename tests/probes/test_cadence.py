@@ -232,8 +232,10 @@ def test_a_failure_while_our_loop_lagged_is_ours_above_250_ms_or_a_tenth_of_the_
         started = clock.now().mono
         stall(clock, lag_s + 0.05)
         await clock.sleep(0.5)
-        found = meter.excuses(started, timeout_s)
-        assert not meter.excuses(clock.now().mono, timeout_s), "what is over excuses nothing that began later"
+        found = meter.explains_failure(started, timeout_s)
+        assert not meter.explains_failure(clock.now().mono, timeout_s), (
+            "what is over excuses nothing that began later"
+        )
         task.cancel()
         return found
 

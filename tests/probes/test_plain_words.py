@@ -9,8 +9,8 @@ import pytest
 from aiohttp.client_reqrep import ConnectionKey
 
 from failover.model.observation import Outcome
-from failover.probes.classify import in_plain_words, outcome_of_error
-from failover.web.clocks import is_about_time
+from failover.probes.classify import outcome_of_error, readable_detail
+from failover.web.clocks import may_be_clock_error
 
 KEY = ConnectionKey("192.0.2.1", 443, True, ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), None, None, None)
 
@@ -45,14 +45,14 @@ def test_an_error_becomes_a_sentence_and_keeps_its_own_text(error: Exception, de
 
 
 def test_a_vantage_with_a_wrong_clock_still_recognises_an_expired_certificate() -> None:
-    assert is_about_time(outcome_of_error(expired()).detail)
+    assert may_be_clock_error(outcome_of_error(expired()).detail)
 
 
 @pytest.mark.parametrize("error", [not_connected(errno.ECONNREFUSED), TimeoutError(), expired()])
 def test_the_python_error_of_an_older_vantage_gets_the_same_words(error: Exception) -> None:
     result = outcome_of_error(error)
-    assert in_plain_words(result.outcome, f"{result.error} at south-1") == f"{result.detail} at south-1"
+    assert readable_detail(result.outcome, f"{result.error} at south-1") == f"{result.detail} at south-1"
 
 
 def test_other_details_of_a_vantage_stay_as_they_are() -> None:
-    assert in_plain_words(Outcome.WRONG_ANSWER, "HTTP 404 at south-1") == "HTTP 404 at south-1"
+    assert readable_detail(Outcome.WRONG_ANSWER, "HTTP 404 at south-1") == "HTTP 404 at south-1"

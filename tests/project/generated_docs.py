@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
-from failover.execution.guards.rules import RULES, Firmness
+from failover.execution.guards.rules import RULES, RuleStrictness
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.judge.rules import RULES as JUDGES_RULES
 from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
@@ -21,9 +21,9 @@ from tests.simulation.mutants.catalog import MUTANTS
 
 DOCS = Path(__file__).parents[2] / "docs"
 OVERRIDES = {
-    Firmness.FIRM: "no",
-    Firmness.BY_NAME: "yes",
-    Firmness.AUTOMATION: "binds automation only",
+    RuleStrictness.FIRM: "no",
+    RuleStrictness.BY_NAME: "yes",
+    RuleStrictness.AUTOMATION: "binds automation only",
 }
 
 

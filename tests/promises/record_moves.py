@@ -8,10 +8,10 @@ from failover.model.codec import to_plain
 from failover.model.journal import RunState
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 
-async def carry_out(fleet: TwinFleet, kind: str, region: str, *overrides: str) -> None:
+async def carry_out(fleet: FakeFleet, kind: str, region: str, *overrides: str) -> None:
     """A person's command, to the end of its run."""
     assert fleet.controller is not None
     request = {"kind": kind, "domain": f"region/{region}", "overrides": list(overrides), "reason": "a test"}
@@ -19,7 +19,7 @@ async def carry_out(fleet: TwinFleet, kind: str, region: str, *overrides: str) -
     await fleet.until(lambda: runs(fleet)[-1].state is RunState.DONE, seconds=120)
 
 
-async def two_open_moves(**more: Any) -> TwinFleet:
+async def two_open_moves(**more: Any) -> FakeFleet:
     """West is drained, then north is lost and comes back."""
     fleet = await a_healthy_fleet(**more)
     await carry_out(fleet, "drain", "west")
@@ -34,7 +34,7 @@ async def two_open_moves(**more: Any) -> TwinFleet:
     return fleet
 
 
-def world_of(fleet: TwinFleet) -> dict[str, Any]:
+def world_of(fleet: FakeFleet) -> dict[str, Any]:
     return {
         "replicas": {name: wanted for name, (wanted, _) in fleet.replicas(WEB).items()},
         "addresses": list(fleet.addresses("example-test", NAME)),

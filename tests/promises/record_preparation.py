@@ -8,12 +8,12 @@ from failover.model.guard_settings import AddReplicas, GuardSettings
 from failover.model.plan import RunKind
 from tests.controller.test_region_loss_in_virtual_time import runs
 from tests.support.policies import WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 from .record_moves import two_open_moves, world_of
 
 
-async def two_moves_and_a_preparation() -> TwinFleet:
+async def two_moves_and_a_preparation() -> FakeFleet:
     """West is drained, north is lost and comes back, a person stops its duplicates, and south fails for a moment."""
     fleet = await two_open_moves(
         guards=GuardSettings(changes_per_second=100.0, add_replicas=AddReplicas.ON_SUSPICION)

@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 from failover.controller.policies.stored_policy import PolicyRevision, save_revision
-from failover.lab.twins.store import StoreDisk, TwinStore
+from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.policy import load
 from failover.policy.bundle import bundle_of
@@ -17,7 +17,7 @@ async def record(folder: Path) -> None:
     bundle = bundle_of(load(folder, elsewhere=True), folder, b"key")
     result = load_bundle(bundle)
     revision = PolicyRevision(number=1, by="admin", at=clock.now().wall, generation=result.policy.generation)
-    await save_revision(TwinStore(disk, clock), bundle, revision, None)
+    await save_revision(InMemoryStore(disk, clock), bundle, revision, None)
     print(json.dumps(disk.documents))
 
 

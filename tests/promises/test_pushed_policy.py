@@ -7,7 +7,7 @@ import pytest
 
 from failover.controller.policies.stored_policy import read_bundle, revisions_in
 from failover.controller.policies.stored_teams import TeamStore
-from failover.lab.twins.store import StoreDisk, TwinStore
+from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.codec import canonical_json
 from failover.model.errors import Refused
@@ -21,7 +21,7 @@ def test_it_opens_unchanged_and_its_limited_token_cannot_push() -> None:
     async def story() -> None:
         disk = StoreDisk()
         disk.documents.update({key: tuple(value) for key, value in json.loads(RECORDED.read_text()).items()})
-        store = TwinStore(disk, VirtualClock())
+        store = InMemoryStore(disk, VirtualClock())
         _, revisions = await revisions_in(store)
         bundle = await read_bundle(store, 1)
         assert canonical_json(revisions) == disk.documents["policy"][1]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.cli.actions.journal_reading import journal_state, of_latest_runs
+from failover.cli.actions.journal_reading import journal_state, latest_run_entries
 from failover.controller.clock import SystemClock
 from failover.controller.state.checkpoint import CHECKPOINT_KEY, state_in
 from failover.controller.state.journal_state import JournalState
@@ -42,7 +42,9 @@ async def test_the_journal_is_the_same_after_sealing(
     assert await seal_all(tmp_path) > len(before) - 15
     assert verified(tmp_path) == before
     with open_reader(tmp_path) as reader:
-        assert list(fold(of_latest_runs(reader, 3)).values()) == list(fold(entries_in(reader)).values())[-3:]
+        assert (
+            list(fold(latest_run_entries(reader, 3)).values()) == list(fold(entries_in(reader)).values())[-3:]
+        )
 
 
 def test_the_store_of_the_release_with_drills_has_its_runs(tmp_path: Path) -> None:

@@ -25,7 +25,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from enum import StrEnum
 
-from failover.health.expectation import confirm_s
+from failover.health.detection_model import confirm_s
 from failover.health.quorum import starts_with_failures
 from failover.model.ids import VantageName
 from failover.model.observation import Outcome, Signal

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from failover.health.expectation import BLIPS_PER_YEAR, detection_s
+from failover.health.detection_model import BLIPS_PER_YEAR, detection_s
 
 from .alarms import Answered, Rule
 from .gray import Endured, Noticed

@@ -16,7 +16,7 @@ import random
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from failover.health.expectation import confirm_s
+from failover.health.detection_model import confirm_s
 from failover.model.ids import VantageName
 from failover.model.observation import Outcome, Signal
 

@@ -7,7 +7,7 @@ from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass
 from typing import Any
 
-from failover.health.expectation import BLIP_MEAN_S, BLIPS_PER_YEAR, false_evacuations
+from failover.health.detection_model import BLIP_MEAN_S, BLIPS_PER_YEAR, false_evacuations
 
 from .alarms import Question, Rule, ask, crowd_of
 from .blips import Blips

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 
 from failover.controller.pace import Pace
 from failover.health import HealthState, Inputs, judge
-from failover.health.alerts import PATIENCE_INTERVALS
+from failover.health.alerts import ALERT_DELAY_INTERVALS
 from failover.model.ids import VantageName
 from failover.model.observation import Received
 from failover.model.verdict import Judgement, Verdict
@@ -111,7 +111,7 @@ class Play:
         if judged is None:
             return
         yield min(judged.data.fresh_until, judged.control.fresh_until)
-        later = state.histories[CLUSTER].since_mono + PATIENCE_INTERVALS * timing.interval_s
+        later = state.histories[CLUSTER].since_mono + ALERT_DELAY_INTERVALS * timing.interval_s
         needed = judged.verdict.confirm_needed_s
         for moment in (later, *(clock + needed for clock in state.confirm_clocks.values())):
             if moment > state.judged_mono - HAIR_S:

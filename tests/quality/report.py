@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from failover.health.expectation import BLIP_MEAN_S
+from failover.health.detection_model import BLIP_MEAN_S
 
 from .alarms import Answered, Estimate, Rule
 from .behaviour import behaviour

@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 import pytest
 
 from failover.health import quorum
-from failover.health.expectation import detection_s
+from failover.health.detection_model import detection_s
 from tests.simulation.mutants.catalog import MUTANTS
 
 from .alarms import Question, Rule, ask, crowd_of, path_answer

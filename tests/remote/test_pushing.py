@@ -16,7 +16,7 @@ import yaml
 
 from failover.cli import exit_codes as exits
 from failover.controller.policies.stored_policy import REVISIONS_KEY
-from failover.controller.state.operator_state import PEOPLE_KEY
+from failover.controller.state.operator_state import OPERATOR_STATE_KEY
 from failover.model import api
 from failover.store.reader import open_reader
 from tests.federation.worlds import write_files
@@ -108,7 +108,7 @@ def test_a_backup_from_a_laptop_has_the_journal_and_the_policy_and_is_in_doubt(
     with open_reader(admin.folder / "backup") as backup, open_reader(shop.lab.state) as live:
         assert backup.document(REVISIONS_KEY) == live.document(REVISIONS_KEY)
         assert backup.document(REVISIONS_KEY)[0]["number"] == 1
-        assert "this store is a backup" in backup.document(PEOPLE_KEY)["doubt"]
+        assert "this store is a backup" in backup.document(OPERATOR_STATE_KEY)["doubt"]
 
 
 def test_of_two_pushes_at_once_one_is_refused(shop: Shop, admin: Laptop) -> None:

@@ -22,7 +22,7 @@ from failover.lab.truth import answers
 from failover.model import api, api_answers
 from failover.web.protocol import HEARTBEAT_PATH, PROBES_PATH, REPORT_PATH
 from failover.web.server import vantage_app
-from failover.web.user_api import FREE, WINDOW_S, UserApi
+from failover.web.user_api import UNTHROTTLED_MAX, WINDOW_S, UserApi
 from tests.dashboard.test_server import ask as ask_page
 from tests.dashboard.test_server import serving
 from tests.remote import flood
@@ -217,7 +217,7 @@ def test_a_flood_of_wrong_tokens_keeps_no_user_and_no_vantage_out(shop: Shop) ->
         assert flooding.stdout.readline() == "flooding\n"
         shop.until(every_vantage_reports_again_and_again, 60)
     refusals = [line for line in log.read_text().splitlines()[before:] if flood.ADDRESS in line]
-    assert 0 < len(refusals) <= (FREE + 2) * (2 + (time.monotonic() - began) // WINDOW_S)
+    assert 0 < len(refusals) <= (UNTHROTTLED_MAX + 2) * (2 + (time.monotonic() - began) // WINDOW_S)
 
 
 def test_a_standby_answers_reads_and_names_the_leader(shop: Shop, tmp_path: Path) -> None:

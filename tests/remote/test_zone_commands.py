@@ -88,7 +88,7 @@ def test_a_long_command_outlasts_a_balancer_that_cuts_silent_connections(
     attempts, context = remote._Attempts(api.ZONE_SELFTEST, "request"), SimpleNamespace(name="lab")
     attempts.may_have_arrived = True
     for _ in range(5):
-        attempts.is_under_way()
+        attempts.reset_deadline()
         now[0] += 60
         attempts.pause(remote.NEW_LEADER_S, context)
     now[0] += remote.OUTCOME_S

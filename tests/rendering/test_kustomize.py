@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.policy import not_looked_at
+from failover.policy import find_ignored_files
 from failover.rendering import load_rendered
 from tests.policy.manifests.web import objects, service, told, workload, write
 from tests.rendering.folders import overlay_at, stand_in
@@ -40,7 +40,7 @@ def test_bases_and_charts_are_no_policies(renderers: None, tmp_path: Path) -> No
     write(tmp_path, "shared/chart/templates/one.yaml", "{{ if")
     result = load_rendered(tmp_path)
     assert list(objects(tmp_path, result)) == NAMES
-    assert not [*result.left_out, *not_looked_at(tmp_path, result.files, result.manifest_folders)]
+    assert not [*result.left_out, *find_ignored_files(tmp_path, result.files, result.manifest_folders)]
 
 
 NETWORK = "is on a network, and rendering uses none: copy it into the policy folder"

@@ -17,7 +17,7 @@ from typing import Any
 from unittest import mock
 
 from failover.lab.simulation.player import play
-from failover.lab.simulation.saved_seed import read_story
+from failover.lab.simulation.saved_seed import read_saved_seed
 from failover.model.codec import canonical_json
 from failover.model.plan import Plan
 
@@ -39,7 +39,7 @@ def played(name: str) -> list[str]:
         if name.startswith("seed-"):
             result = play(int(name.removeprefix("seed-")))
         else:
-            result = read_story(CORPUS / f"{name}.json").play()
+            result = read_saved_seed(CORPUS / f"{name}.json").play()
     return [result.digest, *plans]
 
 

@@ -6,11 +6,12 @@ from itertools import count
 
 import pytest
 
+from failover.lab.fakes.database import Write
 from failover.lab.simulation import coverage, trace
 from failover.lab.simulation.databases.policy import with_database
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.faults.controllers import kill_at
-from failover.lab.simulation.faults.databases import point_of_a_move
+from failover.lab.simulation.faults.databases import match_nth_move_event
 from failover.lab.simulation.fleet import DATABASE_SEEDS, SHAPES, WITH_DATABASE, shape_of
 from failover.lab.simulation.oracles import DATABASE_ORACLES
 from failover.lab.simulation.oracles.base import OracleDispatcher, Runs
@@ -19,7 +20,6 @@ from failover.lab.simulation.player import schedule_of
 from failover.lab.simulation.sweep import Sweep
 from failover.lab.simulation.waiting import wait_until_healthy
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.database import Write
 from failover.lab.virtual import run_virtual
 from failover.model.changes import DatabaseChange
 from failover.model.database_steps import DatabaseAction
@@ -57,7 +57,7 @@ def test_a_sweep_with_a_database_has_marks_of_its_own() -> None:
     found.fleets[WITH_DATABASE[0].name] = found.seeds
     found.checks.update(one.label() for one in DATABASE_ORACLES)
     found.steps.update(coverage.DATABASE_STEPS)
-    found.refusals.update(coverage.OF_DATABASES)
+    found.refusals.update(coverage.DATABASE_ONLY_RULES)
     assert found.below_the_mark() == []
     del found.checks["I48 NoSecondWriter"]
     assert found.below_the_mark() == ["oracle I48 NoSecondWriter: 0 of 1"]
@@ -91,7 +91,7 @@ async def crash_at(point: int, loss: str, promote: Promote, shape: str) -> bool:
     world.start_vantages()
     await wait_until_healthy(world)
     await world.clock.sleep(20)
-    matches, struck = point_of_a_move(point), list[trace.Event]()
+    matches, struck = match_nth_move_event(point), list[trace.Event]()
     kill_at(world, lambda event: matches(event) and not struck.append(event))
     FAULTS[loss].begin(world)
     (whole,) = (one for one in oracles if isinstance(one, DatabaseIsWhole))

@@ -3,19 +3,19 @@
 import pytest
 
 from failover.kube.connection import transport
+from failover.lab.fakes.cluster import InMemoryCluster
 from failover.lab.simulation import simulated_ports
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.fleet import SHAPES, WEB, ZONE
 from failover.lab.simulation.player import ScheduledFault, play
 from failover.lab.simulation.simulated_ports import SimClusterPort
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.cluster import TwinCluster
 from failover.model.changes import RaiseFence, ScaleChange
 from failover.model.errors import LocalFault, OutcomeUnknown, Unavailable
 from failover.model.ids import Epoch, IntentId
 from failover.model.observation import Outcome, Signal
 from failover.model.permit import Permit
-from failover.model.resources import places_on
+from failover.model.resources import replicas_that_fit
 from failover.model.steps import ScaleField
 from tests.simulation.worlds import begin, in_a_world, outcomes, ready
 
@@ -28,8 +28,8 @@ def test_less_room_is_there_than_an_inventory_tells() -> None:
         struck = [place for place in world.clusters.values() if place.limits]
         assert struck
         for place in struck:
-            nodes = (await TwinCluster(place).inventory([WEB])).nodes
-            told = sum(places_on(node.free, place.workloads[WEB].requests) for node in nodes)
+            nodes = (await InMemoryCluster(place).inventory([WEB])).nodes
+            told = sum(replicas_that_fit(node.free, place.workloads[WEB].requests) for node in nodes)
             place.set_replicas(WEB, 8, "kubectl")
             await world.clock.sleep(30.0)
             assert told > 100

@@ -43,7 +43,8 @@ def notes(seconds: range = range(0), total: int = 300, **during: Any) -> JudgeRe
     """A fleet in which all is well, except in these seconds."""
     well = [Second(at=float(at), failures={"shop": Failures()}) for at in range(total)]
     return JudgeRecord(
-        ttl_s={"shop": 5}, seconds=[one._replace(**during) if one.at in seconds else one for one in well]
+        ttl_s={"shop": 5},
+        seconds=[one._replace(**during) if one.at in seconds else one for one in well],
     )
 
 
@@ -194,7 +195,7 @@ def swept(
     lost = Violation(invariant="I49", check="I49 NoWriteIsLost", at=1.0, sentence="a write is lost")
     findings = {1: [], 2: [spare], 3: [unpaged, spare], 4: [lost]}
     monkeypatch.setattr(
-        sweep, "_one", lambda task: Result(seed=task[0], shape="whole", violations=findings[task[0]])
+        sweep, "_play_seed", lambda task: Result(seed=task[0], shape="whole", violations=findings[task[0]])
     )
 
     def run(seeds: str, unfixed: Path | None = None) -> tuple[int, Any]:

@@ -3,7 +3,7 @@
 import pytest
 
 from failover.lab.simulation.scenario_file import parse_script
-from failover.lab.simulation.scenario_player import stage
+from failover.lab.simulation.scenario_player import simulate_scenario
 
 SCRIPTS = {
     "waits": """
@@ -44,6 +44,6 @@ expect: {runs: [drain done, drain done, failback done], lost-max: 0}
 
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_no_oracle_objects(name: str) -> None:
-    result = stage(parse_script(name, f"story: Maintenance.\ndoes: It {name}.\n{SCRIPTS[name]}"))
+    result = simulate_scenario(parse_script(name, f"story: Maintenance.\ndoes: It {name}.\n{SCRIPTS[name]}"))
     assert (result.unmet, [str(one) for one in result.violations]) == ([], [])
     assert result.checks > 0

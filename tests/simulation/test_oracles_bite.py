@@ -8,7 +8,7 @@ import pytest
 from failover.lab.simulation.judge import rules
 from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
 from failover.lab.simulation.player import Result, ScheduledFault, play, schedule_of
-from failover.lab.simulation.saved_seed import read_story
+from failover.lab.simulation.saved_seed import read_saved_seed
 from tests.simulation.mutants.catalog import MUTANTS, hunt
 
 CAUGHT = (
@@ -203,7 +203,7 @@ def test_a_broken_controller_is_caught_in_a_story(name: str) -> None:
     invariant, story = CAUGHT_IN_STORIES[name]
     (mutant,) = (one for one in MUTANTS if one.name == name)
     with mutant.alive():
-        found = read_story(Path(__file__).parent / "corpus" / f"{story}.json").play().violations
+        found = read_saved_seed(Path(__file__).parent / "corpus" / f"{story}.json").play().violations
     assert invariant in mutant.caught_by
     assert invariant in {item.invariant for item in found}
 

@@ -15,7 +15,7 @@ from failover.lab.scenario import ScenarioError
 from failover.lab.simulation.expectations import ChangeRecorder, unmet_expectations
 from failover.lab.simulation.fleet import build_policy
 from failover.lab.simulation.scenario_file import Expect, known_scripts, load_script, parse_script
-from failover.lab.simulation.scenario_player import Staged, stage
+from failover.lab.simulation.scenario_player import SimulatedScenarioResult, simulate_scenario
 from failover.lab.simulation.world import SimulatedWorld
 from tests.simulation.mutants.catalog import MUTANTS
 
@@ -27,7 +27,7 @@ BY_NAME = {mutant.name: mutant for mutant in MUTANTS}
 class Played:
     """One play, with every expectation's contrary asked where it was asked. `believed`: contraries that held as well."""
 
-    result: Staged
+    result: SimulatedScenarioResult
     asked: int = 0
     believed: list[str] = field(default_factory=list)
 
@@ -35,7 +35,7 @@ class Played:
 @cache
 def played(name: str) -> Played:
     """Once a process."""
-    found = Played(result=Staged())
+    found = Played(result=SimulatedScenarioResult())
 
     def ask_the_contrary(expect: Expect, world: SimulatedWorld, recorder: ChangeRecorder) -> None:
         for what, contrary in contradicted(expect):
@@ -43,7 +43,7 @@ def played(name: str) -> Played:
             if not list(unmet_expectations(contrary, world, recorder)):
                 found.believed.append(f"{world.mono:.0f} s: {what}")
 
-    found.result = stage(SCRIPTS[name], on_check=ask_the_contrary)
+    found.result = simulate_scenario(SCRIPTS[name], on_check=ask_the_contrary)
     return found
 
 
@@ -67,7 +67,7 @@ def test_the_scenario_holds_with_every_oracle_watching_and_each_expectation_can_
 
 
 def test_the_same_scenario_gives_the_same_log() -> None:
-    assert stage(SCRIPTS["google-2025-06"]).digest == played("google-2025-06").result.digest
+    assert simulate_scenario(SCRIPTS["google-2025-06"]).digest == played("google-2025-06").result.digest
 
 
 # -- each check can fail -----------------------------------------------------------------------------------------------------
@@ -120,13 +120,13 @@ def test_a_controller_that_is_broken_as_the_storys_was_does_not_pass(name: str) 
     with ExitStack() as stack:
         for mutant in BROKEN[name]:
             stack.enter_context(BY_NAME[mutant].alive())
-        assert not stage(SCRIPTS[name]).holds
+        assert not simulate_scenario(SCRIPTS[name]).holds
 
 
 def test_with_the_default_confirm_the_43_seconds_of_github_move_a_region_but_no_writer() -> None:
     script = SCRIPTS["github-2018"]
     hasty = script.model_copy(update={"policy": script.policy.model_copy(update={"confirm": None})})
-    result = stage(hasty)
+    result = simulate_scenario(hasty)
     assert any("changes were made" in sentence for _, sentence in result.unmet)
     assert not any("writer" in sentence for _, sentence in result.unmet)
     assert not result.violations
@@ -138,7 +138,7 @@ def test_a_loader_that_takes_a_blank_file_does_not_pass(monkeypatch: pytest.Monk
         taken, generation="000000000000b1a0", fleet=replace(taken.fleet, clusters=()), applications=()
     )
     monkeypatch.setattr(PolicySource, "load", lambda source: blank)
-    unmet = [sentence for _, sentence in stage(SCRIPTS["google-2025-06"]).unmet]
+    unmet = [sentence for _, sentence in simulate_scenario(SCRIPTS["google-2025-06"]).unmet]
     assert any(sentence.startswith("policy problems") for sentence in unmet)
     assert any("has no verdict" in sentence for sentence in unmet)
 
@@ -183,4 +183,4 @@ def test_a_scenario_that_is_not_there_names_those_that_are() -> None:
 def test_what_a_fault_cannot_do_is_told_when_it_is_played(moment: str, sentence: str) -> None:
     text = f"story: s\ndoes: d\nrest: 0\ntimeline: [{moment}]\nexpect: {{runs: []}}"
     with pytest.raises(ScenarioError, match=re.escape(sentence)):
-        stage(parse_script("mine.yaml", text))
+        simulate_scenario(parse_script("mine.yaml", text))

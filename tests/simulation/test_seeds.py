@@ -15,8 +15,13 @@ from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.faults.registry import drawn_faults, faults_of
 from failover.lab.simulation.fleet import SHAPES, TRAITS, shape_of
 from failover.lab.simulation.oracles import ORACLES
-from failover.lab.simulation.player import LEAST_S, play, schedule_of
-from failover.lab.simulation.saved_seed import StoryError, read_story, story_of, write_story
+from failover.lab.simulation.player import MIN_DURATION_S, play, schedule_of
+from failover.lab.simulation.saved_seed import (
+    SavedSeedError,
+    read_saved_seed,
+    saved_seed_of,
+    write_saved_seed,
+)
 from failover.lab.simulation.sweep import Sweep, shrink
 from failover.lab.simulation.unfixed import read_unfixed
 from failover.model.verdict import VerdictKind
@@ -28,7 +33,7 @@ UNFIXED = read_unfixed(Path(__file__).parent / "corpus" / "unfixed.txt")
 
 @pytest.mark.parametrize("path", CORPUS, ids=[path.stem for path in CORPUS])
 def test_what_once_failed_holds(path: Path) -> None:
-    story = read_story(path)
+    story = read_saved_seed(path)
     assert story.about, "what did it show?"
     assert [str(item) for item in UNFIXED.new(path.stem, story.play().violations)] == []
 
@@ -37,8 +42,8 @@ def test_a_story_is_played_as_it_was_kept(tmp_path: Path) -> None:
     """Whatever kinds of faults are added: fleet and faults are the file's."""
     for seed, shape in ((3, "whole"), (3, "small"), (3, "few-eyes")):
         played = play(seed, shape=SHAPES[shape])
-        write_story(tmp_path / "story.json", story_of(played, played.schedule))
-        assert read_story(tmp_path / "story.json").play().digest == played.digest
+        write_saved_seed(tmp_path / "story.json", saved_seed_of(played, played.schedule))
+        assert read_saved_seed(tmp_path / "story.json").play().digest == played.digest
 
 
 @pytest.mark.parametrize(
@@ -56,8 +61,8 @@ def test_a_story_is_played_as_it_was_kept(tmp_path: Path) -> None:
 )  # fmt: skip
 def test_a_file_that_is_no_story_is_refused_with_the_reason(text: str, sentence: str, tmp_path: Path) -> None:
     (tmp_path / "story.json").write_text(text)
-    with pytest.raises(StoryError, match=sentence):
-        read_story(tmp_path / "story.json")
+    with pytest.raises(SavedSeedError, match=sentence):
+        read_saved_seed(tmp_path / "story.json")
 
 
 def test_seeds_play_fleets_of_every_size() -> None:
@@ -91,7 +96,7 @@ def test_a_world_that_lasts_longer_goes_through_one_chapter_of_faults_after_the_
     assert long.violations == []
     assert long.simulated_s >= 1500
     short = play(1, tell=True)
-    first = [line for line in short.lines if float(line[:10]) < LEAST_S]
+    first = [line for line in short.lines if float(line[:10]) < MIN_DURATION_S]
     assert long.lines[: len(first)] == first, "its first chapter is the short story"
     assert sum(long.faults.values()) > 2 * sum(short.faults.values())
     assert play(1, least_s=1500.0).digest == long.digest
@@ -104,7 +109,7 @@ def test_what_a_thousand_seeds_met_too_seldom_is_said() -> None:
     found.refusals.update({code: 20 for code in RULES if code not in coverage.RARE})
     found.refusals.update(dict.fromkeys(coverage.RARE, 1))
     found.checks.update({oracle.label(): 20 for oracle in ORACLES})
-    found.checks.update(dict.fromkeys(coverage.COMPARED, 2000))
+    found.checks.update(dict.fromkeys(coverage.MIN_COMPARISONS_PER_SEED, 2000))
     found.runs.update(coverage.RUNS)
     assert found.below_the_mark() == []
     found.faults["region-killed"] = 49
@@ -123,14 +128,16 @@ def test_what_a_thousand_seeds_met_too_seldom_is_said() -> None:
 
 def test_of_fewer_than_a_thousand_seeds_only_comparisons_are_asked() -> None:
     assert Sweep(seeds=199).below_the_mark() == []
-    found = Sweep(seeds=300, checks=Counter(dict.fromkeys(coverage.COMPARED, 600)))
+    found = Sweep(seeds=300, checks=Counter(dict.fromkeys(coverage.MIN_COMPARISONS_PER_SEED, 600)))
     assert found.below_the_mark() == []
     found.checks["I44 RestingDivision"] = 17
     assert found.below_the_mark() == ["oracle I44 RestingDivision: 17 of 600"]
 
 
 def test_rules_that_are_excused_from_being_met_exist() -> None:
-    assert set(coverage.ENFORCED_EARLIER) | set(coverage.RARE) | set(coverage.OF_DATABASES) <= set(RULES)
+    assert set(coverage.ENFORCED_EARLIER) | set(coverage.RARE) | set(coverage.DATABASE_ONLY_RULES) <= set(
+        RULES
+    )
 
 
 def test_there_are_at_least_sixty_kinds_of_faults() -> None:

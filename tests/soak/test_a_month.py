@@ -14,7 +14,7 @@ import pytest
 
 from failover.controller.app import Controller
 from failover.lab.virtual import VirtualClock, run_virtual
-from failover.model.drills import Drill, DrillOutcome, How
+from failover.model.drills import Drill, DrillMethod, DrillOutcome
 from failover.model.journal import RunState
 from failover.model.policy import Mode, Writers
 from failover.model.records import RecordSet, RecordType
@@ -34,7 +34,7 @@ from tests.servers.etcd import running_etcd
 from tests.store.worlds import lead
 from tests.support.manifests import NGINX, SiteFleet, site
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import Log, TwinFleet
+from tests.support.twin_fleet import FakeFleet, Log
 
 DAYS, DEPLOYS_A_DAY, DAY_OF_THE_LOSS = 30, 30, 8
 DAY_S, QUIET_S = 86400.0, 180.0
@@ -49,7 +49,9 @@ TIMING = Timing(
     lease_renew_s=180.0,
 )
 """Slow, because a virtual second costs what its probes cost."""
-DRILL = Drill(name="monthly", domains=("region/west",), how=How.REGION, hold_s=300.0, cron="0 20 12 * *")
+DRILL = Drill(
+    name="monthly", domains=("region/west",), how=DrillMethod.REGION, hold_s=300.0, cron="0 20 12 * *"
+)
 
 
 class DozingClock(VirtualClock):
@@ -135,7 +137,7 @@ async def play_the_month(state: Path) -> list[Day]:
     base, clock = policy(timing=TIMING), VirtualClock()
     names = tuple(one.name for one in base.fleet.clusters)
     applications = (*base.applications, site(names, Mode.AUTO, Writers.MANY))
-    fleet = TwinFleet(replace(base, applications=applications, drills=(DRILL,)), clock, seed=1)
+    fleet = FakeFleet(replace(base, applications=applications, drills=(DRILL,)), clock, seed=1)
     log = fleet.log = MeasuredLog()
     addresses = tuple(sorted(one.ipv4[0] for one in base.fleet.clusters))
     for world in fleet.clusters.values():

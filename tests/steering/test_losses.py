@@ -23,7 +23,7 @@ from failover.status.conditions import conditions_of
 from tests.dnszones.ministack import MinistackWorld
 from tests.dnszones.worlds import CloudDNSWorld, LoopClock, Route53World
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 from .owners import ADDRESSES, Owner, alias, host, mark, steering, valued, weighted_items
 
@@ -35,7 +35,7 @@ NORTH = ClusterName("north-1")
 class Story:
     """Clusters in memory, and a zone at a provider."""
 
-    def __init__(self, fleet: TwinFleet) -> None:
+    def __init__(self, fleet: FakeFleet) -> None:
         self.fleet, self.controller = fleet, fleet.boot()
 
     async def command(self, kind: str, domain: str = "north", *overrides: str) -> Run:
@@ -94,7 +94,7 @@ class Story:
 async def story(policy: Policy, **replicas: int) -> AsyncIterator[Story]:
     timing = replace(policy.fleet.timing, inventory_interval_s=1.0)
     policy = replace(policy, fleet=replace(policy.fleet, timing=timing))
-    fleet = TwinFleet(policy, LoopClock(), seed=1, ready_s=0.1)
+    fleet = FakeFleet(policy, LoopClock(), seed=1, ready_s=0.1)
     for region, count in replicas.items():
         fleet.clusters[ClusterName(f"{region}-1")].add(WEB, count)
     zone = open_zone(policy.zones[0], mono=time.monotonic)

@@ -10,9 +10,9 @@ import pytest
 from failover.controller.diagnostics.live_check import check_zone
 from failover.dnszones import open_zone, open_zones
 from failover.dnszones.route53.zone import Route53Zone
-from failover.lab.twins.store import StoreDisk, TwinStore
+from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.model.ids import Domain, DomainKind
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.policy import Policy
 from failover.model.records import RecordType, ZoneState
 from failover.model.snapshot import Snapshot
@@ -30,7 +30,7 @@ BOTH = [alias("north", Weight=1), alias("south", Weight=1)]
 NORTH = Domain(kind=DomainKind.REGION, name="north")
 
 
-async def looked_at(policy: Policy, *, prepared: bool = True) -> tuple[list[RightProblem], Snapshot]:
+async def looked_at(policy: Policy, *, prepared: bool = True) -> tuple[list[PermissionProblem], Snapshot]:
     zone = open_zone(policy.zones[0], mono=time.monotonic)
     zone.follow(policy)
     try:
@@ -140,9 +140,9 @@ async def test_a_controller_that_starts_without_the_list_of_checks_finds_ours_in
     route53: Route53World,
 ) -> None:
     route53.fake.put(alias("north", Region="eu-west-1"), alias("south", Region="us-east-1"))
-    policy, store = steering(route53.zone, "north", "south"), TwinStore(StoreDisk(), LoopClock())
+    policy, store = steering(route53.zone, "north", "south"), InMemoryStore(StoreDisk(), LoopClock())
 
-    async def obstacle(with_store: TwinStore | None) -> str:
+    async def obstacle(with_store: InMemoryStore | None) -> str:
         (zone,) = open_zones(policy, LoopClock(), store=with_store).values()
         try:
             return (await zone.read([(NAME, RecordType.STEERED)], ())).record_sets[0].unwritable

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.execution.runs.hash_chain import Line
+from failover.execution.runs.hash_chain import StoredJournalLine
 from failover.model.errors import StoreDoubt, StoreError, StoreUnavailable
 from failover.store.opening import TAIL_CHECKED
 from failover.store.reader import NoStore, open_reader
@@ -36,7 +36,7 @@ class Written:
     """What was acknowledged, and where its files lie."""
 
     directory: Path
-    lines: tuple[Line, ...]
+    lines: tuple[StoredJournalLine, ...]
     head: tuple[int, str]
 
     def copy(self, into: Path) -> Path:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.lab.twins.store import StoreDisk, TwinStore
+from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.model.errors import StoreUnavailable
 from failover.model.ports import Store
 from failover.store.disk_reserve import FILE_NAME, RETRY_S, DiskReserve
@@ -31,7 +31,7 @@ async def disk(request: pytest.FixtureRequest) -> AsyncIterator[Disk]:
     if request.param == "twin":
         twin = StoreDisk(reserve=2 * MIB)
         yield Disk(
-            TwinStore(twin, clock),
+            InMemoryStore(twin, clock),
             clock,
             lambda: setattr(twin, "full", True),
             lambda: setattr(twin, "full", False),
@@ -76,8 +76,8 @@ def test_the_file_stands_only_where_the_disk_has_room_for_twice_as_much(small_di
     small.keep(0.0)
     assert small.warning == ""
     assert (small_disk / FILE_NAME).stat().st_size == 100 * 1024
-    assert small.let_go()
-    assert not small.let_go()
+    assert small.release_space()
+    assert not small.release_space()
     small.keep(RETRY_S - 1)
     assert not (small_disk / FILE_NAME).exists(), "it is not made again at once"
     small.keep(RETRY_S)
@@ -92,13 +92,13 @@ async def test_without_privileges_too_a_full_database_lets_go_of_the_reserve(tmp
     assert writer is not None
     pages = writer.execute("PRAGMA page_count").fetchone()[0]
     writer.execute(f"PRAGMA max_page_count = {pages + 1}")
-    let_go = reserve.let_go
+    let_go = reserve.release_space
 
     def lifting() -> bool:
         writer.execute("PRAGMA max_page_count = 100000")
         return let_go()
 
-    reserve.let_go = lifting  # type: ignore[method-assign]
+    reserve.release_space = lifting  # type: ignore[method-assign]
     await store.append_batch(lease.epoch, [("", said("x" * 500)) for _ in range(200)])
     assert (await store.head())[0] == 200
     assert not (tmp_path / FILE_NAME).exists()

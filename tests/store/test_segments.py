@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 
 from failover.controller.clock import SystemClock
-from failover.execution.runs.hash_chain import Line, genesis, verify
+from failover.execution.runs.hash_chain import StoredJournalLine, genesis, verify
 from failover.model.errors import StoreDoubt
 from failover.store import segments
 from failover.store.backups import contents_of, read_from, write_backup
+from failover.store.conversion import back_up
 from failover.store.errors import NoStore
-from failover.store.moving import back_up
 from failover.store.reader import has_store, open_reader
 from failover.store.segments import next_segment
 from failover.store.sqlite import SQLiteStore
@@ -89,7 +89,9 @@ async def seal_all(state: Path) -> int:
 def verified(state: Path) -> list[dict[str, Any]]:
     with open_reader(state) as reader:
         rows = reader.entries(limit=10**6)
-        lines = [Line(**{key: item for key, item in row.items() if key != "entry"}) for row in rows]
+        lines = [
+            StoredJournalLine(**{key: item for key, item in row.items() if key != "entry"}) for row in rows
+        ]
         assert verify(lines, first_previous=genesis(reader.install_id())) is None
         assert (lines[-1].sequence, lines[-1].hash) == reader.head()
     return rows

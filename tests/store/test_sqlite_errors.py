@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from failover.execution.runs.hash_chain import Line, genesis, hash_of
+from failover.execution.runs.hash_chain import StoredJournalLine, genesis, hash_of
 from failover.model.errors import StoreDoubt, StoreUnavailable
 from failover.model.journal import PersonSaid
 from failover.store.processes import boot_id, identity, provably_gone
@@ -213,7 +213,7 @@ async def test_a_journal_that_was_written_anew_is_found_by_its_anchor(tmp_path: 
 async def test_a_field_that_is_added_to_the_model_later_does_not_break_the_chain(tmp_path: Path) -> None:
     """The text is hashed as an earlier version wrote it: here one that did not know `reason` and `target`."""
     store = await opened(tmp_path)
-    bare = Line(
+    bare = StoredJournalLine(
         sequence=1,
         epoch=1,
         at="2026-03-01T12:00:00+00:00",

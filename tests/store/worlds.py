@@ -6,10 +6,10 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
+from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.lab.simulation.controller_processes import ProcessClock, SimProcess
 from failover.lab.simulation.simulated_ports import SimStorePort
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.model.journal import PersonSaid
 from failover.model.ports import Lease, Store
 from failover.model.time import Now
@@ -73,7 +73,7 @@ def twin_place(_: Path) -> Place:
     clock, disk = HandClock(), StoreDisk()
 
     async def opened() -> Store:
-        return TwinStore(disk, clock)
+        return InMemoryStore(disk, clock)
 
     async def bury(store: Store, holder: str) -> None:
         disk.gone.add(holder)

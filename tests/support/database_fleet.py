@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any
 
-from failover.lab.twins.database import DatabaseWorld, MemberFaults
+from failover.lab.fakes.database import DatabaseWorld, MemberFaults
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.databases import Database, DatabaseMember, DatabaseUse, Driver, WriterName
 from failover.model.ids import ClusterName, DatabaseName, ZoneName
@@ -16,7 +16,7 @@ from failover.model.verdict import VerdictKind
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = CLUSTERS = tuple(map(ClusterName, ("north-1", "south-1", "west-1")))
 ORDERS, WRITER_NAME = DatabaseName("orders"), "orders.example.test."
@@ -50,7 +50,7 @@ def database_policy(
     return replace(base, fleet=fleet, applications=(application,), databases=(replace(orders, **database),))
 
 
-class DatabaseFleet(TwinFleet):
+class DatabaseFleet(FakeFleet):
     """The writer begins in the north, with the applications that are beside it."""
 
     def __init__(self, policy: Policy, clock: Clock | None = None) -> None:

@@ -15,14 +15,14 @@ from failover.model.records import RecordSet, RecordType
 from failover.model.steps import WaitStep
 from failover.model.verdict import VerdictKind
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = (ClusterName(name) for name in ("north-1", "south-1", "west-1"))
 LEDGER = WorkloadRef(object_kind="Deployment", namespace="ledger", name="api")
 LEDGER_NAME = "ledger.example.test."
 
 
-async def started(fleet: TwinFleet, kind: str) -> str:
+async def started(fleet: FakeFleet, kind: str) -> str:
     assert fleet.controller is not None
     answer = await fleet.controller.command(
         {"actor": "ada@desk", "verb": "start", "kind": kind, "domain": "north"}
@@ -30,24 +30,24 @@ async def started(fleet: TwinFleet, kind: str) -> str:
     return str(answer["run"])
 
 
-def run_of(fleet: TwinFleet, run: str) -> Run:
+def run_of(fleet: FakeFleet, run: str) -> Run:
     assert fleet.controller is not None
     return fleet.controller.context.runs[run]  # type: ignore[index]
 
 
-async def ended(fleet: TwinFleet, run: str) -> Run:
+async def ended(fleet: FakeFleet, run: str) -> Run:
     await fleet.until(lambda: run_of(fleet, run).state.final, seconds=1500)
     return run_of(fleet, run)
 
 
-def kind_of(fleet: TwinFleet, cluster: ClusterName) -> VerdictKind:
+def kind_of(fleet: FakeFleet, cluster: ClusterName) -> VerdictKind:
     assert fleet.controller is not None
     verdict = fleet.controller.context.judgement.of_cluster(cluster)
     assert verdict is not None
     return verdict.kind
 
 
-def two_applications(shop_at: ClusterName = WEST) -> TwinFleet:
+def two_applications(shop_at: ClusterName = WEST) -> FakeFleet:
     """The ledger stands in at south only, the shop at west only (or `shop_at`); both run in the north."""
     made = policy()
     (shop,) = made.applications
@@ -64,10 +64,10 @@ def two_applications(shop_at: ClusterName = WEST) -> TwinFleet:
 
     ledger = made_of(replace(shop, name=ApplicationName("ledger")), LEDGER, LEDGER_NAME, SOUTH)
     applications = (ledger, made_of(shop, WEB, NAME, shop_at))
-    return TwinFleet(replace(made, applications=applications), VirtualClock(), seed=3)
+    return FakeFleet(replace(made, applications=applications), VirtualClock(), seed=3)
 
 
-async def opened(fleet: TwinFleet, shop_at: ClusterName = WEST) -> None:
+async def opened(fleet: FakeFleet, shop_at: ClusterName = WEST) -> None:
     zone = next(iter(fleet.zones.values()))
     address = {entry.name: entry.ipv4[0] for entry in fleet.policy.fleet.clusters}
     for name, ref, stand_in in ((LEDGER_NAME, LEDGER, SOUTH), (NAME, WEB, shop_at)):
@@ -81,7 +81,7 @@ async def opened(fleet: TwinFleet, shop_at: ClusterName = WEST) -> None:
     await fleet.clock.sleep(15)
 
 
-async def a_second_before(fleet: TwinFleet) -> tuple[str, Callable[[], bool]]:
+async def a_second_before(fleet: FakeFleet) -> tuple[str, Callable[[], bool]]:
     """A drain of the north is a second from taking the ledger away; the run, and whether the wait is over."""
     await opened(fleet)
     run = await started(fleet, "drain")
@@ -101,21 +101,21 @@ async def a_second_before(fleet: TwinFleet) -> tuple[str, Callable[[], bool]]:
     return run, over
 
 
-def port_of(fleet: TwinFleet, cluster: ClusterName) -> Any:
+def port_of(fleet: FakeFleet, cluster: ClusterName) -> Any:
     assert fleet.controller is not None
     return fleet.controller.ports.clusters[cluster]
 
 
-def waits_for(fleet: TwinFleet) -> str:
+def waits_for(fleet: FakeFleet) -> str:
     assert fleet.controller is not None
     return str(fleet.controller.status()["runs"][-1]["waits_for"])
 
 
-def loses_its_nodes(fleet: TwinFleet) -> None:
+def loses_its_nodes(fleet: FakeFleet) -> None:
     fleet.clusters[SOUTH].set_nodes(0, noticed_s=600)
 
 
-def answers_no_more(fleet: TwinFleet) -> None:
+def answers_no_more(fleet: FakeFleet) -> None:
     fleet.clusters[SOUTH].faults.down = True
 
 
@@ -124,7 +124,7 @@ async def at_once(number: int) -> None:
 
 
 def held_up(
-    fleet: TwinFleet, cluster: ClusterName, method: str, before: Callable[[int], Awaitable[Any]]
+    fleet: FakeFleet, cluster: ClusterName, method: str, before: Callable[[int], Awaitable[Any]]
 ) -> list[float]:
     """When a method of that cluster's port is called; `before(n)` is waited for before the n-th call goes on."""
     called: list[float] = []
@@ -140,22 +140,22 @@ def held_up(
     return called
 
 
-def reads(fleet: TwinFleet, cluster: ClusterName, before: Callable[[int], Awaitable[Any]]) -> list[float]:
+def reads(fleet: FakeFleet, cluster: ClusterName, before: Callable[[int], Awaitable[Any]]) -> list[float]:
     """When that cluster's workloads are asked for."""
     return held_up(fleet, cluster, "read_workloads", before)
 
 
-def fenced(fleet: TwinFleet) -> TwinFleet:
+def fenced(fleet: FakeFleet) -> FakeFleet:
     """The policy asks every cluster for the fence."""
     clusters = tuple(replace(entry, fence=FenceMode.POLICY) for entry in fleet.policy.fleet.clusters)
     fleet.policy = replace(fleet.policy, fleet=replace(fleet.policy.fleet, clusters=clusters))
     return fleet
 
 
-def the_last_copy_stays(fleet: TwinFleet) -> None:
+def the_last_copy_stays(fleet: FakeFleet) -> None:
     assert fleet.replicas(LEDGER)[NORTH][0] == 4
 
 
-def port_of_zone(fleet: TwinFleet) -> Any:
+def port_of_zone(fleet: FakeFleet) -> Any:
     assert fleet.controller is not None
     return next(iter(fleet.controller.ports.zones.values()))

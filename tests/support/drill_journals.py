@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Any
 
 from failover.model import drills
-from failover.model.drills import Drill, DrillOutcome, How, Lag, Recovery, Requests, Span
+from failover.model.drills import Drill, DrillMethod, DrillOutcome, Lag, Recovery, Requests, Span
 from failover.model.journal import JournalEntry
 
 MARKUP = '<script>alert("x")</script> & \x1b[31m'
@@ -42,7 +42,9 @@ def events_of(month: int) -> list[Any]:
     )
     began = drills.DrillBegan(
         id=name,
-        drill=Drill(name="monthly", domains=(domain,), how=How.PLAN if month == 10 else How.REGION),
+        drill=Drill(
+            name="monthly", domains=(domain,), how=DrillMethod.PLAN if month == 10 else DrillMethod.REGION
+        ),
         fleet="acme-production",
         domain=domain,
         actor="ada@desk",

@@ -17,7 +17,7 @@ from failover.model.policy import (
 )
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
 from tests.support.policies import policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 SITE = ApplicationName("site")
 NGINX = WorkloadRef(object_kind="Deployment", namespace="site", name="nginx")
@@ -88,7 +88,7 @@ def manifests(
 class SiteFleet:
     """A healthy fleet with the manifests of `site`, and what a person does with them."""
 
-    def __init__(self, fleet: TwinFleet) -> None:
+    def __init__(self, fleet: FakeFleet) -> None:
         self.fleet = fleet
         self.clusters = tuple(fleet.clusters)
 

@@ -19,15 +19,15 @@ from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.transport import ApiResponse, BeforeSend
 from failover.kube.workloads import scaled_objects as keda
-from failover.lab.kubeapi.access import EVERYTHING, TokenTable
-from failover.lab.kubeapi.kinds import CUSTOM, Kind
+from failover.lab.fakes.cluster import ClusterWorld
+from failover.lab.kubeapi.access import ALLOW_ALL_RULES, TokenTable
+from failover.lab.kubeapi.kinds import CRD_KIND, Kind
 from failover.lab.kubeapi.kubelets import Kubelets
 from failover.lab.kubeapi.objects import ApiError, ObjectStore
 from failover.lab.kubeapi.rest import RestRoutes
 from failover.lab.kubeapi.server import ApiServer
 from failover.lab.kubeapi.writes import WriteRequest, after_write
 from failover.lab.region import create_objects
-from failover.lab.twins.cluster import ClusterWorld
 from failover.lab.virtual import VirtualClock
 from failover.model.ids import ClusterName
 from failover.model.journal import RunState
@@ -36,7 +36,7 @@ from tests.policy.manifests.web import WEB, told, write
 from tests.policy.test_broken_input import POLICIES
 from tests.support.lab_clusters import LAB_CLUSTER
 from tests.support.policies import SLOW_PROBES, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 NAMES = {"west": "north-1", "east": "south-1", "central": "west-1"}
 EVERYWHERE = "[{cluster: north-1}, {cluster: south-1}, {cluster: west-1}]"
@@ -66,8 +66,8 @@ def definition(api_version: str, kind: str, plural: str, field: str = "") -> dic
     }
     names = {"kind": kind, "plural": plural}
     return {
-        "apiVersion": CUSTOM.api_version,
-        "kind": CUSTOM.kind,
+        "apiVersion": CRD_KIND.api_version,
+        "kind": CRD_KIND.kind,
         "metadata": {"name": f"{plural}.{group}"},
         "spec": {"group": group, "scope": "Namespaced", "names": names, "versions": [served]},
     }
@@ -119,12 +119,12 @@ class ServedCluster:
     def __init__(self, world: ClusterWorld) -> None:
         self._world, self.store = world, ObjectStore()
         create_objects(self.store, LAB_CLUSTER | {"name": world.name}, [])
-        self.store.items[CUSTOM.group, CUSTOM.plural] = {
+        self.store.items[CRD_KIND.group, CRD_KIND.plural] = {
             ("", one["metadata"]["name"]): one for one in DEFINITIONS
         }
         self.store.define_kinds()
         self._app = web.Application()
-        kubelets, access = Kubelets(store=self.store), TokenTable({"all": ("admin", EVERYTHING)})
+        kubelets, access = Kubelets(store=self.store), TokenTable({"all": ("admin", ALLOW_ALL_RULES)})
         unstarted = ApiServer(
             self.store, access, kubelets, host="", port=0, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         )
@@ -206,7 +206,7 @@ class ServedFleet:
     def __init__(self, folder: Path, placement: str, more: str, first: LoadResult) -> None:
         self._files = (folder, placement, more)
         applications = first.policy.applications
-        self.fleet = TwinFleet(
+        self.fleet = FakeFleet(
             policy(timing=SLOW_PROBES, applications=applications, zones=()), VirtualClock(), seed=1
         )
         self.clusters = {str(name): ServedCluster(world) for name, world in self.fleet.clusters.items()}

@@ -5,8 +5,8 @@ from dataclasses import replace
 from typing import Any
 
 from failover.dnszones.steering.routing_records import ALIAS_TTL_S, RoutingRecord
-from failover.lab.twins.routed_name import RoutedName
-from failover.lab.twins.zone import ZoneWorld
+from failover.lab.fakes.routed_name import RoutedName
+from failover.lab.fakes.zone import ZoneWorld
 from failover.lab.virtual import VirtualClock
 from failover.model.ids import ClusterName
 from failover.model.members import Routing, Weight
@@ -14,7 +14,7 @@ from failover.model.policy import DataProbe, Mode, Policy
 from failover.model.records import RecordType
 from failover.model.verdict import VerdictKind
 from tests.support.policies import NAME, REGIONS, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 Records = tuple[RoutingRecord, ...]
 
@@ -92,7 +92,7 @@ def steered_policy(
     return replace(made, applications=(shop,), zones=(replace(zone, provider="route53", adopt=False),))
 
 
-class SteeredFleet(TwinFleet):
+class SteeredFleet(FakeFleet):
     """A twin fleet with one zone, in which `NAME` has routing records."""
 
     @property

@@ -11,13 +11,13 @@ from failover.controller.assembly import Host, assemble
 from failover.controller.clock import InlineCompute
 from failover.controller.pace import Pace
 from failover.controller.ports import ApiAddress, Identity, Ports
-from failover.lab.twins.cluster import ClusterWorld, TwinCluster
-from failover.lab.twins.database import DatabaseWorld, TwinDriver
-from failover.lab.twins.receivers import Receivers
-from failover.lab.twins.resolver import TwinResolver
-from failover.lab.twins.source import TwinSource
-from failover.lab.twins.store import StoreDisk, TwinStore
-from failover.lab.twins.zone import TwinZone, ZoneWorld
+from failover.lab.fakes.cluster import ClusterWorld, InMemoryCluster
+from failover.lab.fakes.database import DatabaseWorld, InMemoryDatabaseDriver
+from failover.lab.fakes.receivers import Receivers
+from failover.lab.fakes.resolver import InMemoryResolver
+from failover.lab.fakes.source import InMemoryPolicySource
+from failover.lab.fakes.store import InMemoryStore, StoreDisk
+from failover.lab.fakes.zone import InMemoryZone, ZoneWorld
 from failover.lab.virtual import VirtualClock
 from failover.model.ids import ClusterName, DatabaseName, ZoneName
 from failover.model.observation import Observation, Outcome, VantageReport
@@ -26,7 +26,7 @@ from failover.model.ports import Clock, Cluster, DatabaseDriver, Store
 from failover.model.telemetry import TelemetryEvent
 from failover.model.timing import Timing
 from failover.probes import ProbeRunner
-from tests.support.twin_prober import PathWorld, TwinProber
+from tests.support.twin_prober import FakeProber, PathWorld
 
 
 async def no_problems() -> str:
@@ -58,7 +58,7 @@ class Log:
             self.pages.append(event.counts_as or event.name)
 
 
-class TwinFleet:
+class FakeFleet:
     """The world (clusters, zones, paths, disk) and the controllers that run in it."""
 
     def __init__(self, policy: Policy, clock: Clock, *, seed: int, ready_s: float = 1.0) -> None:
@@ -139,10 +139,10 @@ class TwinFleet:
             if duties and duties is not self._pulled[1]:
                 self.update_vantages()
 
-    def _prober(self, vantage: str) -> TwinProber:
+    def _prober(self, vantage: str) -> FakeProber:
         dice = self.random if self.policy.measures_clients else random.Random(vantage)
-        resolver = TwinResolver(self.zones.values(), self.policy.fleet.clusters, dice)
-        return TwinProber(vantage, self.paths, self.clock, self.random, resolver=resolver)
+        resolver = InMemoryResolver(self.zones.values(), self.policy.fleet.clusters, dice)
+        return FakeProber(vantage, self.paths, self.clock, self.random, resolver=resolver)
 
     def _vantage(self, name: str) -> ProbeRunner:
         region = next(entry.region for entry in self.policy.fleet.vantages if entry.name == name)
@@ -171,7 +171,7 @@ class TwinFleet:
             boot_id=observation.boot_id,
             sequence=observation.sequence,
             generation=observation.generation,
-        ).carrying([observation])
+        ).with_observations([observation])
         for controller in self._receivers_of_reports():
             asyncio.get_running_loop().call_later(0.05, controller.receive, report)
 
@@ -194,23 +194,24 @@ class TwinFleet:
         own = vantage or next(
             (entry.name for entry in self.policy.fleet.vantages if entry.controller), "control"
         )
-        zones = {name: TwinZone(world) for name, world in self.zones.items()}
+        zones = {name: InMemoryZone(world) for name, world in self.zones.items()}
         for zone in zones.values():
             zone.follow(self.policy)
         ports = Ports(
             clock=clock or self.clock,
             compute=InlineCompute(),
-            store=store or TwinStore(self.disk, self.clock),
+            store=store or InMemoryStore(self.disk, self.clock),
             telemetry=self.log,
             sender=self.receivers,
             prober=self._prober(own),
             clusters={
-                name: self.adapters.get(name) or TwinCluster(world) for name, world in self.clusters.items()
+                name: self.adapters.get(name) or InMemoryCluster(world)
+                for name, world in self.clusters.items()
             },
             zones=dict(zones),
             databases={
                 name: self.drivers.get(name)
-                or TwinDriver(world, lambda cluster: not self.clusters[cluster].faults.down)
+                or InMemoryDatabaseDriver(world, lambda cluster: not self.clusters[cluster].faults.down)
                 for name, world in self.databases.items()
             },
             api_servers={
@@ -223,7 +224,7 @@ class TwinFleet:
         self.controller = assemble(
             ports,
             self.policy,
-            Host(source=TwinSource(), pace=self._pace, vantage=vantage, validate=no_problems),
+            Host(source=InMemoryPolicySource(), pace=self._pace, vantage=vantage, validate=no_problems),
         )
         self._task = asyncio.ensure_future(self.controller.run())
         return self.controller

@@ -4,11 +4,11 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from failover.lab.twins.resolver import TwinResolver
+from failover.lab.fakes.resolver import InMemoryResolver
 from failover.model.checks import Answer, Certificate
 from failover.model.observation import Outcome, ProbeDefinition, ProbeResult, Signal
 from failover.model.ports import Clock
-from failover.probes.by_name import Aim
+from failover.probes.by_name import AddressedRequest
 
 RESULTS = {
     answer: ProbeResult(outcome=outcome, answer=answer, certificate=certificate, detail=detail)
@@ -56,7 +56,7 @@ class PathWorld:
             self.control.pop(name, None)
 
 
-class TwinProber:
+class FakeProber:
     """The Prober port of one vantage on a PathWorld."""
 
     def __init__(
@@ -66,7 +66,7 @@ class TwinProber:
         clock: Clock,
         source_of_random: random.Random,
         latency_s: float = 0.02,
-        resolver: TwinResolver | None = None,
+        resolver: InMemoryResolver | None = None,
     ) -> None:
         self._resolver = resolver
         self._vantage = vantage
@@ -86,7 +86,7 @@ class TwinProber:
         if self._resolver is None or self._vantage in self._world.no_resolver:
             return ProbeResult(outcome=Outcome.LOCAL, detail="the resolver gives no answer")
         aim = self._resolver.aim(definition, self._clock.now().mono)
-        return aim.completed(await self._send(aim.request)) if isinstance(aim, Aim) else aim
+        return aim.completed(await self._send(aim.request)) if isinstance(aim, AddressedRequest) else aim
 
     async def _send(self, definition: ProbeDefinition) -> ProbeResult:
         dice = self._dice_of_checks if definition.quickest_s else self._random

@@ -10,15 +10,15 @@ import yaml
 
 from failover.dnszones import open_zones
 from failover.dnszones.switches.zone import SwitchZone
+from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.lab.providers.switch_fakes import SWITCH_FAKES
 from failover.lab.providers.switches import MemberSetup
-from failover.lab.twins.store import StoreDisk, TwinStore
 from failover.model.ids import ApplicationName, Epoch, IntentId
 from failover.model.permit import Permit
 from failover.model.policy import Policy
 from failover.model.records import FenceRecord, RecordChange, RecordSet, RecordType, ZoneChange
 from failover.model.zones import Zone
-from failover.planner.records.switching import with_weights
+from failover.planner.records.record_weights import with_weights
 from failover.policy.loader import load_directory
 from tests.dnszones.worlds import LoopClock
 from tests.support.zone_folder import ADDRESSES, SHOP, STEERED, ZoneFolder, folder_of
@@ -35,7 +35,7 @@ class Rig:
     def __init__(self, provider: str, folder: ZoneFolder) -> None:
         self.provider, self.folder = provider, folder
         self.fake: Any = SWITCH_FAKES[provider]("example.test")
-        self.store: Any = TwinStore(StoreDisk(), LoopClock())
+        self.store: Any = InMemoryStore(StoreDisk(), LoopClock())
         self.opened: list[SwitchZone] = []
 
     async def start(self) -> None:

@@ -12,7 +12,7 @@ import yaml
 from failover.cli import exit_codes
 from failover.controller.clock import SystemClock
 from failover.controller.diagnostics.zone_selftest import selftest
-from failover.dnszones.switches.port import Board
+from failover.dnszones.switches.port import GlobalBalancer
 from failover.model.errors import OutcomeUnknown
 from failover.store.schema import FILE_NAME
 from failover.store.sqlite import SQLiteStore
@@ -70,7 +70,7 @@ async def test_the_selftest_undoes_no_change_between_its_reading_and_its_write(r
     other, loop = rig.open(), asyncio.get_running_loop()
     touch = other.vendor.touch
 
-    def late(board: Board, keys: Sequence[str]) -> None:
+    def late(board: GlobalBalancer, keys: Sequence[str]) -> None:
         asyncio.run_coroutine_threadsafe(rig.switch(north=False), loop).result()
         touch(board, keys)
 
@@ -85,7 +85,7 @@ async def test_a_change_of_the_controller_waits_for_the_selftests_write(rig: Rig
     sending, switched = list[Any](), threading.Event()
     rig.fake.after_change, rig.fake.wait_s = switched.set, 1.0
 
-    def late(board: Board, keys: Sequence[str]) -> None:
+    def late(board: GlobalBalancer, keys: Sequence[str]) -> None:
         sending.append(asyncio.run_coroutine_threadsafe(rig.send(change), loop))
         assert not switched.wait(0.5)
         touch(board, keys)

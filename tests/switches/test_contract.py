@@ -6,7 +6,7 @@ from collections.abc import Mapping
 import pytest
 
 from failover.controller.diagnostics.live_check import check_zone
-from failover.dnszones.switches.port import Board
+from failover.dnszones.switches.port import GlobalBalancer
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -105,7 +105,7 @@ async def test_refusals_carry_the_vendors_reason_and_leave_no_memory(rig: Rig) -
 async def test_a_throttled_write_carries_the_vendors_reason_and_leaves_no_memory(rig: Rig) -> None:
     change, write = await rig.planned(north=False), rig.zone.vendor.set
 
-    def throttled(board: Board, states: Mapping[str, bool]) -> None:
+    def throttled(board: GlobalBalancer, states: Mapping[str, bool]) -> None:
         rig.fake.faults.throttle = 5
         write(board, states)
 

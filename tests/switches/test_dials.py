@@ -10,9 +10,9 @@ from failover.dnszones.switches import global_accelerator
 from failover.lab.providers.switches import MemberSetup
 from failover.model.errors import OutcomeUnknown
 from failover.model.ids import ZoneName
-from failover.model.members import Resting
+from failover.model.members import BaselineWeight
 from failover.model.records import RecordChange
-from failover.planner.records.switching import with_weights
+from failover.planner.records.record_weights import with_weights
 from tests.steering.owners import ADDRESSES, steering
 from tests.steering.test_losses import story
 from tests.support.policies import NAME
@@ -66,11 +66,11 @@ async def test_a_failback_returns_to_the_owners_dials_in_stages(
 async def test_a_dial_that_the_owner_sets_during_a_failback_is_the_new_baseline(rig: Rig) -> None:
     await turn(rig, 0)
     await turn(rig, 10)
-    assert (await rig.read()).resting == (Resting(value="north-1", weight=100),)
+    assert (await rig.read()).resting == (BaselineWeight(value="north-1", weight=100),)
     rig.members[0]["TrafficDialPercentage"] = 30.0
-    assert (await rig.read()).resting == (Resting(value="north-1", weight=30, overwritten=True),)
+    assert (await rig.read()).resting == (BaselineWeight(value="north-1", weight=30, overwritten=True),)
     await turn(rig, 0)
-    assert (await rig.read()).resting_weight("north-1") == 30
+    assert (await rig.read()).baseline_weight("north-1") == 30
     await turn(rig, 30)
     assert not (await rig.read()).resting
 
@@ -82,7 +82,7 @@ async def test_a_stage_without_an_answer_keeps_the_baseline_for_the_next_control
         await turn(rig, 50)
     await rig.lead()
     rig.zone = rig.open()
-    assert (await rig.read()).resting == (Resting(value="north-1", weight=100),)
+    assert (await rig.read()).resting == (BaselineWeight(value="north-1", weight=100),)
 
 
 async def test_the_baseline_outlasts_a_group_that_is_emptied_and_created_again(rig: Rig) -> None:
@@ -94,7 +94,7 @@ async def test_the_baseline_outlasts_a_group_that_is_emptied_and_created_again(r
     )
     await rig.switch(west=True)
     endpoint["Weight"], rig.members[0]["EndpointGroupArn"] = 128, rig.members[0]["EndpointGroupArn"] + "2"
-    assert (await rig.read()).resting_weight("north-1") == 100
+    assert (await rig.read()).baseline_weight("north-1") == 100
     await turn(rig, 100)
     assert dials(rig.members)[0] == 100
 

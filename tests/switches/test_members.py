@@ -69,7 +69,7 @@ async def test_the_fallback_is_a_pool_that_serves_and_returns_although_pools_cha
     await rig.switch(south=False)
     assert (balancer["default_pools"], balancer["fallback_pool"]) == ([WEST], WEST)
     rig.members[0]["origins"][0]["enabled"] = True
-    assert (await rig.read()).resting_weight("north-1")
+    assert (await rig.read()).baseline_weight("north-1")
     await rig.switch(north=True, south=True)
     assert rig.fake.rows() == written
 

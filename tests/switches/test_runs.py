@@ -7,7 +7,7 @@ import pytest
 from failover.dnszones.switches import arc, global_accelerator
 from failover.dnszones.switches.cloudflare_lb import LoadBalancers
 from failover.lab.providers.switches import MemberSetup
-from failover.model.drills import Drill, DrillOutcome, How
+from failover.model.drills import Drill, DrillMethod, DrillOutcome
 from failover.model.ids import ZoneName
 from tests.steering.owners import ADDRESSES, steering
 from tests.steering.test_losses import NORTH, story
@@ -65,7 +65,7 @@ async def test_a_drill_switches_a_member_off_and_on(rig: Rig, monkeypatch: pytes
     monkeypatch.setattr(global_accelerator, "SETTLING_S", 1)
     written, zone = rig.fake.rows(), replace(rig.policy.zones[0], name=ZoneName("example-test"))
     zone = replace(zone, authoritative=policy().zones[0].authoritative)
-    drill = Drill(name="monthly", domains=("region/north",), how=How.REGION, hold_s=1.0)
+    drill = Drill(name="monthly", domains=("region/north",), how=DrillMethod.REGION, hold_s=1.0)
     async with story(replace(steering(zone, *ADDRESSES), drills=(drill,)), north=2, south=2, west=2) as told:
         # Requests by name ask the name servers in memory, which know nothing of the switch.
         told.fleet.zones[zone.name].set_routing(NAME, weighted(0, 1, 1))

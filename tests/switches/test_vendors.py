@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from failover.lab.providers.arc import KEY, REGIONS
-from failover.lab.providers.cloudflare_lb import MAPS, id_of
+from failover.lab.providers.cloudflare_lb import POOL_MAP_FIELDS, id_of
 from failover.lab.providers.switches import MemberSetup
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Throttled, Unavailable
 from tests.dnszones.test_token_services import TokenService, refusal, role_profile, service
@@ -34,7 +34,7 @@ async def test_a_pool_leaves_every_list_and_the_fallback_in_one_call(rig: Rig, m
     written = rig.fake.rows()
     await rig.switch(north=False)
     assert rig.fake.changes == 1
-    assert NORTH not in str([balancer[one] for one in ("default_pools", "fallback_pool", *MAPS)])
+    assert NORTH not in str([balancer[one] for one in ("default_pools", "fallback_pool", *POOL_MAP_FIELDS)])
     await rig.switch(north=True)
     assert rig.fake.rows() == written
 

@@ -12,7 +12,7 @@ from failover.policy.bundle import Bundle, bundle_of
 from failover.policy.confinement import load_bundle
 from failover.policy.teams.push import TeamPush
 from failover.policy.teams.repository import find_application, read_push
-from failover.policy.teams.review import Accepted, accept, team_named
+from failover.policy.teams.review import AcceptedPush, accept, team_named
 from failover.rendering import RENDERER
 
 Data = dict[str, Any]
@@ -116,7 +116,7 @@ def sent(bundle: Bundle, folder: Path, *objects: Data, **spec: Any) -> TeamPush:
     )[0]
 
 
-def review(bundle: Bundle, push: TeamPush) -> Accepted:
+def review(bundle: Bundle, push: TeamPush) -> AcceptedPush:
     return accept(bundle, team_named(load_bundle(bundle), push.application), push, key=KEY, load=load_bundle)
 
 

@@ -11,10 +11,10 @@ from failover.controller.clock import SystemClock
 from failover.controller.policies.stored_teams import TeamRevision, TeamStore
 from failover.model.codec import canonical_json
 from failover.model.errors import UsageError
-from failover.policy.bundle import without_secret_marks
+from failover.policy.bundle import without_secret_digests
 from failover.policy.confinement import load_bundle
 from failover.policy.teams.repository import secret_bodies
-from failover.policy.teams.review import shadowed_fields, undone_pushes, with_push
+from failover.policy.teams.review import invalidated_pushes, shadowed_fields, with_push
 from failover.policy.withheld import body_digest, digest_in
 from failover.store.sqlite import SQLiteStore
 from tests.teams.attempts import overriding
@@ -25,7 +25,7 @@ def test_the_platform_changes_its_fields_without_a_new_push_by_the_team(tmp_path
     first = platform(tmp_path, placement=[{"cluster": "north-1"}], tier=3)
     accepted = review(first, sent(first, tmp_path, tier=3, together=False))
     second = with_push(platform(tmp_path, tier=2, together=True), accepted.push)
-    assert undone_pushes(accepted.result, second, load_bundle) == {}
+    assert invalidated_pushes(accepted.result, second, load_bundle) == {}
     result = load_bundle(second)
     assert result.manifests["alpha"].clusters == ("north-1", "south-1")
     assert (result.policy.application("alpha").tier, result.policy.application("alpha").together) == (
@@ -49,7 +49,8 @@ def test_an_older_platform_folder_is_seen_to_undo_a_push(tmp_path: Path) -> None
     }
     for word, bundle in older.items():
         assert (
-            word in undone_pushes(accepted.result, with_push(bundle, accepted.push), load_bundle)["alpha"][0]
+            word
+            in invalidated_pushes(accepted.result, with_push(bundle, accepted.push), load_bundle)["alpha"][0]
         )
 
 
@@ -87,7 +88,7 @@ def test_a_secret_is_stored_as_a_digest_and_its_change_replaces_the_pods(tmp_pat
         assert "hunter" not in canonical_json([accepted.push, accepted.result.manifests])
         assert [body_digest(KEY, body) for body in secret_bodies(push)] == [digest_in(secret.body)]
         assert digest_in(secret.body) not in canonical_json(
-            without_secret_marks(with_push(bundle, accepted.push))
+            without_secret_digests(with_push(bundle, accepted.push))
         )
         templates.add(workload.body)
     assert len(templates) == 2

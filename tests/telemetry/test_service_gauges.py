@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from failover.model.checks import Answer
-from failover.telemetry import Fan, MetricsSink
+from failover.telemetry import FanOutSink, MetricsSink
 from tests.support.database_fleet import NORTH, SOUTH, WEST, DatabaseFleet, database_policy, play
 
 
@@ -20,7 +20,7 @@ def test_the_series_of_a_state_ends_with_that_state() -> None:
 
     async def story(fleet: DatabaseFleet) -> None:
         context = fleet.controller.context
-        context.ports = replace(context.ports, telemetry=Fan([fleet.log, sink]))
+        context.ports = replace(context.ports, telemetry=FanOutSink([fleet.log, sink]))
         await fleet.carry_out("drain", "north")
         await fleet.until(lambda: series() == of_shop("serving", "serving"), seconds=60, step=1.0)
         fleet.paths.answers["shop", SOUTH] = Answer.NOT_FOUND

@@ -14,7 +14,7 @@ from failover.model.records import Quota
 from failover.model.telemetry import TelemetryEvent
 from failover.planner import Survivability
 from failover.planner.what_if.survival import LossOutcome
-from failover.telemetry import Fan, LogSink, MetricsSink
+from failover.telemetry import FanOutSink, LogSink, MetricsSink
 
 AT = datetime(2026, 3, 1, 12, 0, tzinfo=UTC)
 
@@ -116,7 +116,7 @@ def test_a_log_on_a_full_disk_ends_nothing_and_goes_on_when_there_is_room(
 ) -> None:
     log, metrics = LogOnADisk(), MetricsSink()
     monkeypatch.setattr(sys, "stderr", log)
-    fan = Fan([LogSink(), metrics])
+    fan = FanOutSink([LogSink(), metrics])
     for name, full in (("first", False), ("second", True), ("third", False)):
         log.full = full
         fan.emit(TelemetryEvent(name=name, at=AT, sentence=""))

@@ -59,15 +59,15 @@ async def test_a_thousand_silent_connections_hold_a_few_files_and_a_vantage_stil
         async with session(there) as newcomer:
             assert (await newcomer.get(PROBES_PATH)).status == 200
         held = len(list(Path("/proc/self/fd").iterdir())) - before - 1000
-        assert held <= 2 * module.NEIGHBOUR_MAX
+        assert held <= 2 * module.PER_ADDRESS_MAX
         assert there.listener is not None
         await asyncio.sleep(module.SWEEP_S)
-        assert there.listener.crowded_by == HOST
+        assert there.listener.flooded_by == HOST
 
 
 async def test_a_crowd_from_one_address_takes_no_place_from_another(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "NEIGHBOUR_MAX", 3)
-    monkeypatch.setattr(module, "STRANGERS_MAX", 4)
+    monkeypatch.setattr(module, "PER_ADDRESS_MAX", 3)
+    monkeypatch.setattr(module, "UNAUTHENTICATED_MAX", 4)
     monkeypatch.setattr(module, "SWEEP_S", 0.05)
     async with served() as there, AsyncExitStack() as opened:
         other = await silent(there.port, "127.0.0.9")
@@ -129,7 +129,7 @@ async def test_a_handshake_that_is_never_finished_ends_without_a_word(
 
 @pytest.mark.usefixtures("short")
 async def test_a_body_that_does_not_come_is_408(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("failover.web.server.BODY_S", 0.1)
+    monkeypatch.setattr("failover.web.server.BODY_TIMEOUT_S", 0.1)
 
     async def body() -> AsyncIterator[bytes]:
         yield b"{"
@@ -141,11 +141,11 @@ async def test_a_body_that_does_not_come_is_408(monkeypatch: pytest.MonkeyPatch)
 
 async def test_one_token_holds_a_few_connections_only() -> None:
     async with served() as there, AsyncExitStack() as opened:
-        for _ in range(module.GUEST_MAX + 4):
+        for _ in range(module.PER_TOKEN_MAX + 4):
             client = await opened.enter_async_context(session(there))
             assert (await client.get(PROBES_PATH)).status == 200
         assert there.listener is not None
-        assert len(there.listener._open()) == module.GUEST_MAX
+        assert len(there.listener._open()) == module.PER_TOKEN_MAX
 
 
 async def test_prometheus_reads_the_metrics_on_a_port_with_the_same_limits() -> None:
@@ -218,7 +218,7 @@ async def test_a_renewed_certificate_is_served_and_a_broken_one_is_told(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("failover.web.served_certificate.CHECK_EVERY_S", 0.0)
-    monkeypatch.setattr("failover.web.served_certificate.PATIENCE_S", 0.0)
+    monkeypatch.setattr("failover.web.served_certificate.MISMATCH_GRACE_S", 0.0)
     authority = trustme.CA()
     certificate, key = write(authority, tmp_path)
     watched = ServedCertificate(certificate, key)

@@ -21,10 +21,10 @@ from failover.model.packed_checks import pack
 from failover.model.ports import Clock
 from failover.model.time import Now
 from failover.web import vantage as module
-from failover.web.clocks import difference
+from failover.web.clocks import format_offset
 from failover.web.credentials import CredentialFiles, VantageCredentials
 from failover.web.server import CLOCKS
-from failover.web.vantage import BACKLOG_AGE_MAX_S, BACKLOG_MAX, Link, Vantage, aged
+from failover.web.vantage import BACKLOG_AGE_MAX_S, BACKLOG_MAX, Vantage, VantageUplink, with_current_age
 from tests.probes.servers import HOST, closed_port, raw, site
 from tests.probes.test_kept_client import PLACES, SHOP, TARGET
 from tests.web.controllers import TOKENS, Served, SmallController, observation, probing, served
@@ -119,7 +119,7 @@ async def test_a_vantage_whose_clock_is_a_year_ahead_convicts_nobody(controller:
     said = {item.sequence - 10**6: item for item in heard(controller) if item.sequence >= 10**6}
     assert [said[number].outcome for number in (0, 1)] == [Outcome.LOCAL, Outcome.TLS]
     assert said[0].detail.startswith("our clock is 365 days ahead of the controller's: ")
-    assert difference(ahead) == "365 days ahead of"
+    assert format_offset(ahead) == "365 days ahead of"
 
 
 async def test_a_new_token_is_taken_from_its_file_without_a_restart(
@@ -236,8 +236,11 @@ async def test_when_it_is_stopped_it_probes_nothing_more(controller: SmallContro
 
 def test_an_age_grows_by_the_time_since_the_probe_ended_and_never_below_zero() -> None:
     made = observation(1, started_age_s=0.5)
-    assert (aged(made, 100.0, 107.0).age_s, aged(made, 100.0, 107.0).started_age_s) == (7.0, 7.5)
-    assert aged(made, 100.0, 99.0).age_s == 0.0
+    assert (
+        with_current_age(made, 100.0, 107.0).age_s,
+        with_current_age(made, 100.0, 107.0).started_age_s,
+    ) == (7.0, 7.5)
+    assert with_current_age(made, 100.0, 99.0).age_s == 0.0
 
 
 async def test_what_is_too_old_to_be_of_use_is_dropped_and_a_batch_is_bounded() -> None:
@@ -253,7 +256,7 @@ async def test_what_is_too_old_to_be_of_use_is_dropped_and_a_batch_is_bounded() 
 
 
 def test_a_full_backlog_drops_the_oldest_and_never_the_newest() -> None:
-    link = Link(url="https://x")
+    link = VantageUplink(url="https://x")
     link.backlog.extend((float(number), observation(number)) for number in range(BACKLOG_MAX))
     batch = [link.backlog.popleft() for _ in range(500)]
     link.backlog.extend(

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Any
 
 from failover.cli import exit_codes
 from failover.cli.render import print_message
-from failover.cli.views.outcome import HEADS, Row, tell_outcome
+from failover.cli.views.outcome import OUTCOME_PREFIXES, Row, print_outcome
 
 if TYPE_CHECKING:
     from failover.model.ports import StoreReader
@@ -27,9 +27,9 @@ QUIET_S = 10.0
 """Seconds without output after which the follower repeats what the run is waiting for."""
 HALTED_S = 2.0
 """Seconds after which the follower leaves a halted run. Automation resumes shorter halts by itself."""
-DEAD_S = 5.0
+LEADER_WAIT_S = 5.0
 """Seconds that a standby controller, or a restart, may take to continue a run."""
-REMOTE_DEAD_S, REMOTE_EVERY_S = 40.0, 0.3
+REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S = 40.0, 0.3
 """A remote client cannot go on without a controller, so it waits for the next one."""
 UNCHANGED = "refused, nothing was changed: "
 
@@ -75,7 +75,9 @@ class RunFollower:
 
 def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bool = False) -> int:
     """Show a run's progress until it ends, halts or loses its controller. Returns the exit code of the command."""
-    dead_s, every_s = (DEAD_S, POLL_EVERY_S) if place.remote is None else (REMOTE_DEAD_S, REMOTE_EVERY_S)
+    dead_s, every_s = (
+        (LEADER_WAIT_S, POLL_EVERY_S) if place.remote is None else (REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S)
+    )
     with place.reader(patient=True) as reader:
         follower = RunFollower(reader, run, after=after, waits_for=lambda: _waits_for(reader, run))
         alive_at = time.monotonic()
@@ -85,13 +87,13 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
                 if follower.closed:
                     return end_of_run(reader, run, verb=verb, strict=strict)
                 if follower.halted and follower.quiet_s > HALTED_S:
-                    print_message(how_to_go_on(run, follower.halted))
+                    print_message(halted_run_advice(run, follower.halted))
                     return exit_codes.PARTIAL
                 leader = reader.leader()
                 if is_leading(leader):
                     alive_at = time.monotonic()
                 elif time.monotonic() - alive_at > dead_s and follower.quiet_s > dead_s:
-                    print_message(_no_controller(run, leader))
+                    print_message(_describe_lost_leader(run, leader))
                     return exit_codes.PARTIAL
                 time.sleep(every_s)
         except Stop as stop:
@@ -125,7 +127,7 @@ def _waits_for(reader: "StoreReader", run: str) -> str:
     return ". ".join(filter(None, (row.get("waits_for", ""), *causes)))
 
 
-def how_to_go_on(run: str, why: str) -> str:
+def halted_run_advice(run: str, why: str) -> str:
     """The commands that resume or abort a halted run."""
     return (
         f"run {run} is halted: {why}\n"
@@ -134,7 +136,7 @@ def how_to_go_on(run: str, why: str) -> str:
     )
 
 
-def stands_still(run: str) -> str:
+def orphaned_run_advice(run: str) -> str:
     """The commands for a run that has no controller."""
     return (
         f"run {run} has stopped half-way; changes that were made stay. The next controller that "
@@ -144,11 +146,11 @@ def stands_still(run: str) -> str:
     )
 
 
-def _no_controller(run: str, leader: dict[str, Any] | None) -> str:
+def _describe_lost_leader(run: str, leader: dict[str, Any] | None) -> str:
     if leader is None:
-        return f"no controller is active: {stands_still(run)}"
+        return f"no controller is active: {orphaned_run_advice(run)}"
     word = "is dead" if leader["gone"] else "has stopped renewing its lease"
-    return f"controller {leader['holder']} (process {leader['process']}) {word}: {stands_still(run)}"
+    return f"controller {leader['holder']} (process {leader['process']}) {word}: {orphaned_run_advice(run)}"
 
 
 def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
@@ -170,7 +172,9 @@ def end_of_run(reader: "StoreReader", name: str, *, verb: str, strict: bool) -> 
         return exit_codes.DONE
     if outcome["state"] == "halted":  # the follower has said how to go on
         return exit_codes.PARTIAL
-    code = tell_outcome(outcome, head=f"run {name}: {HEADS.get(outcome['state'], outcome['state'])}")
+    code = print_outcome(
+        outcome, head=f"run {name}: {OUTCOME_PREFIXES.get(outcome['state'], outcome['state'])}"
+    )
     if not outcome["summary"]:
         print_message(f"run {name}: {outcome['state']}")
     return code

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from failover.cli import exit_codes, render
-from failover.cli.actions.journal_reading import PAGE, of_latest_runs, of_run
+from failover.cli.actions.journal_reading import PAGE, entries_of_run, latest_run_entries
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.suggestions import no_such
@@ -17,7 +17,7 @@ from failover.model.drills import DRILLS
 from failover.store.status_reading import entries_in
 
 if TYPE_CHECKING:
-    from failover.execution.drills.report import Promise
+    from failover.execution.drills.report import ObjectiveResult
     from failover.model.journal import JournalEntry, Run
 
 
@@ -37,10 +37,12 @@ def entries_about(place: Place, name: str) -> "list[JournalEntry]":
 
     with place.reader() as reader:
         if name != "last":
-            return (of_run(reader, name) if name != DRILLS else []) or of_latest_runs(reader, RUNS_SEARCHED)
+            return (entries_of_run(reader, name) if name != DRILLS else []) or latest_run_entries(
+                reader, RUNS_SEARCHED
+            )
         count = RUNS_SEARCHED
         while True:
-            entries = of_latest_runs(reader, count)
+            entries = latest_run_entries(reader, count)
             kinds = [one.entry.plan.run_kind for one in entries if isinstance(one.entry, RunOpened)]
             if len(kinds) < count or set(kinds) != {RunKind.PREPARATION}:
                 return entries
@@ -53,12 +55,12 @@ def drill_entries(place: Place) -> "list[JournalEntry]":
         return entries_in(reader, run=DRILLS)
 
 
-def _promises(place: Place, run: str) -> "tuple[Promise, ...]":
+def _objective_results(place: Place, run: str) -> "tuple[ObjectiveResult, ...]":
     """Compare the recovery from this run's outage with the objectives. Empty if it was not measured."""
-    from failover.execution.drills.report import incident_of, promises_of
+    from failover.execution.drills.report import incident_of, objective_results
 
     found = incident_of(drill_entries(place), run)
-    return promises_of(found.recoveries, found.lags) if found is not None else ()
+    return objective_results(found.recoveries, found.lags) if found is not None else ()
 
 
 def show_history(place: Place, limit: int, output: render.Format) -> None:
@@ -67,7 +69,7 @@ def show_history(place: Place, limit: int, output: render.Format) -> None:
     from failover.execution.runs.fold import fold
 
     with place.reader() as reader:
-        rows = [run_row(run) for run in fold(of_latest_runs(reader, limit)).values()][-limit:]
+        rows = [run_row(run) for run in fold(latest_run_entries(reader, limit)).values()][-limit:]
     if not render.data(rows, output):
         run_table(rows).write(wide=output is render.Format.WIDE)
 
@@ -86,7 +88,7 @@ def find_run(entries: "Iterable[JournalEntry]", name: str) -> "Run":
         raise Stop(exit_codes.USAGE, "the journal has no runs yet")
     if name == "last":
         moving = [run for run in runs.values() if run.plan.run_kind is not RunKind.PREPARATION]
-        return _before_a_drills_return(moving) if moving else list(runs.values())[-1]
+        return _last_relevant_run(moving) if moving else list(runs.values())[-1]
     if name not in runs:
         raise Stop(
             exit_codes.USAGE, f"{no_such('run', name, list(runs)[-20:])} (`failover history` lists them)"
@@ -94,7 +96,7 @@ def find_run(entries: "Iterable[JournalEntry]", name: str) -> "Run":
     return runs[RunId(name)]
 
 
-def _before_a_drills_return(runs: "list[Run]") -> "Run":
+def _last_relevant_run(runs: "list[Run]") -> "Run":
     """Return the last run. If that only fails back an interrupted drill, return the interrupting run."""
     from failover.model.drills import DRILL_PREFIX
 
@@ -112,9 +114,9 @@ def show_report(place: Place, name: str, output: render.Format) -> None:
     entries = entries_about(place, name)
     run = find_run(entries, name)
     made = to_plain(report(run, [entry for entry in entries if entry.run == run.id]))
-    promises = _promises(place, run.id)
-    if not render.data(made | {"promises": to_plain(promises)}, output):
-        write_report(made, promises)
+    objectives = _objective_results(place, run.id)
+    if not render.data(made | {"promises": to_plain(objectives)}, output):
+        write_report(made, objectives)
         if not run.state.final:
             render.line(f"\nto see the run's plan: `failover plan --run {run.id}`")
 
@@ -127,7 +129,7 @@ def write_report_page(place: Place, name: str) -> None:
     entries = entries_about(place, name)
     run = find_run(entries, name)
     view = run_view(run, [entry for entry in entries if entry.run == run.id])
-    write_page(offline_report(view, _promises(place, run.id)), run.id)
+    write_page(offline_report(view, _objective_results(place, run.id)), run.id)
 
 
 def write_page(html: str, name: str) -> None:
@@ -149,15 +151,18 @@ def verify_chain(place: Place, anchors: list[str]) -> None:
 
     Raises Stop at the first fault.
     """
-    from failover.execution.runs.hash_chain import ChainCheck, Line, verify_anchors
+    from failover.execution.runs.hash_chain import ChainCheck, StoredJournalLine, verify_anchors
 
-    noted = [_anchor(text) for text in anchors]
-    wanted, anchored = dict(noted), list[Line]()
+    noted = [_parse_anchor(text) for text in anchors]
+    wanted, anchored = dict(noted), list[StoredJournalLine]()
     with place.reader() as reader:
 
-        def page_after(after: int) -> list[Line]:
+        def page_after(after: int) -> list[StoredJournalLine]:
             rows = reader.entries(after=after, limit=PAGE)
-            lines = [Line(**{key: item for key, item in row.items() if key != "entry"}) for row in rows]
+            lines = [
+                StoredJournalLine(**{key: item for key, item in row.items() if key != "entry"})
+                for row in rows
+            ]
             anchored.extend(one for one in lines if one.sequence in wanted)
             return lines
 
@@ -186,7 +191,7 @@ def verify_chain(place: Place, anchors: list[str]) -> None:
         )
 
 
-def _anchor(text: str) -> tuple[int, str]:
+def _parse_anchor(text: str) -> tuple[int, str]:
     sequence, _, digest = text.partition(":")
     if not sequence.isdigit() or not re.fullmatch("[0-9a-f]{64}", digest):
         raise Stop(

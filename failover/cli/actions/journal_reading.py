@@ -32,7 +32,7 @@ def pages_after(reader: "StoreReader", after: int) -> "Iterator[list[JournalEntr
         after = page[-1].sequence
 
 
-def of_latest_runs(reader: "StoreReader", count: int) -> "list[JournalEntry]":
+def latest_run_entries(reader: "StoreReader", count: int) -> "list[JournalEntry]":
     """The entries from which `fold` makes the latest runs, in order."""
     from failover.model.journal import ClockJumped, RunOpened
 
@@ -45,7 +45,7 @@ def of_latest_runs(reader: "StoreReader", count: int) -> "list[JournalEntry]":
     return found[::-1]
 
 
-def of_run(reader: "StoreReader", name: str) -> "list[JournalEntry]":
+def entries_of_run(reader: "StoreReader", name: str) -> "list[JournalEntry]":
     """The entries of one run, and the jumps of the clock between them; none if there is no such run."""
     from failover.model.journal import ClockJumped
 

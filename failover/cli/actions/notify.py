@@ -7,24 +7,24 @@ from failover.cli.client.client_file import ClientContext
 from failover.cli.client.sending import Unreachable, ask_controller, message_of
 from failover.cli.directories import Place, actor
 from failover.cli.every_controller import ask_all
-from failover.cli.views.notify import write_trials
+from failover.cli.views.notify import write_notifier_tests
 from failover.model import api
 from failover.status.of_controllers import name_of
-from failover.store.address import noted_address
+from failover.store.address import saved_address
 
 
 def try_notifiers(place: Place, name: str, *, hold_s: float, output: render.Format) -> int:
     """Send a test alert and print the results. Returns the exit code."""
     request, complete = api.Trial(name=name, hold_s=hold_s), True
     if place.remote is not None:
-        results, complete = _from_every_controller(place.remote, request)
+        results, complete = _send_from_controllers(place.remote, request)
     else:
-        results = _from_this_machine(place, request)
-    write_trials(results, hold_s, output)
+        results = _send_from_this_machine(place, request)
+    write_notifier_tests(results, hold_s, output)
     return exit_codes.DONE if complete and all(row["resolved"] for row in results) else exit_codes.ERROR
 
 
-def _from_every_controller(context: ClientContext, request: api.Trial) -> tuple[list[Any], bool]:
+def _send_from_controllers(context: ClientContext, request: api.Trial) -> tuple[list[Any], bool]:
     """The results, and whether every controller that was asked has sent its test."""
     answers = ask_all(context, api.NOTIFY_TEST, request, at_standby=api.NOTIFY_TEST_HERE)
     for name, stop in answers.failures.items():
@@ -44,16 +44,16 @@ def _from_every_controller(context: ClientContext, request: api.Trial) -> tuple[
     return results, not answers.failures
 
 
-def _from_this_machine(place: Place, request: api.Trial) -> list[Any]:
+def _send_from_this_machine(place: Place, request: api.Trial) -> list[Any]:
     """Send the test through the local controller, or directly if no controller answers."""
-    shared = noted_address(place.state) is not None
+    shared = saved_address(place.state) is not None
     try:
         answer = ask_controller(
             place.state, message_of(api.NOTIFY_TEST_HERE if shared else api.NOTIFY_TEST, request)
         )
     except Unreachable:
         render.print_message("no controller answers: this command sends the test alert itself")
-        return _from_here(place, request.name, request.hold_s)
+        return _send_directly(place, request.name, request.hold_s)
     if shared:
         render.print_message(
             "only this machine's controller was tested; use a client file to test all controllers"
@@ -61,7 +61,7 @@ def _from_this_machine(place: Place, request: api.Trial) -> list[Any]:
     return list(answer["results"])
 
 
-def _from_here(place: Place, name: str, hold_s: float) -> list[Any]:
+def _send_directly(place: Place, name: str, hold_s: float) -> list[Any]:
     import asyncio
 
     from failover.cli.policy_source import policy_of

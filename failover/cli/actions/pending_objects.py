@@ -7,7 +7,7 @@ from failover.cli.views.objects import write_pending
 from failover.store.reader import has_store
 
 
-def show_owed(place: Place, applications: list[str], output: render.Format) -> None:
+def show_pending_objects(place: Place, applications: list[str], output: render.Format) -> None:
     """Show the pending object changes in the latest status."""
     if place.remote is None and not has_store(place.state):
         raise Stop(
@@ -16,7 +16,7 @@ def show_owed(place: Place, applications: list[str], output: render.Format) -> N
         )
     with place.reader() as reader:
         status = reader.document("status") or {}
-    members = _members(place)
+    members = _policy_clusters(place)
     found = [
         row
         for row in status.get("owed", ())
@@ -26,7 +26,7 @@ def show_owed(place: Place, applications: list[str], output: render.Format) -> N
     write_pending(found, output)
 
 
-def _members(place: Place) -> frozenset[str] | None:
+def _policy_clusters(place: Place) -> frozenset[str] | None:
     """Return the clusters in the policy files, which may be newer than the status. None if unknown."""
     from failover.model.errors import PolicyError
     from failover.policy import load

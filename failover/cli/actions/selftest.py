@@ -9,7 +9,7 @@ from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import policy_of
 from failover.cli.run_plan import confirm
 from failover.cli.views.selftest import write_selftest
-from failover.cli.zone_requests import ask_zone, local_document, may_be_led
+from failover.cli.zone_requests import ask_zone, local_document, may_have_leader
 from failover.controller.diagnostics.zone_checks import chosen_zones
 from failover.controller.diagnostics.zone_selftest import selftest
 from failover.dnszones.switches.zone import vendor_of
@@ -38,7 +38,7 @@ def run_selftest(place: Place, zone: str, *, yes: bool, output: render.Format) -
         confirm(place, zone, yes=yes, what="begin the selftest")
     here = partial(selftest, zone=zone, tell=render.print_message, documents=partial(local_document, place))
     try:
-        if restates and place.remote is None and may_be_led(place):
+        if restates and place.remote is None and may_have_leader(place):
             # Only the leader can keep this write apart from its own changes.
             found = command(place, api.ZONE_SELFTEST, api.OfZone(zone=zone))
         else:

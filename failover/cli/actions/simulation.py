@@ -9,18 +9,18 @@ from failover.cli import exit_codes, render
 from failover.cli.exit_codes import Stop
 from failover.cli.suggestions import no_such
 from failover.cli.views.scenario_run import show_scenario
-from failover.cli.views.simulation import show_seed, show_sweep, sweep_summary, with_class
+from failover.cli.views.simulation import format_violation, show_seed, show_sweep, sweep_summary
 
 if TYPE_CHECKING:
     from failover.lab.simulation.player import Result
-    from failover.lab.simulation.saved_seed import Story
+    from failover.lab.simulation.saved_seed import SavedSeed
     from failover.lab.simulation.sweep import Sweep
-    from failover.lab.simulation.unfixed import Unfixed
+    from failover.lab.simulation.unfixed import UnfixedFindings
 
 
 SEEDS_MAX = 1_000_000
 
-OPTIONS_TOGETHER = {
+COMPATIBLE_OPTIONS = {
     "scenario": {"log"},
     "story": {"log", "shrink", "save"},
     "seed": {"faults", "log", "shrink", "save", "hours"},
@@ -29,11 +29,11 @@ OPTIONS_TOGETHER = {
 """The options allowed with each option that selects what to simulate. The default is `--seeds`."""
 
 
-def check_together(**asked: Any) -> None:
+def check_compatible_options(**asked: Any) -> None:
     """Reject options that would otherwise be silently ignored. Raises Stop (64)."""
     given = [name for name, value in asked.items() if value or (name == "seed" and value is not None)]
-    played = next((name for name in OPTIONS_TOGETHER if name in given), "seeds")
-    strange = [f"--{name}" for name in given if name not in {played, *OPTIONS_TOGETHER[played]}]
+    played = next((name for name in COMPATIBLE_OPTIONS if name in given), "seeds")
+    strange = [f"--{name}" for name in given if name not in {played, *COMPATIBLE_OPTIONS[played]}]
     if strange:
         raise Stop(exit_codes.USAGE, f"{', '.join(strange)} cannot be used with --{played}")
 
@@ -62,23 +62,23 @@ def simulate(
 
     for name in faults:
         if name not in FAULTS:
-            raise Stop(exit_codes.USAGE, _no_fault(name, FAULTS))
+            raise Stop(exit_codes.USAGE, _describe_unusable_fault(name, FAULTS))
     if (shrink or save) and hours:
         raise Stop(exit_codes.USAGE, "--shrink and --save work only for short simulations; omit --hours")
     if seed is not None:
         return _play_seed(seed, faults, log=log, shrink=shrink, save=save, hours=hours, output=output)
-    wanted, known, told = _range(seeds), _read_unfixed(unfixed), 0
+    wanted, known, told = _parse_seed_range(seeds), _read_unfixed(unfixed), 0
 
     def progress(so_far: "Sweep", total: int) -> None:
         nonlocal told
         for one in so_far.failed[told:]:
-            render.print_message(f"FAILED seed {one.seed}: {with_class(one.violations[0])}")
+            render.print_message(f"FAILED seed {one.seed}: {format_violation(one.violations[0])}")
         told = len(so_far.failed)
         if so_far.seeds % max(1, total // 20) == 0 or so_far.seeds == total:
             render.print_message(f"{so_far.seeds} of {total} seeds, {told} failed")
 
     found = sweep(
-        wanted, only=faults, least_s=_least_s(hours), processes=processes or None, progress=progress
+        wanted, only=faults, least_s=_min_duration_s(hours), processes=processes or None, progress=progress
     )
     if digests is not None:
         _write_digests(digests, found.digests)
@@ -89,11 +89,11 @@ def simulate(
     return exit_codes.ERROR if failed or (marks and found.below_the_mark()) else exit_codes.DONE
 
 
-def _read_unfixed(path: Path | None) -> "Unfixed":
-    from failover.lab.simulation.unfixed import Unfixed, UnfixedError, read_unfixed
+def _read_unfixed(path: Path | None) -> "UnfixedFindings":
+    from failover.lab.simulation.unfixed import UnfixedError, UnfixedFindings, read_unfixed
 
     try:
-        return read_unfixed(path) if path is not None else Unfixed()
+        return read_unfixed(path) if path is not None else UnfixedFindings()
     except OSError as error:
         raise Stop(exit_codes.USAGE, f"--unfixed {path}: {error.strerror or error}") from None
     except UnfixedError as error:
@@ -111,7 +111,7 @@ def list_faults(output: render.Format) -> None:
         render.table(["AREA", "FAULT", "LASTS AT MOST"], sorted(rows), wide=True)
 
 
-def _no_fault(name: str, faults: Iterable[str]) -> str:
+def _describe_unusable_fault(name: str, faults: Iterable[str]) -> str:
     """Explain why a seed cannot use the fault with this name."""
     from failover.lab.simulation.faults.scripted import SCRIPTED
 
@@ -123,7 +123,7 @@ def _no_fault(name: str, faults: Iterable[str]) -> str:
     return f"{no_such('fault', name, faults)}; `failover simulate --list-faults` shows all"
 
 
-def _range(text: str) -> range:
+def _parse_seed_range(text: str) -> range:
     first, dots, last = text.partition("..")
     if not first.isdigit() or (dots and not last.isdigit()):
         raise Stop(exit_codes.USAGE, f"--seeds takes A..B, not {text!r}")
@@ -135,10 +135,10 @@ def _range(text: str) -> range:
     return found
 
 
-def _least_s(hours: float) -> float:
-    from failover.lab.simulation.player import LEAST_S
+def _min_duration_s(hours: float) -> float:
+    from failover.lab.simulation.player import MIN_DURATION_S
 
-    return max(LEAST_S, hours * 3600)
+    return max(MIN_DURATION_S, hours * 3600)
 
 
 def _play_seed(
@@ -153,7 +153,9 @@ def _play_seed(
 ) -> int:
     from failover.lab.simulation.player import play, schedule_of
 
-    result = play(seed, schedule_of(seed, only=faults), least_s=_least_s(hours), only=faults, tell=True)
+    result = play(
+        seed, schedule_of(seed, only=faults), least_s=_min_duration_s(hours), only=faults, tell=True
+    )
     return show_seed(_shrink_and_save(result, shrink=shrink, save=save), log=log, output=output)
 
 
@@ -161,7 +163,7 @@ def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about
     """With `shrink`, replay with the fewest faults that reproduce the worst finding. With `save`, save the seed to a file."""
     from failover.lab.simulation.fleet import SHAPES
     from failover.lab.simulation.player import play
-    from failover.lab.simulation.saved_seed import story_of
+    from failover.lab.simulation.saved_seed import saved_seed_of
     from failover.lab.simulation.sweep import shrink as fewest
 
     if shrink and not result.violations:
@@ -172,29 +174,29 @@ def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about
         result = play(result.seed, schedule, shape=shape, tell=True)
     if save is not None:
         about = about or (str(result.violations[0]) if result.violations else "")
-        _save(save, story_of(result, result.schedule, about))
+        _save(save, saved_seed_of(result, result.schedule, about))
     return result
 
 
-def story(path: Path, *, log: bool, shrink: bool, save: Path | None, output: render.Format) -> int:
+def play_saved_seed(path: Path, *, log: bool, shrink: bool, save: Path | None, output: render.Format) -> int:
     """Play a saved seed. Returns 1 if the judge or an oracle found something."""
-    from failover.lab.simulation.saved_seed import StoryError, read_story
+    from failover.lab.simulation.saved_seed import SavedSeedError, read_saved_seed
 
     try:
-        found = read_story(path)
+        found = read_saved_seed(path)
     except OSError as error:
         raise Stop(exit_codes.USAGE, f"--story {path}: {error.strerror or error}") from None
-    except StoryError as error:
+    except SavedSeedError as error:
         raise Stop(exit_codes.USAGE, f"--story {path}: {error}") from None
     result = _shrink_and_save(found.play(tell=True), shrink=shrink, save=save, about=found.about)
     return show_seed(result, log=log, output=output)
 
 
-def _save(path: Path, story: "Story") -> None:
-    from failover.lab.simulation.saved_seed import write_story
+def _save(path: Path, story: "SavedSeed") -> None:
+    from failover.lab.simulation.saved_seed import write_saved_seed
 
     try:
-        write_story(path, story)
+        write_saved_seed(path, story)
     except OSError as error:
         raise Stop(exit_codes.USAGE, f"--save {path}: {error.strerror or error}") from None
 
@@ -208,13 +210,13 @@ def _write_digests(path: Path, digests: list[str]) -> None:
         raise Stop(exit_codes.ERROR, f"--digests {path}: {error.strerror or error}") from None
 
 
-def scenario(name: str, *, log: bool, output: render.Format) -> int:
+def run_scenario(name: str, *, log: bool, output: render.Format) -> int:
     """Run a scenario. Returns 1 if an expectation fails or an oracle finds a violation."""
     from failover.lab.simulation.scenario_file import load_script
-    from failover.lab.simulation.scenario_player import stage
+    from failover.lab.simulation.scenario_player import simulate_scenario
 
     script = load_script(name)
-    return show_scenario(name, script, stage(script), log=log, output=output)
+    return show_scenario(name, script, simulate_scenario(script), log=log, output=output)
 
 
 def list_scenarios(output: render.Format) -> None:

@@ -13,10 +13,10 @@ from failover.model.user import Role, User
 from failover.status.conditions import conditions_of, is_healthy
 from failover.status.document import Status
 from failover.store.reader import NoStore
-from failover.store.status_reading import of_this_version, status_in
+from failover.store.status_reading import explain_status_errors, status_in
 
 WATCH_EVERY_S = 1.0
-CHANGES_BY_ITSELF = frozenset(
+VOLATILE_FIELDS = frozenset(
     {
         *("at", "age_s", "seen_at", "inventory_at", "looked_at", "expires_wall", "journal_head", "serial"),
         *("signals", "nodes", "workloads", "quotas", "safe_until", "lag_s", "position"),
@@ -33,7 +33,7 @@ def status(place: Place, *, output: render.Format, watch: bool, exit_code: bool)
         else:
             _redraw(place, output)
     found = read_status(place)
-    render.out(_text(place, found, output))
+    render.out(_render_status(place, found, output))
     if exit_code and not healthy(found):
         raise Stop(exit_codes.UNHEALTHY)
 
@@ -43,13 +43,13 @@ def _append_changes(place: Place, output: render.Format) -> None:
     found = read_status(place)
     shown = trouble = ""
     while True:
-        text = _text(place, found, output)
-        if _essence(found, text, output) != shown:
+        text = _render_status(place, found, output)
+        if _comparable_text(found, text, output) != shown:
             heading = (
                 "" if not shown or render.is_machine_format(output) else f"\n--- {found['at'][11:19]} UTC\n"
             )
-            render.out(heading + (render.one_of_many(found, output) or text))
-            shown = _essence(found, text, output)
+            render.out(heading + (render.stream_document(found, output) or text))
+            shown = _comparable_text(found, text, output)
         time.sleep(WATCH_EVERY_S)
         try:
             found = read_status(place)
@@ -62,29 +62,29 @@ def _append_changes(place: Place, output: render.Format) -> None:
 
 def _redraw(place: Place, output: render.Format) -> None:
     """Show the status in place on a terminal, until Ctrl-C; what was shown last stays there."""
-    text = _text(place, read_status(place), output)
+    text = _render_status(place, read_status(place), output)
     with render.full_screen() as draw:
         while True:
             draw(text)
             time.sleep(WATCH_EVERY_S)
             try:
-                text = _text(place, read_status(place), output)
+                text = _render_status(place, read_status(place), output)
             except Stop as stop:
                 text = f"{stop.sentence}\n"
             except NoStore as error:
                 text = f"{error}\n"
 
 
-def _text(place: Place, found: Status, output: render.Format) -> str:
+def _render_status(place: Place, found: Status, output: render.Format) -> str:
     """Render the status for the current screen size."""
     from failover.cli.views.status_tables import show
 
-    with of_this_version(), redirect_stdout(render.TextPage(render.screen())) as page:
-        show(found, output, _user_at(place))
+    with explain_status_errors(), redirect_stdout(render.TextPage(render.screen())) as page:
+        show(found, output, _authenticated_user(place))
     return page.collected()
 
 
-def _user_at(place: Place) -> User | None:
+def _authenticated_user(place: Place) -> User | None:
     """Return the authenticated user, or None on a controller's machine, where no role applies."""
     if place.remote is None:
         return None
@@ -99,7 +99,7 @@ def _user_at(place: Place) -> User | None:
     )
 
 
-def _essence(found: Status, text: str, output: render.Format) -> str:
+def _comparable_text(found: Status, text: str, output: render.Format) -> str:
     """Return the text without durations and column widths, so that a watch prints only real changes.
 
     For JSON and YAML, use the document without its constantly changing fields.
@@ -130,6 +130,6 @@ def without_volatile_fields(value: Any) -> Any:
         return {
             key: without_volatile_fields(item)
             for key, item in value.items()
-            if key not in CHANGES_BY_ITSELF and not (well and key == "sentence")
+            if key not in VOLATILE_FIELDS and not (well and key == "sentence")
         }
     return [without_volatile_fields(item) for item in value] if isinstance(value, list) else value

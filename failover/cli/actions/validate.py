@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.policy_source import policy_of, written_policy
+from failover.cli.policy_source import load_local_policy, policy_of
 from failover.cli.views.validate import write_validation
 
 if TYPE_CHECKING:
@@ -22,17 +22,17 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
 
     Returns the exit code; PolicyError passes through.
     """
-    from failover.health import expected
+    from failover.health import describe_detection_quality
     from failover.kube.built_in_kinds import GeneratedModels
-    from failover.policy import not_looked_at
-    from failover.policy.lint.guards import losses_left_to_people
+    from failover.policy import find_ignored_files
+    from failover.policy.lint.guards import manual_failover_cases
     from failover.policy.lint.unprobed import unprobed_notes
 
     policies = place.policies
-    result = written_policy(
+    result = load_local_policy(
         place, look_for_files=not place.is_pushed, all_problems=True, kinds=GeneratedModels()
     )
-    beside = [*result.left_out, *not_looked_at(policies, result.files, result.manifest_folders)]
+    beside = [*result.left_out, *find_ignored_files(policies, result.files, result.manifest_folders)]
     problems = _live_problems(place, result) if live else []
     found: dict[str, Any] = {
         "generation": result.policy.generation,
@@ -43,9 +43,9 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
             *(f"{item.file}: warning: {item.reason}" for item in beside if item.policy),
         ],
         "notes": unprobed_notes(result.policy),
-        "expected": [*expected(result.policy), *losses_left_to_people(result.policy)],
+        "expected": [*describe_detection_quality(result.policy), *manual_failover_cases(result.policy)],
         "live": problems,
-        "manifests": _manifests(result),
+        "manifests": _manifest_rows(result),
     }
     if not render.data(found, output):
         write_validation(found, result.policy)
@@ -62,9 +62,9 @@ def _live_problems(place: Place, result: "LoadResult") -> list[dict[str, Any]]:
     import asyncio
 
     from failover.cli.every_controller import live_problems, reported_problems
-    from failover.cli.store_moves import members_of
+    from failover.cli.store_moves import etcd_members
     from failover.cli.zone_requests import local_document
-    from failover.controller.diagnostics.live_check import check_live, check_members
+    from failover.controller.diagnostics.live_check import check_etcd_members, check_live
 
     if place.remote is not None:
         render.print_message("each controller checks clusters and zones against the active policy")
@@ -75,10 +75,14 @@ def _live_problems(place: Place, result: "LoadResult") -> list[dict[str, Any]]:
         check_live(result.policy, seen, result.manifests.values(), partial(local_document, place))
     )
     found += reported_problems(seen.get("controllers", ()) if seen else ())
-    return found + check_members(result.policy, members) if (members := members_of(place.state)) else found
+    return (
+        found + check_etcd_members(result.policy, members)
+        if (members := etcd_members(place.state))
+        else found
+    )
 
 
-def _manifests(result: "LoadResult") -> list[dict[str, Any]]:
+def _manifest_rows(result: "LoadResult") -> list[dict[str, Any]]:
     """A row for each application with manifests. `objects`: None where its files cannot be used."""
     return [
         {
@@ -92,10 +96,10 @@ def _manifests(result: "LoadResult") -> list[dict[str, Any]]:
 
 def print_rbac(place: Place, *, fence: bool, user: str, cluster: str, namespaces: bool = False) -> None:
     """Print the RBAC manifest on stdout. List the namespaces that only some clusters need on stderr."""
-    from failover.kube.permissions.rbac import manifest, namespaces_elsewhere
+    from failover.kube.permissions.rbac import cluster_specific_namespaces, manifest
     from failover.model.ids import ClusterName
 
-    result = written_policy(place)
+    result = load_local_policy(place)
     policy = result.policy
     names = [entry.name for entry in policy.fleet.clusters]
     if cluster and cluster not in names:
@@ -109,7 +113,7 @@ def print_rbac(place: Place, *, fence: bool, user: str, cluster: str, namespaces
         render.print_message(
             f"the output has no permissions for the manifests of {application}, which are broken: {problems[0]}"
         )
-    for name, clusters in ({} if only else namespaces_elsewhere(policy)).items():
+    for name, clusters in ({} if only else cluster_specific_namespaces(policy)).items():
         render.print_message(
             f"only {', '.join(clusters)} needs the namespace {name}: `--cluster NAME` leaves out what a cluster does not need"
         )

@@ -17,7 +17,7 @@ from failover.cli.policy_source import policy_of
 from failover.cli.views.discovery import write_discovery
 from failover.cli.views.zones import record_change_rows, write_record_changes, write_servers, write_zones
 from failover.cli.zone_requests import ask_zone, local_document
-from failover.controller.diagnostics.zone_checks import Decided, zone_status, zone_verification
+from failover.controller.diagnostics.zone_checks import JournaledRuns, zone_status, zone_verification
 from failover.controller.diagnostics.zone_discovery import discover
 from failover.model import api
 from failover.model.dns_names import absolute_name
@@ -25,30 +25,32 @@ from failover.model.errors import PolicyError, UsageError
 from failover.store.errors import NoStore
 
 
-def _rows(place: Place, route: api.Route[api.Zones], zones: Sequence[str]) -> list[dict[str, Any]]:
+def _query_zones(place: Place, route: api.Route[api.Zones], zones: Sequence[str]) -> list[dict[str, Any]]:
     """Query the zones. A remote client has no provider credentials, so it goes through the controller."""
     if place.remote is not None:
         return list(command(place, route, api.Zones(zones=list(zones)))["results"])
     check = zone_status if route is api.ZONE_STATUS else zone_verification
     return asyncio.run(
-        check(policy_of(place).policy, zones, lambda: _decided(place), partial(local_document, place))
+        check(
+            policy_of(place).policy, zones, lambda: _read_dns_decisions(place), partial(local_document, place)
+        )
     )
 
 
-def _decided(place: Place) -> Decided:
+def _read_dns_decisions(place: Place) -> JournaledRuns:
     """Read the runs' DNS decisions from the journal. A missing or damaged journal gives "unknown"."""
     try:
         with place.reader() as reader:
-            return Decided(runs=tuple(journal_state(reader).runs.values()))
+            return JournaledRuns(runs=tuple(journal_state(reader).runs.values()))
     except NoStore as error:
-        return Decided(
+        return JournaledRuns(
             unknown=f"cannot read the runs' DNS changes from the journal, so only the primary's current records are known: {error}"
         )
 
 
 def show_status(place: Place, zones: Sequence[str], output: render.Format) -> int:
     """Print one row per zone, then every problem. Returns exit code 3 if there is a problem."""
-    return write_zones(_rows(place, api.ZONE_STATUS, zones), output)
+    return write_zones(_query_zones(place, api.ZONE_STATUS, zones), output)
 
 
 def show_verification(place: Place, zones: Sequence[str], output: render.Format) -> int:
@@ -57,7 +59,7 @@ def show_verification(place: Place, zones: Sequence[str], output: render.Format)
     LAG is how long after a change the server was first seen to serve it, in the last run that checked. Exit 3 if a server's
     answer differs, no server answers, or the primary has drifted.
     """
-    return write_servers(_rows(place, api.ZONE_VERIFY, zones), output)
+    return write_servers(_query_zones(place, api.ZONE_VERIFY, zones), output)
 
 
 def show_history(place: Place, name: str, limit: int, output: render.Format) -> None:

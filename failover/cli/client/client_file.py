@@ -74,21 +74,21 @@ def read_context(files: Sequence[Path], name: str) -> ClientContext:
         )
     if (name := name or next(iter(found))) not in found:
         raise Stop(exit_codes.USAGE, no_such("context", name, list(found)))
-    return _context(*found[name])
+    return _parse_context(*found[name])
 
 
 def _private_text(file: Path, what: str) -> str:
-    return _text_of(read_private_file(file, what), file)
+    return _decode_file(read_private_file(file, what), file)
 
 
-def _text_of(data: bytes, file: Path) -> str:
+def _decode_file(data: bytes, file: Path) -> str:
     """Decode the file, replacing look-alike spaces with plain spaces and warning of them. Raises LocalFault."""
     if data.isascii() and b"\0" not in data:
         return data.decode()
     from failover.policy import text  # the package takes long to load, and most files need none of it
 
     try:
-        found = text.decoded(data)
+        found = text.decode_text(data)
     except text.NotText as error:
         raise LocalFault(f"{file}:{error.line}:{error.column}: {error}") from None
     if odd := text.odd_spaces(found):
@@ -96,16 +96,19 @@ def _text_of(data: bytes, file: Path) -> str:
     return text.with_plain_spaces(found)
 
 
-def _mistake(file: Path, text: str, error: Exception) -> str:
+def _describe_yaml_error(file: Path, text: str, error: Exception) -> str:
     """Describe a YAML error and its position, without quoting values, which may include the token."""
     from failover.policy.marked import Source
-    from failover.policy.yaml_mistakes import explained, stopped_at
+    from failover.policy.yaml_mistakes import error_offset, explain_syntax_error
 
     source = Source(str(file), text)
     if isinstance(error, yaml.scanner.ScannerError | yaml.parser.ParserError):
-        at, sentence = explained(source, 0, error, quoting=False)
+        at, sentence = explain_syntax_error(source, 0, error, quoting=False)
     elif isinstance(error, yaml.MarkedYAMLError):
-        at, sentence = stopped_at(error), "is not YAML: a value that begins with *, &, !, [ or { needs quotes"
+        at, sentence = (
+            error_offset(error),
+            "is not YAML: a value that begins with *, &, !, [ or { needs quotes",
+        )
     elif isinstance(error, yaml.reader.ReaderError):
         at, sentence = error.position, f"holds the control character U+{error.character:04X}"
     else:
@@ -119,7 +122,7 @@ def read_client_file(file: Path) -> dict[str, Any]:
     try:
         data: Any = next(filter(None, list(yaml.safe_load_all(text))), {})
     except (yaml.YAMLError, RecursionError, ValueError, OverflowError) as error:
-        raise LocalFault(_mistake(file, text, error)) from None
+        raise LocalFault(_describe_yaml_error(file, text, error)) from None
     contexts = data.get("contexts") or [] if isinstance(data, dict) else None
     if (
         not isinstance(contexts, list)
@@ -130,7 +133,7 @@ def read_client_file(file: Path) -> dict[str, Any]:
     return {**data, "contexts": contexts}
 
 
-def _context(file: Path, entry: dict[str, Any]) -> ClientContext:
+def _parse_context(file: Path, entry: dict[str, Any]) -> ClientContext:
     place, urls = f"{file}: context {entry.get('name', '')}", entry.get("controllers")
     if unknown := [str(key)[:20] for key in entry if key not in FIELDS]:
         raise LocalFault(
@@ -156,7 +159,7 @@ def _context(file: Path, entry: dict[str, Any]) -> ClientContext:
         )
     try:
         ca = (
-            _text_of(beside["caFile"].read_bytes(), beside["caFile"])
+            _decode_file(beside["caFile"].read_bytes(), beside["caFile"])
             if "caFile" in beside
             else str(entry.get("ca") or "")
         )

@@ -21,7 +21,7 @@ def context_from(environment: Mapping[str, str]) -> ClientContext:
     }
     urls = tuple(dict.fromkeys(given.get(CONTROLLERS, "").replace(",", " ").split()))
     if problems := list(_problems(given, urls)):
-        raise _unusable("; ".join(problems))
+        raise _environment_error("; ".join(problems))
     return ClientContext(
         name=f"${CONTROLLERS}",
         controllers=urls,
@@ -49,13 +49,13 @@ def _certificates(given: Mapping[str, str]) -> str:
     try:
         text = Path(given[CA_FILE]).read_text(encoding="utf-8-sig", errors="replace")
     except OSError as error:
-        raise _unusable(f"the file named by ${CA_FILE} cannot be read: {error.strerror}") from None
+        raise _environment_error(f"the file named by ${CA_FILE} cannot be read: {error.strerror}") from None
     if not text:
-        raise _unusable(f"the file named by ${CA_FILE} is empty")
+        raise _environment_error(f"the file named by ${CA_FILE} is empty")
     return text
 
 
-def _unusable(why: str) -> Stop:
+def _environment_error(why: str) -> Stop:
     return Stop(
         exit_codes.USAGE,
         f"invalid controller settings in the environment variables: {why}. See docs/guides/remote.md",

@@ -12,7 +12,7 @@ from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.model.proxies import proxy_from_environment
 
-BYPASS = "To connect directly, add the controller to NO_PROXY"
+BYPASS_HINT = "To connect directly, add the controller to NO_PROXY"
 
 
 class ProxyFailure(OSError):
@@ -44,7 +44,7 @@ def proxy_for(url: str) -> SplitResult | None:
             return proxy
     raise Stop(
         exit_codes.ERROR,
-        f"HTTPS_PROXY must have the form http://[USER:PASSWORD@]HOST:PORT, with special characters percent-encoded. {BYPASS}",
+        f"HTTPS_PROXY must have the form http://[USER:PASSWORD@]HOST:PORT, with special characters percent-encoded. {BYPASS_HINT}",
     )
 
 
@@ -82,7 +82,7 @@ class _Tunnel(http.client.HTTPSConnection):
             try:
                 status = self._request_tunnel(plain)
             except (OSError, http.client.HTTPException):
-                raise ProxyFailure(f"{name} gave no HTTP answer to CONNECT. {BYPASS}") from None
+                raise ProxyFailure(f"{name} gave no HTTP answer to CONNECT. {BYPASS_HINT}") from None
             if status // 100 != 2:
                 raise _refusal(name, status)
             self.sock = self._tls.wrap_socket(plain, server_hostname=self.host)
@@ -104,7 +104,7 @@ def _refusal(name: str, status: int) -> ProxyFailure:
     if status == 407:
         return ProxyFailure(f"{name} needs a valid user and password in HTTPS_PROXY (HTTP 407)", final=True)
     if status >= 500 or status in (408, 429):
-        return ProxyFailure(f"{name} cannot reach the controller (HTTP {status}). {BYPASS}")
+        return ProxyFailure(f"{name} cannot reach the controller (HTTP {status}). {BYPASS_HINT}")
     return ProxyFailure(
-        f"{name} does not allow CONNECT to this host and port (HTTP {status}). {BYPASS}", final=True
+        f"{name} does not allow CONNECT to this host and port (HTTP {status}). {BYPASS_HINT}", final=True
     )

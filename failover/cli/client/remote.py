@@ -24,7 +24,7 @@ from urllib.parse import urlencode, urlsplit
 from failover.cli import clock, exit_codes
 from failover.cli.client.client_file import ClientContext
 from failover.cli.client.proxy import ProxyFailure, connection_to, route_to
-from failover.cli.client.waiting import tell_first_readings
+from failover.cli.client.waiting import print_inventory_wait
 from failover.cli.exit_codes import Stop
 from failover.cli.refusals import stop_for
 from failover.cli.render import print_message
@@ -35,16 +35,16 @@ HELLO_S = 3.0
 """A controller answers `hello` in this time, however busy it is."""
 GRACE_S = 0.15
 """How long a read waits for the leader after a standby controller has answered."""
-DOUBTED_S = 1.0
+UNVERIFIED_LEADER_WAIT_S = 1.0
 """How long to wait for another leader after one with an unverified journal has answered."""
 QUIET_S = 5.0
 """After this time without an answer, `hello` tells a busy controller from a lost one."""
 ANSWER_S = 30.0
 FIRST_CONTACT_S, NEW_LEADER_S, OUTCOME_S = 3.0, 40.0, 90.0
 """How long to try: before any controller has answered; once one has; once a change may have arrived."""
-AGAIN_S = 0.2
+RETRY_DELAY_S = 0.2
 MISDIRECTED_MAX = 3
-TRY_AGAIN = (408, 421, 429, 503)
+RETRY_STATUSES = (408, 421, 429, 503)
 GREETING = "greeting"
 NO_ANSWER = (OSError, http.client.HTTPException, ValueError, EOFError)
 
@@ -148,13 +148,13 @@ class Remote:
                 ) from None
             return None
         except NO_ANSWER as error:
-            attempt.why = f"the connection ended before the answer: {_why(error)}"
-            self._hang_up()
+            attempt.why = f"the connection ended before the answer: {_describe_error(error)}"
+            self._disconnect()
             return None
         if status == 200:
             return (answer,)
         attempt.why = one_line(answer.get("error", f"HTTP {status}"))
-        if status in TRY_AGAIN and answer.get("token", True):
+        if status in RETRY_STATUSES and answer.get("token", True):
             # A leader that loses its lease answers 421 also in the middle of a command.
             begun = status in (421, 503) and answer.get("begun", True)
             attempt.may_have_arrived = before or (route.changes and begun)
@@ -162,13 +162,13 @@ class Remote:
             if (
                 begun or attempt.misdirected % MISDIRECTED_MAX == 0
             ):  # a balancer may choose another controller next time
-                self._hang_up()
+                self._disconnect()
             return None
         if status == 500 or (before and not answer.get("token", True)):
             raise Stop(exit_codes.ERROR, attempt.unknown(attempt.why) if route.changes else attempt.why)
-        raise _stop(status, answer, route)
+        raise _error_for_response(status, answer, route)
 
-    def _hang_up(self) -> None:
+    def _disconnect(self) -> None:
         if self._line is not None:
             self._line.connection.close()
         self._line = None
@@ -178,9 +178,9 @@ class Remote:
         if self._line is not None and (
             (acting and not self._line.hello["acting"]) or _is_closed(self._line.connection)
         ):
-            self._hang_up()
+            self._disconnect()
         if self._line is None:
-            line = self._race(acting=acting)
+            line = self._connect_to_best(acting=acting)
             if not line.hello["acting"] and (self._hello is None or self._hello["acting"]):
                 leader = (
                     f"the leader {line.hello['leader']} does not answer"
@@ -194,7 +194,7 @@ class Remote:
             self._has_seen_leader |= line.hello["acting"]
         return self._line
 
-    def _race(self, *, acting: bool) -> ControllerLink:
+    def _connect_to_best(self, *, acting: bool) -> ControllerLink:
         """Connect to the leader. For a read, a standby controller will do. Raises NoController."""
         arrived: queue.Queue[ControllerLink | NoController] = queue.Queue()
         for url in self.context.controllers:
@@ -213,7 +213,9 @@ class Remote:
             elif found.hello["acting"] and not found.hello.get("doubts"):
                 return found
             elif standby is None or _rank(found.hello) > _rank(standby.hello):
-                wait_s = DOUBTED_S if found.hello["acting"] else 2 * HELLO_S if acting else GRACE_S
+                wait_s = (
+                    UNVERIFIED_LEADER_WAIT_S if found.hello["acting"] else 2 * HELLO_S if acting else GRACE_S
+                )
                 standby, until = found, min(until, time.monotonic() + wait_s)
         if standby is not None and (standby.hello["acting"] or not acting):
             return standby
@@ -247,14 +249,14 @@ class Remote:
             return NoController(sentence, final=Stop(exit_codes.ERROR, sentence) if error.final else None)
         except NO_ANSWER as error:
             connection.close()
-            return NoController(f"{route}: {_why(error)}")
+            return NoController(f"{route}: {_describe_error(error)}")
         if (
             status != 200
             or not isinstance(answer, dict)
             or not answer.keys() >= api_answers.Hello.__required_keys__
         ):
             failure = answer if status != 200 else {"error": "this server is not a failover controller"}
-            stop = _stop(status, failure, api.HELLO)
+            stop = _error_for_response(status, failure, api.HELLO)
             sentence = f"{url}: {stop.sentence}"
             return NoController(sentence, final=None if status >= 500 else Stop(stop.code, sentence))
         hello: api_answers.Hello = answer  # type: ignore[assignment]
@@ -290,8 +292,8 @@ class Remote:
             if isinstance(alive, NoController) or body is None:
                 raise TimeoutError
             alive.connection.close()
-            attempt.is_under_way()
-            tell_first_readings(alive.hello.get("first_readings", 0))
+            attempt.reset_deadline()
+            print_inventory_wait(alive.hello.get("first_readings", 0))
         response = connection.getresponse()
         data = response.read()
         if response.getheader("Content-Type", "").startswith("application/json"):
@@ -314,7 +316,7 @@ class _Attempts:
         self._failing_since: float | None = None
         self._told, self.misdirected = False, 0
 
-    def is_under_way(self) -> None:
+    def reset_deadline(self) -> None:
         """Reset the retry deadline: the controller is working, and load balancers may cut idle connections."""
         self._failing_since = None
 
@@ -339,7 +341,7 @@ class _Attempts:
         if failing_s >= FIRST_CONTACT_S and not self._told:
             print_message(f"{self.why}; trying again")
             self._told = True
-        time.sleep(AGAIN_S)
+        time.sleep(RETRY_DELAY_S)
 
 
 def exit_if_greeting(code: int) -> None:
@@ -360,13 +362,13 @@ def _is_closed(connection: http.client.HTTPSConnection) -> bool:
     return connection.sock is None or bool(select.select([connection.sock], [], [], 0)[0])
 
 
-def _why(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     if isinstance(error, TimeoutError):
         return "no answer in time"
     return one_line(getattr(error, "strerror", None) or error or type(error).__name__, 120).lower()
 
 
-def _stop(status: int, answer: dict[str, Any], route: api.Route[Any]) -> Stop:
+def _error_for_response(status: int, answer: dict[str, Any], route: api.Route[Any]) -> Stop:
     if status in (404, 405):
         return Stop(
             exit_codes.ERROR,

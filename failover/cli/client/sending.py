@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import Any
 
 from failover.cli import exit_codes
-from failover.cli.client.waiting import tell_first_readings
+from failover.cli.client.waiting import print_inventory_wait
 from failover.cli.directories import Place, actor
 from failover.cli.exit_codes import Stop
 from failover.cli.refusals import stop_for
 from failover.cli.render import print_message
-from failover.cli.turns import end_turn, is_anothers_turn, take_turn
+from failover.cli.state_lock import is_locked_by_other, lock_state, unlock_state
 from failover.model.api import APPLY, SMALL_BYTES, START, Q, Route
 from failover.store.reader import NoStore, has_store, open_reader
 
@@ -29,7 +29,7 @@ controller is asked only once.
 """
 FIRST_BYTE_S = 3.0
 """Seconds in which a running controller answers a ping, however busy it is."""
-PATIENCE_S = 5.0
+PING_INTERVAL_S = 5.0
 """Seconds to wait for the answer to a command before the controller is pinged again."""
 ANSWER_S = 20.0
 """Seconds from the first byte of an answer to its last."""
@@ -72,8 +72,8 @@ def ask_controller(state: Path, message: dict[str, Any]) -> dict[str, Any]:
         if len(body) > SMALL_BYTES or verb.startswith("policy-"):
             path, body = f"{path}/{verb}", json.dumps(fields)
         connection.request("POST", path, body, {"Content-Type": "application/json"})
-        while not select.select([connection.sock], [], [], PATIENCE_S)[0]:
-            tell_first_readings(_ping(state))
+        while not select.select([connection.sock], [], [], PING_INTERVAL_S)[0]:
+            print_inventory_wait(_ping(state))
         response = connection.getresponse()
         data = response.read()
     except (OSError, http.client.HTTPException) as error:
@@ -105,7 +105,7 @@ def _wait_for_controller(state: Path) -> None:
             leader = _leader_of(state)
             if leader is None or leader["released"] or _lease_left(leader) <= 0 or time.monotonic() > ends:
                 raise
-            if is_anothers_turn(state):  # a command leads, and opens no socket
+            if is_locked_by_other(state):  # a command leads, and opens no socket
                 raise
         time.sleep(0.2)
 
@@ -142,7 +142,7 @@ def command(
     """Carry out a command. With a controller this returns at once; without one, when its run is over.
 
     `read_only`: the command changes nothing, so it needs no lease. `keeps_turn`: no other command may begin before the caller
-    says `end_turn`. `after`: the journal entry from which its run is shown. The answer has `alone` if this process did the work.
+    says `unlock_state`. `after`: the journal entry from which its run is shown. The answer has `alone` if this process did the work.
     """
     if place.remote is not None:
         from failover.cli.client.remote import remote_of
@@ -163,11 +163,11 @@ def command(
             return ask_controller(place.state, {**message_of(route, request), "brief": brief})
         except Unreachable as error:
             trouble = str(error)
-    beside = is_anothers_turn(place.state) if read_only else not take_turn(place.state)
+    beside = is_locked_by_other(place.state) if read_only else not lock_state(place.state)
     try:
         leader = _leader_of(place.state)
         if not read_only and not place.take_over:
-            _refuse_while_led(leader, trouble, beside=beside)
+            _refuse_if_lease_held(leader, trouble, beside=beside)
         why = _why_without_controller(leader, read_only=read_only, beside=beside)
         if _NOT_ANSWERING.get(place.state) != why:
             print_message(why)
@@ -180,7 +180,7 @@ def command(
         return {**run_standalone(place, route, request, caller, after=after), "alone": True}
     finally:
         if not keeps_turn:
-            end_turn(place.state)
+            unlock_state(place.state)
 
 
 def _leader_of(state: Path) -> dict[str, Any] | None:
@@ -198,11 +198,11 @@ def _lease_left(leader: dict[str, Any]) -> float:
     return 0.0 if leader["gone"] else max(0.0, leader["expires_wall"] - time.time())
 
 
-def _named(leader: dict[str, Any]) -> str:
+def _describe_leader(leader: dict[str, Any]) -> str:
     return f"{leader['holder']} (process {leader['process']}, epoch {leader['epoch']})"
 
 
-def _refuse_while_led(leader: dict[str, Any] | None, trouble: str, *, beside: bool) -> None:
+def _refuse_if_lease_held(leader: dict[str, Any] | None, trouble: str, *, beside: bool) -> None:
     """Raise Stop if a controller holds the lease, or another command is running (`beside`)."""
     left = _lease_left(leader) if leader is not None else 0.0
     if beside:
@@ -217,7 +217,7 @@ def _refuse_while_led(leader: dict[str, Any] | None, trouble: str, *, beside: bo
     if leader is not None and left > 0:
         raise Stop(
             exit_codes.REFUSED,
-            f"controller {_named(leader)} holds the lease for {left:.0f} s more and does not answer"
+            f"controller {_describe_leader(leader)} holds the lease for {left:.0f} s more and does not answer"
             f"{f' ({trouble})' if trouble else ''}.\n  Stop it or cut it off from the network, then add --take-over.",
         )
 
@@ -230,12 +230,12 @@ def _why_without_controller(leader: dict[str, Any] | None, *, read_only: bool, b
     if leader is None or leader["released"]:
         return "no controller is running: this command does the work itself"
     if leader["gone"]:
-        return f"controller {_named(leader)} is dead: this command does the work itself"
+        return f"controller {_describe_leader(leader)} is dead: this command does the work itself"
     if _lease_left(leader) <= 0:
-        return f"controller {_named(leader)} does not answer and its lease has expired: this command does the work itself"
+        return f"controller {_describe_leader(leader)} does not answer and its lease has expired: this command does the work itself"
     word = (
         "this command works without it and changes nothing"
         if read_only
         else "this command takes over the lease (--take-over)"
     )
-    return f"controller {_named(leader)} holds the lease and does not answer: {word}"
+    return f"controller {_describe_leader(leader)} holds the lease and does not answer: {word}"

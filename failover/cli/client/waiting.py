@@ -7,7 +7,7 @@ from failover.model.text import counted
 
 
 @cache
-def tell_first_readings(clusters: int) -> None:
+def print_inventory_wait(clusters: int) -> None:
     """Print how many clusters are left, once for each count."""
     if clusters:
         print_message(f"waiting for the controller's first inventory of {counted(clusters, 'cluster')}")

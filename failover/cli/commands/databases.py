@@ -112,7 +112,7 @@ def database_rejoin(
     )
     if print_commands:
         show_commands(plan_only(move.place, request), move.output)
-        return _watch_the_commands(move, name, member) if watch else exit_codes.DONE
+        return _watch_manual_rebuild(move, name, member) if watch else exit_codes.DONE
     if watch and not discard:
         return watch_member(move.place, name, member)
     code = move(request)
@@ -124,11 +124,11 @@ def database_rejoin(
         and not move.dry_run
         and is_cloned_by_hand(move.place, name, member)
     ):
-        return _watch_the_commands(move, name, member)
+        return _watch_manual_rebuild(move, name, member)
     return code
 
 
-def _watch_the_commands(move: MoveCommand, name: str, member: str) -> int:
+def _watch_manual_rebuild(move: MoveCommand, name: str, member: str) -> int:
     from failover.cli.actions.rebuilding import watch_member
 
     render.print_message(

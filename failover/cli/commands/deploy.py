@@ -6,8 +6,8 @@ import typer
 
 from failover.cli import render
 from failover.cli.app import (
-    LOOK,
-    MOVE,
+    LOOK_PANEL,
+    MOVE_PANEL,
     ConnectionDrain,
     KubeconfigOption,
     Output,
@@ -52,7 +52,7 @@ Strict = Annotated[
 ]
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 @run_command
 def deploy(
     move: MoveCommand,
@@ -87,7 +87,7 @@ def deploy(
     return move(request, grant_by=own_kubeconfig(kubeconfig) if grant else "")
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 @run_command
 def sync(
     move: MoveCommand,
@@ -113,7 +113,7 @@ def sync(
     )
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 @run_command
 def delete(
     move: MoveCommand,
@@ -141,7 +141,7 @@ def delete(
     )
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 @run_command
 def prune(
     move: MoveCommand,
@@ -172,7 +172,7 @@ def prune(
     )
 
 
-@app.command(rich_help_panel=LOOK)
+@app.command(rich_help_panel=LOOK_PANEL)
 def diff(
     application: ApplicationNames = None,
     adopt: AdoptObjects = False,
@@ -185,7 +185,7 @@ def diff(
     """Show what `failover deploy` would change, using a server-side dry run. Exit with 2 if a cluster differs from the manifests."""
     from failover.cli.views.plan import show_plan
 
-    answer = _planned(
+    answer = _plan_deploy(
         place_of(state, policies), application, deploy_overrides(override, adopt=adopt), replace
     )
     show_plan(answer, output, inspecting=True)
@@ -195,7 +195,7 @@ def diff(
         raise Stop(REFUSED)
 
 
-@app.command(rich_help_panel=LOOK)
+@app.command(rich_help_panel=LOOK_PANEL)
 def get(
     application: ApplicationNames = None,
     owed: Annotated[
@@ -213,21 +213,21 @@ def get(
 
     An object is ready, different, missing, not managed by failover, or pending.
     """
-    from failover.cli.actions.pending_objects import show_owed
+    from failover.cli.actions.pending_objects import show_pending_objects
     from failover.cli.views.objects import show_objects
 
     if owed:
-        show_owed(place_of(state, policies), application or [], output)
+        show_pending_objects(place_of(state, policies), application or [], output)
         return
     # A Job with an unknown outcome refuses a deploy, and must not hide the table.
-    answer = _planned(place_of(state, policies), application, ["job-unknown"])
+    answer = _plan_deploy(place_of(state, policies), application, ["job-unknown"])
     show_objects(answer["plan"], output)
     hidden = [part["left_out"] for part in answer["plan"]["applications"] if part["left_out"]]
     for refusal in (*(one for one in answer["refusals"] if one["code"] == "missing-rights"), *hidden):
         render.print_message(refusal["sentence"])
 
 
-def _planned(
+def _plan_deploy(
     place: Place, applications: list[str] | None, overrides: list[str], replace: list[str] | None = None
 ) -> dict[str, Any]:
     """Plan a deploy without starting it."""

@@ -6,7 +6,7 @@ from typing import Annotated, Any
 import typer
 
 from failover.cli import render
-from failover.cli.app import RULE, Policies, Reason, State, TakeOver, app
+from failover.cli.app import CONTROL_PANEL, Policies, Reason, State, TakeOver, app
 from failover.cli.directories import Place, place_of
 from failover.model import api
 
@@ -41,10 +41,10 @@ def _send(
     answer = command(place, route, api.OnTarget(target=target, reason=reason, identity=identity))
     for warning in answer.get("warnings", ()):
         render.print_message(f"! {warning}")
-    render.print_message(_outcome(route.name, answer))
+    render.print_message(_describe_result(route.name, answer))
 
 
-def _outcome(verb: str, answer: dict[str, Any]) -> str:
+def _describe_result(verb: str, answer: dict[str, Any]) -> str:
     """The command's result, as one sentence."""
     from failover.status.of_automation import paused_by
 
@@ -63,17 +63,17 @@ def _outcome(verb: str, answer: dict[str, Any]) -> str:
 
 app.command(
     "pause",
-    rich_help_panel=RULE,
+    rich_help_panel=CONTROL_PANEL,
     help="Stop automation until `failover resume`. Your own commands still work.",
 )(_without_target(api.PAUSE))
 app.command(
     "resume",
-    rich_help_panel=RULE,
+    rich_help_panel=CONTROL_PANEL,
     help="Resume automation after a pause, a freeze, or an unverified journal.",
 )(_without_target(api.RESUME))
 
 
-@app.command(rich_help_panel=RULE)
+@app.command(rich_help_panel=CONTROL_PANEL)
 def ack(
     name: Annotated[str, typer.Argument(metavar="DOMAIN")] = "",
     identity: Annotated[
@@ -94,7 +94,7 @@ def ack(
 
 app.command(
     "cordon",
-    rich_help_panel=RULE,
+    rich_help_panel=CONTROL_PANEL,
     help="Stop placing new replicas in a domain, or ignore the votes of a vantage.",
 )(_with_target(api.CORDON))
-app.command("uncordon", rich_help_panel=RULE, help="End a cordon.")(_with_target(api.UNCORDON))
+app.command("uncordon", rich_help_panel=CONTROL_PANEL, help="End a cordon.")(_with_target(api.UNCORDON))

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 import typer
 
 from failover.cli import exit_codes, render
-from failover.cli.app import LOOK, SETUP, KubeconfigOption, Policies, State, Yes, app
+from failover.cli.app import LOOK_PANEL, SETUP_PANEL, KubeconfigOption, Policies, State, Yes, app
 from failover.cli.directories import local_place, own_kubeconfig
 from failover.cli.exit_codes import Stop
 
@@ -53,7 +53,7 @@ RestoreOverrides = Annotated[
 ]
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def install(
     context: ControllerContexts = None,
     image: Annotated[
@@ -118,9 +118,9 @@ def install(
 ) -> None:
     """Install or upgrade one controller, or three in three regions, using `helm` and your permissions. Shows the plan and asks."""
     from failover.cli.install.installer import install as carry_out
-    from failover.cli.install.options import Installing
+    from failover.cli.install.options import InstallOptions
 
-    wanted = Installing(
+    wanted = InstallOptions(
         contexts=tuple(context or ()),
         kubeconfig=own_kubeconfig(kubeconfig),
         images=tuple(image or ()),
@@ -145,7 +145,7 @@ def install(
     raise Stop(carry_out(local_place(state, policies), wanted))
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def uninstall(
     context: ControllerContexts = None,
     with_data: Annotated[
@@ -170,7 +170,7 @@ def uninstall(
     )
 
 
-@app.command(rich_help_panel=LOOK)
+@app.command(rich_help_panel=LOOK_PANEL)
 def runbook(name: Annotated[str, typer.Argument(metavar="NAME", show_default=False)] = "") -> None:
     """Print a runbook, or list the runbooks if no name is given."""
     from failover.cli.suggestions import no_such
@@ -183,15 +183,15 @@ def runbook(name: Annotated[str, typer.Argument(metavar="NAME", show_default=Fal
     render.block(file.read_text(encoding="utf-8"))
 
 
-class Shipped(StrEnum):
+class PackagedAsset(StrEnum):
     CHART = "chart"
     POLICIES = "policies"
     SYSTEMD = "systemd"
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def unpack(
-    what: Annotated[Shipped, typer.Argument(metavar="WHAT", help="chart, policies or systemd.")],
+    what: Annotated[PackagedAsset, typer.Argument(metavar="WHAT", help="chart, policies or systemd.")],
     folder: Annotated[Path, typer.Argument(metavar="DIR", help="A new folder.")],
 ) -> None:
     """Copy the Helm chart, the example policies or the systemd units out of the package."""

@@ -8,7 +8,7 @@ from typing import Annotated, Any
 import typer
 
 from failover.cli import exit_codes, render
-from failover.cli.app import SETUP, Output, app, lab_app
+from failover.cli.app import SETUP_PANEL, Output, app, lab_app
 from failover.cli.directories import chosen_context
 from failover.cli.exit_codes import Stop
 
@@ -179,12 +179,12 @@ def lab_fault(
         fault,
         target,
         on=not off,
-        options=_options(option or []),
+        options=_parse_fault_options(option or []),
         talk=render.print_message,
     )
 
 
-def _options(words: list[str]) -> dict[str, Any]:
+def _parse_fault_options(words: list[str]) -> dict[str, Any]:
     """Parse `NAME=VALUE` words. A value that is valid JSON, such as `3` or `true`, is decoded."""
     found: dict[str, Any] = {}
     for word in words:
@@ -252,7 +252,7 @@ Hours = Annotated[
 ]
 
 
-@app.command("simulate", rich_help_panel=SETUP)
+@app.command("simulate", rich_help_panel=SETUP_PANEL)
 def simulate(
     seeds: Annotated[
         str | None,
@@ -298,15 +298,15 @@ def simulate(
     if list_scenarios:
         simulation.list_scenarios(output)
         return
-    simulation.check_together(
+    simulation.check_compatible_options(
         scenario=scenario, story=story, seed=seed, seeds=seeds, faults=faults, log=log, shrink=shrink,
         save=save, processes=processes, marks=marks, hours=hours,
         digests=digests, unfixed=unfixed,
     )  # fmt: skip
     if scenario is not None:
-        raise Stop(simulation.scenario(scenario, log=log, output=output))
+        raise Stop(simulation.run_scenario(scenario, log=log, output=output))
     if story is not None:
-        raise Stop(simulation.story(story, log=log, shrink=shrink, save=save, output=output))
+        raise Stop(simulation.play_saved_seed(story, log=log, shrink=shrink, save=save, output=output))
     raise Stop(
         simulation.simulate(
             seeds or "1..100",

@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-from failover.cli.app import SETUP, KubeconfigOption, Overrides, Policies, State, WithData, Yes, app
+from failover.cli.app import SETUP_PANEL, KubeconfigOption, Overrides, Policies, State, WithData, Yes, app
 from failover.cli.directories import local_place, own_kubeconfig, place_of
 
 Contexts = Annotated[
@@ -19,7 +19,7 @@ Namespaces = Annotated[
 ]
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def init(
     context: Contexts,
     example: Annotated[
@@ -42,13 +42,13 @@ def init(
     Detects settings where possible, and asks no questions.
     """
     from failover.cli.membership.first_policies import init as make
-    from failover.cli.membership.rights import Joining
+    from failover.cli.membership.permissions import JoinOptions
 
-    wanted = Joining(kubeconfig=own_kubeconfig(kubeconfig), region=region, namespaces=namespaces)
+    wanted = JoinOptions(kubeconfig=own_kubeconfig(kubeconfig), region=region, namespaces=namespaces)
     make(local_place(state, policies), context, wanted, fleet=fleet, example=example)
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def join(
     context: Contexts,
     endpoint: Annotated[
@@ -98,16 +98,16 @@ def join(
     Uses your own permissions to grant failover access to each cluster, and writes the clusters' policy.
     """
     from failover.cli.membership.joining import join as join_all
-    from failover.cli.membership.rights import Joining
+    from failover.cli.membership.permissions import JoinOptions
 
-    wanted = Joining(
+    wanted = JoinOptions(
         kubeconfig=own_kubeconfig(kubeconfig),
         name=name,
         provider=provider,
         region=region,
         datacenter=datacenter,
         endpoint=endpoint,
-        token_for_s=_seconds(token_for),
+        token_for_s=_parse_token_lifetime(token_for),
         responder=responder,
         witness=witness,
         named_state=state is not None,
@@ -116,7 +116,7 @@ def join(
     join_all(local_place(state, policies), context, wanted)
 
 
-@app.command("rotate-tokens", rich_help_panel=SETUP)
+@app.command("rotate-tokens", rich_help_panel=SETUP_PANEL)
 def rotate_tokens(
     context: Annotated[
         list[str] | None,
@@ -153,7 +153,7 @@ def rotate_tokens(
     )
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def unjoin(
     cluster: Annotated[str, typer.Argument(metavar="CLUSTER")],
     gone: Annotated[
@@ -187,7 +187,7 @@ def unjoin(
     let_go(place_of(state, policies), cluster, wanted)
 
 
-def _seconds(text: str) -> int | None:
+def _parse_token_lifetime(text: str) -> int | None:
     """Parse a duration into seconds. Returns None for an empty string."""
     if not text:
         return None

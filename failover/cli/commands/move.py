@@ -8,7 +8,7 @@ import typer
 
 from failover.cli import exit_codes, render
 from failover.cli.app import (
-    MOVE,
+    MOVE_PANEL,
     Applications,
     ConnectionDrain,
     DomainArgument,
@@ -23,7 +23,7 @@ from failover.cli.app import (
     Yes,
     app,
 )
-from failover.cli.commands.move_factory import MoveCommand, connection_fields, mover, run_command
+from failover.cli.commands.move_factory import MoveCommand, connection_fields, make_move_command, run_command
 from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
@@ -42,7 +42,7 @@ MovesOption = Annotated[
 ]
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 def plan(
     domain: DomainArgument = "",
     of_run: Annotated[
@@ -112,7 +112,7 @@ def plan(
         raise Stop(exit_codes.CHANGES_PENDING)
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 def apply(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="A plan that `plan --out` saved.")],
     reason: Reason = "",
@@ -138,12 +138,12 @@ def apply(
 
 app.command(
     "evacuate",
-    rich_help_panel=MOVE,
+    rich_help_panel=MOVE_PANEL,
     help="Move replicas and traffic away from a domain that no longer serves clients.",
-)(mover("evacuation"))
+)(make_move_command("evacuation"))
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 @run_command
 def drain(
     move: MoveCommand,
@@ -167,7 +167,7 @@ def drain(
     )
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 @run_command
 def failback(
     move: MoveCommand,
@@ -190,7 +190,7 @@ def failback(
     )
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 @run_command
 def rebalance(
     move: MoveCommand,
@@ -213,7 +213,7 @@ def rebalance(
     )
 
 
-@app.command(rich_help_panel=MOVE)
+@app.command(rich_help_panel=MOVE_PANEL)
 def approve(
     run: RunArgument,
     reason: Reason = "",
@@ -248,7 +248,7 @@ def _act_on_run(route: api.Route[Q], request: Q, place: Place, *, wait: bool) ->
     raise Stop(finish(place, answer, wait=wait, verb=route.name, after=head))
 
 
-def _on_run(route: api.Route[api.OnRun]) -> Callable[..., None]:
+def _make_run_action(route: api.Route[api.OnRun]) -> Callable[..., None]:
     def act_on_run(
         run: RunArgument,
         reason: Reason = "",
@@ -269,9 +269,11 @@ def _on_run(route: api.Route[api.OnRun]) -> Callable[..., None]:
 
 app.command(
     "abort",
-    rich_help_panel=MOVE,
+    rich_help_panel=MOVE_PANEL,
     help="Stop a run for good at the next safe point. Replicas that it added stay.",
-)(_on_run(api.ABORT))
+)(_make_run_action(api.ABORT))
 app.command(
-    "resume-run", rich_help_panel=MOVE, help="Continue a run that is halted, or whose controller is gone."
-)(_on_run(api.RESUME_RUN))
+    "resume-run",
+    rich_help_panel=MOVE_PANEL,
+    help="Continue a run that is halted, or whose controller is gone.",
+)(_make_run_action(api.RESUME_RUN))

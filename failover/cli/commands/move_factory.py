@@ -77,7 +77,7 @@ def connection_fields(connection_drain_s: float | None, *, keep_running: bool = 
     return fields if connection_drain_s is None else {**fields, "connection_drain_s": connection_drain_s}
 
 
-def mover(kind: str, target: Any = DomainArgument) -> Callable[..., None]:
+def make_move_command(kind: str, target: Any = DomainArgument) -> Callable[..., None]:
     """The command for one kind of run. `target`: the typer argument that names the domain or zone."""
 
     def start(

@@ -6,7 +6,17 @@ from typing import Annotated
 import typer
 
 from failover.cli import render
-from failover.cli.app import LOOK, HealthAddress, LogFormat, Logs, Output, Policies, State, app, notify_app
+from failover.cli.app import (
+    LOOK_PANEL,
+    HealthAddress,
+    LogFormat,
+    Logs,
+    Output,
+    Policies,
+    State,
+    app,
+    notify_app,
+)
 from failover.cli.directories import place_of, state_directory
 from failover.cli.exit_codes import Stop
 
@@ -35,7 +45,7 @@ def notify_test(
     raise Stop(try_notifiers(place_of(state, policies), name, hold_s=hold, output=output))
 
 
-@app.command(rich_help_panel=LOOK)
+@app.command(rich_help_panel=LOOK_PANEL)
 def dashboard(
     state: State = None,
     listen: Annotated[
@@ -64,9 +74,9 @@ def dashboard(
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
     """Serve the live status page until Ctrl-C. The page is read-only, and works while the controller is down."""
-    from failover.cli.processes import run_dashboard, supervise
+    from failover.cli.processes import configure_process, run_dashboard
 
-    supervise(health, json_logs=log_format is LogFormat.JSON)
+    configure_process(health, json_logs=log_format is LogFormat.JSON)
     run_dashboard(
         state_directory(state),
         listen=listen,

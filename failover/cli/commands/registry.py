@@ -17,7 +17,7 @@ UsageError: Any = typer.BadParameter.__mro__[1]
 REGISTERED = tuple(
     import_module(f"failover.cli.commands.{group}")
     for group in (
-        "look",
+        "read_only",
         "move",
         "databases",
         "drills",
@@ -27,7 +27,7 @@ REGISTERED = tuple(
         "membership",
         "install",
         "setup",
-        "people",
+        "users_and_policy",
         "store",
         "notify",
         "lab",
@@ -35,16 +35,16 @@ REGISTERED = tuple(
     )
 )
 """Importing a group registers its commands; `failover --help` lists the groups in this order."""
-PROCESSES = ("run", "vantage", "heartbeat", "dashboard")
+LONG_RUNNING_COMMANDS = ("run", "vantage", "heartbeat", "dashboard")
 COMPLETION = ("--show-completion", "--install-completion")
 
 
 def run(name: str) -> int:
     """Run the command line as this program; returns the exit code. Stop and our own errors pass through."""
-    frame = app if _completing(name) else narrowed_to(sys.argv[1] if sys.argv[1:] else "")
+    frame = app if _is_shell_completion(name) else narrowed_to(sys.argv[1] if sys.argv[1:] else "")
     try:
-        result = _with_variables(_without_types_of_flags(get_command(frame)))(
-            prog_name=_program(name), standalone_mode=False
+        result = _bind_env_variables(_hide_flag_metavars(get_command(frame)))(
+            prog_name=_program_name(name), standalone_mode=False
         )
     except UsageError as error:
         error.message = str(error.message).replace("Value error, ", "")
@@ -55,19 +55,19 @@ def run(name: str) -> int:
     return int(result) if isinstance(result, int) else exit_codes.DONE
 
 
-def _without_types_of_flags(command: Any) -> Any:
+def _hide_flag_metavars(command: Any) -> Any:
     """A flag takes no value, so its help shows none."""
     for parameter in command.get_params(typer.Context(command, help_option_names=HELP_OPTIONS)):
         if getattr(parameter, "is_flag", False):
             parameter.metavar = ""
     for inner in getattr(command, "commands", {}).values():
-        _without_types_of_flags(inner)
+        _hide_flag_metavars(inner)
     return command
 
 
-def _with_variables(command: Any) -> Any:
+def _bind_env_variables(command: Any) -> Any:
     """Each option of a long-running command can come from the environment: `--tls-cert` from `FAILOVER_TLS_CERT`."""
-    for name in PROCESSES:
+    for name in LONG_RUNNING_COMMANDS:
         for parameter in command.commands[name].params if name in command.commands else ():
             parameter.envvar = "FAILOVER_" + parameter.opts[0].removeprefix("--").replace("-", "_").upper()
             parameter.show_envvar = False
@@ -90,12 +90,12 @@ def narrowed_to(word: str) -> typer.Typer:
     return narrow if narrow.registered_groups or narrow.registered_commands else app
 
 
-def _completing(name: str) -> bool:
+def _is_shell_completion(name: str) -> bool:
     """Whether a shell asks this program to complete a command line."""
     return f"_{name.replace(' ', '_').replace('-', '_').upper()}_COMPLETE" in os.environ
 
 
-def _program(name: str) -> str:
+def _program_name(name: str) -> str:
     """Return the program name: `kubectl failover` for people, `kubectl-failover` for shell completion."""
-    for_shell = _completing(name) or any(item in COMPLETION for item in sys.argv)
+    for_shell = _is_shell_completion(name) or any(item in COMPLETION for item in sys.argv)
     return name.replace(" ", "-") if for_shell else name

@@ -7,7 +7,7 @@ import typer
 
 from failover.cli import exit_codes, render
 from failover.cli.app import (
-    SETUP,
+    SETUP_PANEL,
     HealthAddress,
     LogFormat,
     Logs,
@@ -106,7 +106,7 @@ CaCert = Annotated[
 ]
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def run(
     state: State = None,
     policies: Policies = None,
@@ -150,10 +150,10 @@ def run(
     """
     from failover.cli.controller_policy import PolicyOptions
     from failover.cli.controller_process import run_controller
-    from failover.cli.processes import supervise
+    from failover.cli.processes import configure_process
     from failover.store.address import parse_address
 
-    supervise(health, json_logs=log_format is LogFormat.JSON)
+    configure_process(health, json_logs=log_format is LogFormat.JSON)
     if not store and (store_ca or store_cert or store_key):
         raise Stop(exit_codes.USAGE, "--store-ca, --store-cert and --store-key require --store")
     run_controller(
@@ -180,7 +180,7 @@ def run(
     )
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def vantage(
     name: Annotated[str, typer.Option("--name", help="The vantage's name in the policy.")],
     controller: Controllers,
@@ -191,13 +191,13 @@ def vantage(
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
     """Run a vantage: it probes the clusters from this machine and reports to the controllers."""
-    from failover.cli.processes import run_vantage, supervise
+    from failover.cli.processes import configure_process, run_vantage
 
-    supervise(health, json_logs=log_format is LogFormat.JSON)
+    configure_process(health, json_logs=log_format is LogFormat.JSON)
     run_vantage(name, controller, token_file, ca_file, source)
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def heartbeat(
     cluster: Annotated[str, typer.Option("--cluster", help="The cluster's name in the policy.")],
     controller: Controllers,
@@ -213,13 +213,13 @@ def heartbeat(
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
     """Run inside a cluster and send heartbeats, which tell an isolated cluster from a dead one."""
-    from failover.cli.processes import run_heartbeat, supervise
+    from failover.cli.processes import configure_process, run_heartbeat
 
-    supervise(health, json_logs=log_format is LogFormat.JSON)
+    configure_process(health, json_logs=log_format is LogFormat.JSON)
     run_heartbeat(cluster, controller, token_file, ca_file, every)
 
 
-@app.command("vantage-token", rich_help_panel=SETUP)
+@app.command("vantage-token", rich_help_panel=SETUP_PANEL)
 def vantage_token(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="File to write the token to, with mode 0600.")],
 ) -> None:
@@ -229,7 +229,7 @@ def vantage_token(
     make_token(file)
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def validate(
     policies: Policies = None,
     live: Annotated[
@@ -248,7 +248,7 @@ def validate(
     raise Stop(check(place_of(state, policies), live=live, output=output))
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def rbac(
     policies: Policies = None,
     fence: Annotated[
@@ -272,7 +272,7 @@ def rbac(
     print_rbac(place_of(None, policies), fence=fence, user=user, cluster=cluster, namespaces=namespaces)
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def schema() -> None:
     """Print the JSON Schema of the policy documents."""
     from failover.policy.schema import schema_text
@@ -280,7 +280,7 @@ def schema() -> None:
     render.block(schema_text())
 
 
-@app.command(rich_help_panel=SETUP)
+@app.command(rich_help_panel=SETUP_PANEL)
 def version() -> None:
     """Print the version."""
     from importlib.metadata import version as version_of

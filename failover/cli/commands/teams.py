@@ -37,7 +37,7 @@ def app_deploy(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Validate, push and deploy one application from its team's repository, and follow the rollout."""
-    from failover.cli.team_pushing import Shipment
+    from failover.cli.team_pushing import TeamDeploy
 
     request = api.Planning(
         kind="deploy",
@@ -46,7 +46,7 @@ def app_deploy(
         strict=strict,
         replace=replace or (),
     )
-    shipment = Shipment(
+    shipment = TeamDeploy(
         place=place_of(state), request=request, yes=yes, dry_run=dry_run, wait=wait, output=output
     )
     raise Stop(shipment.from_repository(path))
@@ -88,11 +88,11 @@ def app_rollback(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Push and deploy an earlier revision of one application again."""
-    from failover.cli.team_pushing import Shipment
+    from failover.cli.team_pushing import TeamDeploy
 
     overrides = deploy_overrides(override, all_at_once=all_at_once)
     request = api.Planning(kind="deploy", reason=reason, overrides=overrides, replace=replace or ())
-    shipment = Shipment(
+    shipment = TeamDeploy(
         place=place_of(state), request=request, yes=yes, dry_run=dry_run, wait=wait, output=output
     )
     raise Stop(shipment.from_revision(application, revision))

@@ -21,7 +21,7 @@ from failover.cli.app import (
     Yes,
     dns_app,
 )
-from failover.cli.commands.move_factory import mover
+from failover.cli.commands.move_factory import make_move_command
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
@@ -127,9 +127,9 @@ def dns_plan(
 dns_app.command(
     "repair",
     help="Restore a zone's desired records, after a change outside failover or an outage of the DNS provider.",
-)(mover("repair", ZoneArgument))
+)(make_move_command("repair", ZoneArgument))
 dns_app.command("adopt", help="Adopt existing records that failover did not write, as they are.")(
-    mover("adoption", ZoneArgument)
+    make_move_command("adoption", ZoneArgument)
 )
 
 

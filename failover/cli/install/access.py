@@ -12,13 +12,13 @@ from failover.cli import exit_codes, render
 from failover.cli.client.client_file import ClientContext, read_client_file, read_context
 from failover.cli.directories import CONFIG_VARIABLE, default_client_file
 from failover.cli.exit_codes import Stop
-from failover.cli.membership.files import write_private, write_whole
+from failover.cli.membership.files import write_atomically, write_private
 from failover.model.policy import Policy
 from failover.policy.fields import NAME_PATTERN
 from failover.shipped import SYSTEMD
 from failover.web.credentials import read_token
 from failover.web.new_user import client_text, user_document
-from failover.web.tokens import new_token, user_with
+from failover.web.tokens import find_user_by_token, new_token
 
 
 class ClientFile:
@@ -69,7 +69,7 @@ def needs_admin(policy: Policy, client: ClientFile, name: str, *, has_store: boo
             "  Ask an admin for a client file (`failover user add`), and set $FAILOVER_CONFIG to its path. If "
             "all client files are lost, see docs/guides/installation.md",
         )
-    user = user_with(policy.users, client.context.token) if client.context else None
+    user = find_user_by_token(policy.users, client.context.token) if client.context else None
     if has_store or (user is not None and user.owns_policy):
         return False
     if user is not None:
@@ -94,13 +94,13 @@ def needs_admin(policy: Policy, client: ClientFile, name: str, *, has_store: boo
 
 
 def write_admin(policies: Path, name: str, token: str) -> None:
-    write_whole(
+    write_atomically(
         policies / f"user-{name}.yaml",
         yaml.safe_dump(user_document(name, token, role="admin"), sort_keys=False),
     )
 
 
-def outside_tokens(policy: Policy, names: Sequence[str]) -> dict[str, str]:
+def external_vantage_tokens(policy: Policy, names: Sequence[str]) -> dict[str, str]:
     """Return tokens for vantages not yet in the policy, reusing token files from an interrupted command."""
     known = {str(one.name) for one in policy.fleet.vantages}
     return {
@@ -110,9 +110,9 @@ def outside_tokens(policy: Policy, names: Sequence[str]) -> dict[str, str]:
     }
 
 
-def show_unit(name: str, client: ClientContext, fleet: str) -> None:
+def show_systemd_unit(name: str, client: ClientContext, fleet: str) -> None:
     ca = f"{fleet}-ca.pem"
-    write_whole(Path(ca), client.ca)
+    write_atomically(Path(ca), client.ca)
     words = [
         f"--name {name}",
         *(f"--controller {url}" for url in client.controllers),

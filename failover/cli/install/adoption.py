@@ -28,8 +28,8 @@ def offer_adoption(remote: Place, *, adopt: bool, yes: bool) -> int:
             "has runs, a pause or a freeze. Review `failover status`, then type `failover resume`."
         )
         return exit_codes.PARTIAL if adopt else exit_codes.DONE
-    plans = {zone["name"]: plan_only(remote, _adoption(zone["name"])) for zone in status["zones"]}
-    pending = {zone: one for zone, one in plans.items() if not one["empty"] or _left_out(one)}
+    plans = {zone["name"]: plan_only(remote, _adoption_request(zone["name"])) for zone in status["zones"]}
+    pending = {zone: one for zone, one in plans.items() if not one["empty"] or _skip_reasons(one)}
     _show_review(status["doubt"], pending)
     if not (adopt or (not yes and _is_confirmed(remote, status["fleet"]))):
         _show_commands(
@@ -44,11 +44,11 @@ def offer_adoption(remote: Place, *, adopt: bool, yes: bool) -> int:
     return exit_codes.PARTIAL if failed else exit_codes.DONE
 
 
-def _adoption(zone: str) -> api.Planning:
+def _adoption_request(zone: str) -> api.Planning:
     return api.Planning(kind="adoption", domain=zone, reason=REASON)
 
 
-def _left_out(answer: Row) -> list[str]:
+def _skip_reasons(answer: Row) -> list[str]:
     return [part["left_out"]["sentence"] for part in answer["plan"]["applications"] if part["left_out"]]
 
 
@@ -68,7 +68,7 @@ def _show_review(doubt: str, plans: Mapping[str, Row]) -> None:
                 render.paragraph(
                     f"{part['application']}: {record['name']} {record['record_type']} {values}", indent="  "
                 )
-        for sentence in _left_out(answer):
+        for sentence in _skip_reasons(answer):
             render.paragraph(sentence, indent="  ")
     if doubt:
         render.paragraph(
@@ -86,7 +86,7 @@ def _is_confirmed(remote: Place, fleet: str) -> bool:
 
 def _adopt(remote: Place, zone: str) -> bool:
     try:
-        return move(remote, _adoption(zone), yes=True) == exit_codes.DONE
+        return move(remote, _adoption_request(zone), yes=True) == exit_codes.DONE
     except Stop as stop:
         if stop.code == exit_codes.INTERRUPTED:
             raise

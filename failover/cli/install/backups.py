@@ -18,7 +18,7 @@ from failover.store.schema import FILE_NAME
 
 CLAIM, MOUNT = "failover-backups", "/var/lib/backups"
 LATEST = "latest"
-COPY_THE_STORE = """
+COPY_STORE_SCRIPT = """
 import shutil, subprocess, sys, tempfile
 with tempfile.TemporaryDirectory() as folder:
     copy = ["failover", "store", "copy", "/var/lib/failover/state", folder]
@@ -27,7 +27,7 @@ with tempfile.TemporaryDirectory() as folder:
     shutil.copyfileobj(open(folder + "/failover.db", "rb"), sys.stdout.buffer)
 """
 """The script uses the pod's own version of failover, so that this version can open the backup again."""
-SEND_A_SCHEDULED_ONE = """
+SEND_BACKUP_SCRIPT = """
 import pathlib, shutil, sys
 found = {file.parent.name: file for file in sorted(pathlib.Path(sys.argv[1]).glob("2*/failover.db"))}
 name = max(found, default="") if sys.argv[2] == "latest" else sys.argv[2]
@@ -37,7 +37,7 @@ shutil.copyfileobj(found[name].open("rb"), sys.stdout.buffer)
 """
 
 
-def with_a_store(sites: Sequence[Site]) -> Iterator[tuple[Site, str]]:
+def running_controller_pods(sites: Sequence[Site]) -> Iterator[tuple[Site, str]]:
     """Each controller whose container runs, with the name of its pod."""
     for site in sites:
         for pod in site.pods("controller"):
@@ -49,10 +49,10 @@ def with_a_store(sites: Sequence[Site]) -> Iterator[tuple[Site, str]]:
 def take_backup(sites: Sequence[Site], folder: Path, occasion: str) -> Path:
     """Download a backup from the first controller that can provide one. Raises Stop if none can."""
     problems = []
-    for site, pod in with_a_store(sites):
+    for site, pod in running_controller_pods(sites):
         target = folder / f"{new_name()}-{occasion}"
         try:
-            head = _fetch(site, pod, "controller", [COPY_THE_STORE], target)
+            head = _fetch(site, pod, "controller", [COPY_STORE_SCRIPT], target)
         except (TargetError, StoreError, NoStore) as error:
             problems.append(f"cannot get a backup from {site.name}: {error}")
         else:
@@ -81,7 +81,7 @@ def fetch_scheduled(site: Site, name: str, folder: Path, timeout_s: float) -> Pa
     target = folder / f"{new_name()}-from-{site.name}"
     try:
         with idle_pod(site, CLAIM, MOUNT, timeout_s) as pod:
-            _fetch(site, pod, "controller", [SEND_A_SCHEDULED_ONE, MOUNT, name], target)
+            _fetch(site, pod, "controller", [SEND_BACKUP_SCRIPT, MOUNT, name], target)
     except (TargetError, StoreError, NoStore) as error:
         raise Stop(exit_codes.ERROR, f"--restore {site.name}:{name}: {error}. Nothing was changed.") from None
     return target

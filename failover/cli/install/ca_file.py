@@ -14,7 +14,7 @@ from failover.secret_files import read_private_file
 
 FILE = "ca.key"
 """It holds the key and the certificate, so that both are written at once."""
-LIFE = timedelta(days=7300)
+CA_LIFETIME = timedelta(days=7300)
 
 
 def read_authority(folder: Path) -> Authority | None:
@@ -32,6 +32,6 @@ def read_authority(folder: Path) -> Authority | None:
 
 
 def make_authority(folder: Path, fleet: str) -> Authority:
-    made = new_authority(f"failover {fleet[:36]} {datetime.now(UTC):%Y%m%d%H%M%S}", LIFE)
+    made = new_authority(f"failover {fleet[:36]} {datetime.now(UTC):%Y%m%d%H%M%S}", CA_LIFETIME)
     write_private(folder / FILE, (pem_of_key(made.key) + pem_of([made.certificate])).decode())
     return made

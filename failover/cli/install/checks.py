@@ -15,7 +15,7 @@ from failover.cli.install.survey import Layout
 from failover.model.codec import to_plain
 from failover.model.endpoints import is_reachable
 from failover.model.policy import FenceMode, Mode, Policy
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.policy.confinement import with_files_in
 from failover.policy.lint.fleet import REFERENCES_NEEDED, VANTAGES_FOR_AUTO
 from failover.status.times import is_current
@@ -31,7 +31,7 @@ def lost_clusters(layout: Layout, remote: Place, replaced: str) -> set[str]:
     return found - {one.name for one in layout.sites}
 
 
-def member_serves(remote: Place, name: str) -> bool:
+def is_etcd_member_healthy(remote: Place, name: str) -> bool:
     with suppress(Stop):
         status = read_status(remote)
         return is_current(status) and any(
@@ -60,7 +60,7 @@ def blocked_paths(layout: Layout, policy: Policy, lost: Collection[str], timeout
     return run_inside(orders, timeout_s)
 
 
-def unseen(layout: Layout, remote: Place) -> Iterator[str]:
+def component_problems(layout: Layout, remote: Place) -> Iterator[str]:
     """Yield a message for each component that the leader does not see working."""
     try:
         status = read_status(remote)
@@ -104,7 +104,7 @@ def needed_for_auto(policy: Policy) -> Iterator[str]:
     fleet = policy.fleet
     short = [region for region in fleet.regions() if len(fleet.outside_vantages(region)) < fleet.quorum]
     if len(fleet.vantages) < VANTAGES_FOR_AUTO or short:
-        yield f"more vantages{f' outside {some(short)}' if short else ''}: --vantage NAME adds one on a machine elsewhere"
+        yield f"more vantages{f' outside {join_abbreviated(short)}' if short else ''}: --vantage NAME adds one on a machine elsewhere"
     if any(
         sum(not one.region for one in vantage.references) < REFERENCES_NEEDED for vantage in fleet.vantages
     ):
@@ -115,14 +115,14 @@ def needed_for_auto(policy: Policy) -> Iterator[str]:
     if unfenced := [
         one.name for one in fleet.clusters if one.fence not in (FenceMode.POLICY, FenceMode.BEST_EFFORT)
     ]:
-        yield f"a `fence` setting in the policy's cluster entries for {some(unfenced)}"
+        yield f"a `fence` setting in the policy's cluster entries for {join_abbreviated(unfenced)}"
     if silent := [
         one.name for one in fleet.clusters if not is_reachable(one) and one.name not in fleet.witnesses
     ]:
-        yield f"an endpoint for {some(silent)}: `failover join CONTEXT --endpoint …`"
+        yield f"an endpoint for {join_abbreviated(silent)}: `failover join CONTEXT --endpoint …`"
     if not policy.zones:
         yield "a DNSZone, and `dns` in each application, so that traffic moves with the replicas"
     if not policy.notifiers:
         yield "a Notifier, so that you receive alerts"
     if manual := [one.name for one in policy.applications if one.mode is not Mode.AUTO]:
-        yield f"`mode: auto` in {some(manual)}, then `failover policy push`"
+        yield f"`mode: auto` in {join_abbreviated(manual)}, then `failover policy push`"

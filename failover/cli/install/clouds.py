@@ -127,7 +127,7 @@ def _is_internal(annotations: Data, balancer_class: str, cloud: Cloud) -> bool:
     return by_provider and annotations.get(SCHEME, "internal") == "internal"
 
 
-def new_ports(site: Site) -> Iterator[str]:
+def describe_new_ports(site: Site) -> Iterator[str]:
     """The plan's sentence on the ports that a Service opens, and to whom."""
     service, before = site.chart_values["service"], site.get(f"{CORE}/services/failover")
     names = ["api", *["dashboard"] * site.chart_values["dashboard"]["enabled"]]
@@ -156,7 +156,7 @@ def new_ports(site: Site) -> Iterator[str]:
         )
 
 
-def proposals(site: Site) -> Iterator[str]:
+def describe_proposed_values(site: Site) -> Iterator[str]:
     """Describe, for the plan, the proposed values that are new and that the user has not overridden."""
     proposed = site.values.get("proposed", {})
     if proposed == site.installed.get("proposed", {}) or (cloud := cloud_of(site)) is None:
@@ -181,6 +181,6 @@ def proposals(site: Site) -> Iterator[str]:
         yield f"{site.name} is {cloud.name}, so it gets {'; and '.join(found)}. Your --values take precedence ({cloud.page})."
 
 
-def without_driver(cloud: Cloud | None, drivers: Collection[str] | None) -> list[Disks]:
+def disks_without_driver(cloud: Cloud | None, drivers: Collection[str] | None) -> list[Disks]:
     """Return the cloud's disk types whose CSI driver is not installed. Empty if `drivers` is None (unknown)."""
     return [one for one in cloud.disks if one.driver not in drivers] if cloud and drivers is not None else []

@@ -11,8 +11,8 @@ from failover.cli.directories import STATE_VARIABLE, Place
 from failover.cli.every_controller import NO_TARGET, Row, live_problems
 from failover.cli.exit_codes import Stop
 from failover.cli.install import access, ca_file, checks
-from failover.cli.install.options import Installing
-from failover.cli.install.record import folder_of, uninstalling
+from failover.cli.install.options import InstallOptions
+from failover.cli.install.record import installation_folder, uninstall_command
 from failover.cli.install.site import host_and_port
 from failover.cli.install.survey import Layout, context_of
 from failover.cli.policy_source import fetch_policy
@@ -23,7 +23,9 @@ from failover.policy.confinement import load_bundle
 from failover.policy.lint.unprobed import unprobed_notes
 
 
-def show_findings(remote: Place, layout: Layout, wanted: Installing, unchecked: Collection[str]) -> list[str]:
+def show_findings(
+    remote: Place, layout: Layout, wanted: InstallOptions, unchecked: Collection[str]
+) -> list[str]:
     """Print the controllers' findings, and return the zones, clusters and notifiers that a controller cannot use.
 
     `unchecked`: lost clusters, whose network paths were not tested. Raises Stop.
@@ -36,7 +38,7 @@ def show_findings(remote: Place, layout: Layout, wanted: Installing, unchecked: 
     )
     for name in sorted(unchecked):
         back = (
-            f" If the cluster comes back, run `{uninstalling(context_of(remote, name))}` to "
+            f" If the cluster comes back, run `{uninstall_command(context_of(remote, name))}` to "
             "remove its Helm release, which still has the fleet's keys."
         )
         render.paragraph(
@@ -58,10 +60,10 @@ def show_findings(remote: Place, layout: Layout, wanted: Installing, unchecked: 
     with suppress(Stop):
         status(remote, output=render.Format.TABLE, watch=False, exit_code=False)
     fetch_policy.cache_clear()
-    return unusable(rows, load_bundle(fetch_policy(remote).bundle).policy, unchecked)
+    return unusable_targets(rows, load_bundle(fetch_policy(remote).bundle).policy, unchecked)
 
 
-def unusable(problems: Sequence[Row], policy: Policy, lost: Collection[str]) -> list[str]:
+def unusable_targets(problems: Sequence[Row], policy: Policy, lost: Collection[str]) -> list[str]:
     """Return the zones, clusters and notifiers that fail `validate --live`, ignoring verdicts and free capacity."""
     names = {str(one.name): f"cluster {one.name}" for one in policy.fleet.clusters if one.name not in lost}
     names |= {str(one.name): f"zone {one.name}" for one in policy.zones}
@@ -75,7 +77,7 @@ def unusable(problems: Sequence[Row], policy: Policy, lost: Collection[str]) -> 
     )
 
 
-def show_next_steps(remote: Place, layout: Layout, wanted: Installing, client: access.ClientFile) -> None:
+def show_next_steps(remote: Place, layout: Layout, wanted: InstallOptions, client: access.ClientFile) -> None:
     assert remote.remote is not None
     policy = load(remote.policies, elsewhere=True).policy
     if pages := [
@@ -87,7 +89,7 @@ def show_next_steps(remote: Place, layout: Layout, wanted: Installing, client: a
         render.paragraph(
             f"The live page is at {', '.join(pages)}, with your token as the password. Notifications link to {linked}."
         )
-    folder = folder_of(remote.state, policy.fleet.name)
+    folder = installation_folder(remote.state, policy.fleet.name)
     key = (
         f", and of {folder}, which has the CA's key"
         if (folder / ca_file.FILE).exists()
@@ -106,10 +108,10 @@ def show_next_steps(remote: Place, layout: Layout, wanted: Installing, client: a
     for note in unprobed_notes(policy):
         render.paragraph(note)
     for name in wanted.outside:
-        access.show_unit(name, remote.remote, policy.fleet.name)
+        access.show_systemd_unit(name, remote.remote, policy.fleet.name)
 
 
-def for_other_clients(before: ClientContext | None, after: ClientContext | None) -> Iterator[str]:
+def client_update_notices(before: ClientContext | None, after: ClientContext | None) -> Iterator[str]:
     """Yields a notice for each change of the user's client file that other people's client files need too."""
     if before is None or after is None:
         return

@@ -13,25 +13,25 @@ from failover import authority
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.cli.install import ca_file
-from failover.cli.install.options import Installing
+from failover.cli.install.options import InstallOptions
 from failover.cli.install.site import Site, host_and_port
 from failover.cli.install.survey import Layout
 from failover.model.expiry import WARNS_BEFORE
 from failover.rendering.releases import NAMESPACE
 from failover.web.tokens import new_token
 
-LIFE, RENEWED_BEFORE = timedelta(days=730), WARNS_BEFORE
+CERTIFICATE_LIFETIME, RENEWED_BEFORE = timedelta(days=730), WARNS_BEFORE
 LOCAL_MEMBER = f"failover-etcd.{NAMESPACE}.svc"
 
 
-def alias_of(cluster: str) -> str:
+def etcd_host_alias(cluster: str) -> str:
     """Return the chart's host name for an etcd member, which stays the same if its load balancer is replaced."""
     return f"failover-member-{hashlib.sha256(cluster.encode()).hexdigest()[:8]}"
 
 
 def peer_urls(address: Mapping[str, Any]) -> list[str]:
     return [
-        f"https://{alias_of(address['name'])}:{address['peerPort']}",
+        f"https://{etcd_host_alias(address['name'])}:{address['peerPort']}",
         f"https://{host_and_port(address, 'peerPort')}",
     ]
 
@@ -39,7 +39,7 @@ def peer_urls(address: Mapping[str, Any]) -> list[str]:
 class InstallKeys:
     """The installation's certificates and tokens. Raises Stop if a certificate is needed and this machine lacks the CA's key."""
 
-    def __init__(self, layout: Layout, folder: Path, fleet: str, wanted: Installing) -> None:
+    def __init__(self, layout: Layout, folder: Path, fleet: str, wanted: InstallOptions) -> None:
         self._folder, self._fleet, self._renew = folder, fleet, wanted.renew or wanted.new_ca
         self._held = {(site, part): site.secret(part) for site in layout.sites for part in site.parts}
         self._tokens = {key: held.get("token") or new_token().encode() for key, held in self._held.items()}
@@ -53,7 +53,7 @@ class InstallKeys:
         )
         if foreign and not wanted.new_ca:
             self._authority = None
-        if foreign and not wanted.new_ca and (needing := self._needing()):
+        if foreign and not wanted.new_ca and (needing := self._parts_needing_certificate()):
             raise Stop(
                 exit_codes.ERROR,
                 f"{needing[0][0].name} needs a new certificate, but the key of the fleet's CA is not in "
@@ -76,7 +76,9 @@ class InstallKeys:
 
     def news(self, site: Site) -> list[str]:
         """Describe the changes to this cluster's Secrets, for the plan."""
-        found = ["new certificates"] if any(one is site for one, _ in self._needing()) else []
+        found = (
+            ["new certificates"] if any(one is site for one, _ in self._parts_needing_certificate()) else []
+        )
         return found or (
             ["Secrets"]
             if any(self._content(site, part) != self._held[site, part] for part in site.parts)
@@ -85,22 +87,22 @@ class InstallKeys:
 
     def make_authority(self) -> bool:
         """Create a CA if one is needed. Returns whether any existing Secret does not trust the CA yet."""
-        if self._authority is None and self._needing():
+        if self._authority is None and self._parts_needing_certificate():
             self._authority = ca_file.make_authority(self._folder, self._fleet)
-        ours = self._authority
-        return ours is not None and any(
-            held and ours.certificate not in authority.certificates_in(held.get("ca.crt", b""))
+        managed = self._authority
+        return managed is not None and any(
+            held and managed.certificate not in authority.certificates_in(held.get("ca.crt", b""))
             for held in self._held.values()
         )
 
     def write(self, *, trust_only: bool = False) -> None:
         """Write the Secrets. `trust_only`: keep the old certificates, because some components would reject new ones."""
-        needing = [] if trust_only else self._needing()
+        needing = [] if trust_only else self._parts_needing_certificate()
         for (site, part), held in self._held.items():
             content = self._content(site, part)
             if (site, part) in needing:
                 assert self._authority is not None
-                content |= self._authority.issue(f"failover-{part}", _hosts(site, part), LIFE)
+                content |= self._authority.issue(f"failover-{part}", _hosts(site, part), CERTIFICATE_LIFETIME)
             if content != held and (held or not trust_only):
                 site.write_secret(part, content)
                 self._held[site, part] = content
@@ -112,7 +114,7 @@ class InstallKeys:
             | ({} if part == "etcd" else {"token": self._tokens[site, part]})
         )
 
-    def _needing(self) -> list[tuple[Site, str]]:
+    def _parts_needing_certificate(self) -> list[tuple[Site, str]]:
         return [
             (site, part)
             for (site, part), held in self._held.items()
@@ -131,5 +133,5 @@ def _hosts(site: Site, part: str) -> list[str]:
         site.address["host"],
         "localhost",
         "127.0.0.1",
-        *((alias_of(site.name), LOCAL_MEMBER) if part == "etcd" else ()),
+        *((etcd_host_alias(site.name), LOCAL_MEMBER) if part == "etcd" else ()),
     ]

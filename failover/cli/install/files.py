@@ -13,9 +13,9 @@ from failover.cli.exit_codes import Stop
 from failover.cli.install.site import CORE, Site
 from failover.kube.connection.files import ConfigEntry, load
 from failover.model.policy import Policy
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.policy.confinement import named_files
-from failover.policy.path_lists import files_of
+from failover.policy.path_lists import split_path_list
 
 FOLDER = Path("/etc/failover/files")
 BYTES_MAX = 1 << 20
@@ -24,7 +24,7 @@ REPLACED, REPLACED_KEPT = ".replaced", 1000
 INLINED = ("certificate-authority", "client-certificate", "client-key")
 
 
-def names_in(policy: Policy) -> set[str]:
+def policy_file_names(policy: Policy) -> set[str]:
     return {Path(one).name for one in named_files(policy) if one}
 
 
@@ -37,7 +37,7 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
             "permissions: remove the cluster's `access`, and run `failover join` for it",
         )
     held = {name: data for site in controllers for name, data in site.secret("files").items()}
-    kubeconfigs = {file for one in policy.fleet.clusters for file in files_of(one.access.kubeconfig)}
+    kubeconfigs = {file for one in policy.fleet.clusters for file in split_path_list(one.access.kubeconfig)}
     found, origins = dict[str, bytes](), dict[str, Path]()
     for file in dict.fromkeys(filter(None, named_files(policy))):
         path, name = Path(file), Path(file).name
@@ -55,7 +55,7 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
             )
         try:
             data = path.read_bytes()
-            found[name] = _self_contained(path) if file in kubeconfigs else data
+            found[name] = _flatten_kubeconfig(path) if file in kubeconfigs else data
         except OSError as error:
             if not isinstance(error, FileNotFoundError) or name not in held:
                 raise Stop(
@@ -79,15 +79,15 @@ def keep_newer(files: dict[str, bytes], controllers: Sequence[Site], insisted: C
     if unknown := sorted(set(insisted) - files.keys()):
         raise Stop(
             exit_codes.USAGE,
-            f"--older-file: the policy names no file {unknown[0]}, only {some(sorted(files))}",
+            f"--older-file: the policy names no file {unknown[0]}, only {join_abbreviated(sorted(files))}",
         )
     held = [site.secret("files") for site in controllers]
     replaced = {line for one in held for line in one.get(REPLACED, b"").decode().splitlines()}
     sentences = []
     for name in sorted(
-        name for name in files if _line(name, files[name]) in replaced and name not in insisted
+        name for name in files if _digest_line(name, files[name]) in replaced and name not in insisted
     ):
-        newer = (one[name] for one in held if name in one and _line(name, one[name]) not in replaced)
+        newer = (one[name] for one in held if name in one and _digest_line(name, one[name]) not in replaced)
         if (data := next(newer, None)) is not None:
             files[name] = data
             sentences.append(
@@ -97,12 +97,12 @@ def keep_newer(files: dict[str, bytes], controllers: Sequence[Site], insisted: C
     return sentences
 
 
-def _line(name: str, data: bytes) -> str:
+def _digest_line(name: str, data: bytes) -> str:
     """Return a file's digest and name. The digest ignores line endings and surrounding spaces."""
     return f"{hashlib.sha256(b' '.join(data.split())).hexdigest()} {name}"
 
 
-def _self_contained(path: Path) -> bytes:
+def _flatten_kubeconfig(path: Path) -> bytes:
     """A kubeconfig without references to other files, and without a person's OIDC tokens. Raises OSError."""
 
     def inlined(entry: ConfigEntry) -> dict[str, object]:
@@ -128,7 +128,7 @@ def _self_contained(path: Path) -> bytes:
     ).encode()
 
 
-def lacking(site: Site, files: Mapping[str, bytes]) -> list[str]:
+def undelivered_files(site: Site, files: Mapping[str, bytes]) -> list[str]:
     held = site.secret("files") if site.controller else files
     return sorted(name for name, data in files.items() if held.get(name) != data)
 
@@ -138,8 +138,8 @@ def deliver(site: Site, files: Mapping[str, bytes], *, only: bool = False) -> No
     held = site.secret("files")
     wanted = dict(files) if only else held | dict(files)
     before = held.get(REPLACED, b"").decode().splitlines()
-    before += (_line(name, data) for name, data in held.items() if name != REPLACED)
-    present = {_line(name, data) for name, data in wanted.items()}
+    before += (_digest_line(name, data) for name, data in held.items() if name != REPLACED)
+    present = {_digest_line(name, data) for name, data in wanted.items()}
     replaced = [line for line in dict.fromkeys(before) if line not in present][-REPLACED_KEPT:]
     if replaced or REPLACED in wanted:
         wanted[REPLACED] = "\n".join(replaced).encode()

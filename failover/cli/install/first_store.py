@@ -17,19 +17,19 @@ from failover.cli.controller_policy import store_policy
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.site import Site, host_and_port
-from failover.cli.store_moves import in_doubt
+from failover.cli.store_moves import mark_unverified
 from failover.controller.clock import SystemClock
 from failover.controller.policies.stored_policy import revisions_in
-from failover.controller.state.operator_state import PEOPLE_KEY
+from failover.controller.state.operator_state import OPERATOR_STATE_KEY
 from failover.model.text import one_line
 from failover.policy.confinement import load_bundle
-from failover.store.moving import back_up, set_aside
+from failover.store.conversion import back_up, set_aside
 from failover.store.reader import open_reader
 from failover.store.schema import FILE_NAME
 from failover.store.sqlite import SQLiteStore
 from failover.web.protocol import SEED_PATH
 
-ASKING_S, SENDING_S = 5.0, 600.0
+QUERY_TIMEOUT_S, UPLOAD_TIMEOUT_S = 5.0, 600.0
 
 
 def local_entries(place: Place, fleet: str) -> int | None:
@@ -49,9 +49,9 @@ def local_entries(place: Place, fleet: str) -> int | None:
     return head
 
 
-def waits(site: Site, ca: str, token: str) -> bool:
+def is_waiting_for_store(site: Site, ca: str, token: str) -> bool:
     """Whether the controller is waiting for its initial store. Raises OSError, HTTPException."""
-    return bool(_ask(site, ca, token, "GET", None).get("waiting"))
+    return bool(_seed_request(site, ca, token, "GET", None).get("waiting"))
 
 
 def send(
@@ -62,14 +62,14 @@ def send(
     with tempfile.TemporaryDirectory(prefix="failover-") as name:
         file = Path(name) / FILE_NAME
         if backup is not None:
-            back_up(backup, file.parent, **{PEOPLE_KEY: in_doubt})
+            back_up(backup, file.parent, **{OPERATOR_STATE_KEY: mark_unverified})
         elif own:
             back_up(place.state, file.parent)
         asyncio.run(_add_policy(file.parent, place.policies, revoked))
         with closing(sqlite3.connect(file)) as whole:
             whole.execute("PRAGMA wal_checkpoint(TRUNCATE)")
         with file.open("rb") as body:
-            answer = _ask(site, ca, token, "PUT", body)
+            answer = _seed_request(site, ca, token, "PUT", body)
     if answer.get("waiting") is not False:
         raise Stop(
             exit_codes.ERROR,
@@ -89,11 +89,11 @@ async def _add_policy(state: Path, policies: Path, revoked: Collection[str]) -> 
         await store.close()
 
 
-def _ask(site: Site, ca: str, token: str, method: str, body: Any) -> dict[str, Any]:
+def _seed_request(site: Site, ca: str, token: str, method: str, body: Any) -> dict[str, Any]:
     assert site.address is not None
     tls = ssl.create_default_context(cadata=ca)
     url = f"https://{host_and_port(site.address)}"
-    with closing(connection_to(url, tls, SENDING_S if body else ASKING_S)) as connection:
+    with closing(connection_to(url, tls, UPLOAD_TIMEOUT_S if body else QUERY_TIMEOUT_S)) as connection:
         connection.request(method, SEED_PATH, body, {"Authorization": f"Bearer {token}"})
         response = connection.getresponse()
         return dict(json.load(response)) if "json" in response.getheader("Content-Type", "") else {}

@@ -54,7 +54,7 @@ def choose_images(layout: Layout, given: tuple[str, ...], record: Record | None)
     named = by_site(layout.sites, [one for one in given if "=" in one], "--image")
     common = next((one for one in reversed(given) if one and "=" not in one), "")
     own = {site: image for site in layout.sites if (image := _own_image(site, record))}
-    usual = "" if all(named.values()) else _usual_image(layout, own, named, record, needed=not common)
+    usual = "" if all(named.values()) else _shared_image(layout, own, named, record, needed=not common)
     left = [site for site in own if not named[site]]
     if common and common != usual and (behind := [site for site in left if own[site] != common]):
         raise Stop(
@@ -80,7 +80,7 @@ def _own_image(site: Site, record: Record | None) -> str:
     return record.own_images.get(site.name, "") if record else ""
 
 
-def _usual_image(
+def _shared_image(
     layout: Layout, own: dict[Site, str], named: dict[Site, list[str]], record: Record | None, *, needed: bool
 ) -> str:
     """Return the image shared by controllers without their own. An interrupted upgrade can leave several."""

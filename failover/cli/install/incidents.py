@@ -46,7 +46,7 @@ def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
             yield OPEN_RUN, f"the {run['run_kind']} of {run['domain']} is under way: wait for run {run['id']}"
 
 
-def without_cluster(status: Status | None, cluster: str) -> str:
+def unreachable_cluster_advice(status: Status | None, cluster: str) -> str:
     """Returns the advice for a controller's cluster that does not answer. `status`: None if no controller has answered."""
     replace = f"lost for good, pass the context of another cluster instead, and add `--replace {cluster}`."
     lost = (

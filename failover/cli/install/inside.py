@@ -10,11 +10,11 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from failover.model.connections import why_it_broke
+from failover.model.connections import why_connection_failed
 from failover.model.errors import FailoverError
 
 TLS = Path("/etc/failover/tls")
-WITHIN_S = 8.0
+CONNECT_TIMEOUT_S = 8.0
 
 
 def how_to_open(host: str, for_whom: str = "") -> str:
@@ -25,15 +25,15 @@ def how_to_open(host: str, for_whom: str = "") -> str:
     return f"open that port{for_whom}{scheme if '.elb.' in host else ''}"
 
 
-async def _reach(what: str, host: str, port: int) -> str:
+async def _check_connection(what: str, host: str, port: int) -> str:
     tls = ssl.create_default_context(cafile=TLS / "ca.crt")
     if (TLS / "tls.key").exists():
         tls.load_cert_chain(TLS / "tls.crt", TLS / "tls.key")
     try:
-        async with asyncio.timeout(WITHIN_S):
+        async with asyncio.timeout(CONNECT_TIMEOUT_S):
             (await asyncio.open_connection(host, port, ssl=tls))[1].close()
     except (OSError, TimeoutError) as error:
-        why = "no answer" if isinstance(error, TimeoutError) else why_it_broke(error)
+        why = "no answer" if isinstance(error, TimeoutError) else why_connection_failed(error)
         return (
             f"a pod in this cluster cannot reach {what} at {host}, port {port} "
             f"({why}): {how_to_open(host, ' for this cluster')}"
@@ -41,7 +41,7 @@ async def _reach(what: str, host: str, port: int) -> str:
     return ""
 
 
-async def _read(name: str, access: dict[str, Any]) -> str:
+async def _check_api_server(name: str, access: dict[str, Any]) -> str:
     from failover.controller.clock import SystemClock
     from failover.kube.connection.kubeconfig import read_config
     from failover.kube.joining.owner import OwnedCluster
@@ -64,7 +64,7 @@ async def _read(name: str, access: dict[str, Any]) -> str:
     return ""
 
 
-async def _replace(order: dict[str, Any]) -> str:
+async def _replace_etcd_member(order: dict[str, Any]) -> str:
     from failover.store.address import parse_address
     from failover.store.etcd.members import replace_member
 
@@ -83,9 +83,9 @@ async def _replace(order: dict[str, Any]) -> str:
 async def problems(order: dict[str, Any]) -> list[str]:
     """Run the tasks one kind at a time, because the slow imports for `read` would time out the connection tests."""
     found = []
-    for kind, attempt in (("reach", _reach), ("read", _read)):
+    for kind, attempt in (("reach", _check_connection), ("read", _check_api_server)):
         found += await asyncio.gather(*(attempt(*one) for one in order.get(kind, ())))
-    found += [await _replace(one) for one in order.get("replace", ())]
+    found += [await _replace_etcd_member(one) for one in order.get("replace", ())]
     return [one for one in found if one]
 
 

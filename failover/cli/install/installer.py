@@ -25,16 +25,22 @@ from failover.cli.install import (
     restore,
 )
 from failover.cli.install.adoption import offer_adoption
-from failover.cli.install.backups import take_backup, with_a_store
+from failover.cli.install.backups import running_controller_pods, take_backup
 from failover.cli.install.credentials import InstallKeys
 from failover.cli.install.images import check_image_names, choose_images, etcd_image_sentences
 from failover.cli.install.inside import how_to_open
 from failover.cli.install.lock import locked
-from failover.cli.install.options import Installing
+from failover.cli.install.options import InstallOptions
 from failover.cli.install.pods import refused_pods, try_images
 from failover.cli.install.printing import print_values
-from failover.cli.install.record import Record, folder_of, read_record, uninstalling, write_record
-from failover.cli.install.rollout import Rollout, differs, moved_controllers
+from failover.cli.install.record import (
+    Record,
+    installation_folder,
+    read_record,
+    uninstall_command,
+    write_record,
+)
+from failover.cli.install.rollout import Rollout, moved_controllers, needs_helm_upgrade
 from failover.cli.install.services import make_services
 from failover.cli.install.site import Site, host_and_port
 from failover.cli.install.storage import (
@@ -42,7 +48,7 @@ from failover.cli.install.storage import (
     enlarge_volumes,
     growing_volumes,
     has_only_unbound_claims,
-    unfinished_volumes,
+    pending_resizes,
 )
 from failover.cli.install.survey import Layout, context_of, controller_clusters, obstacles, survey
 from failover.cli.install.values import choose_values
@@ -50,25 +56,25 @@ from failover.cli.install.waiting import until
 from failover.cli.membership.field_edits import write_texts
 from failover.cli.membership.files import write_private
 from failover.cli.policy_source import fetch_policy
-from failover.cli.pushing import both_policies, foreseen_changes
+from failover.cli.pushing import active_and_local_policy, preview_changes
 from failover.cli.run_plan import confirm
 from failover.cli.views.policy_diff import show_changes
 from failover.model import api, api_answers
 from failover.model.codec import to_plain
-from failover.model.connections import why_it_broke
+from failover.model.connections import why_connection_failed
 from failover.model.endpoints import is_reachable
 from failover.model.errors import PolicyError, TargetError
 from failover.model.policy import Policy
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.policy import LoadResult, load
 from failover.policy.bundle import bundle_of
 from failover.policy.confinement import load_bundle
 from failover.rendering import load_rendered
 
-AGAIN = "Components that were running before are still running. Run the same command again to continue."
+RETRY_HINT = "Components that were running before are still running. Run the same command again to continue."
 
 
-def install(place: Place, wanted: Installing) -> int:
+def install(place: Place, wanted: InstallOptions) -> int:
     """Install or upgrade failover. Returns the exit code. Raises Stop, PolicyError."""
     incidents.check_overrides(wanted.overrides)
     check_image_names(wanted.images)
@@ -109,15 +115,15 @@ def install(place: Place, wanted: Installing) -> int:
 class Installer:
     """Runs one installation. The constructor reads the plan's inputs. Raises Stop, PolicyError, TargetError."""
 
-    def __init__(self, place: Place, wanted: Installing, layout: Layout, result: LoadResult) -> None:
+    def __init__(self, place: Place, wanted: InstallOptions, layout: Layout, result: LoadResult) -> None:
         self._place, self._wanted, self._layout = place, wanted, layout
         self._policy, self._fleet = result.policy, result.policy.fleet.name
-        self._backups = folder_of(place.state, self._fleet) / "backups"
+        self._backups = installation_folder(place.state, self._fleet) / "backups"
         self._restored = restore.chosen_backup(layout, wanted, self._fleet, self._backups)
         self._revoked = (
             restore.revoked_tokens(self._restored.directory, self._policy) if self._restored else set()
         )
-        self._has_sent, self._after_a_stop = False, AGAIN
+        self._has_sent, self._after_a_stop = False, RETRY_HINT
         has_store = (
             self._restored is None
             and any(one.volumes() for one in layout.controllers)
@@ -130,10 +136,12 @@ class Installer:
         self._client_before = self._client.context
         self._new_admin = access.needs_admin(self._policy, self._client, wanted.admin, has_store=has_store)
         self._entries = None if has_store or self._restored else first_store.local_entries(place, self._fleet)
-        self._credentials = InstallKeys(layout, folder_of(place.state, self._fleet), self._fleet, wanted)
+        self._credentials = InstallKeys(
+            layout, installation_folder(place.state, self._fleet), self._fleet, wanted
+        )
         self._files = files.gather(self._policy, layout.controllers)
         self._kept_files = files.keep_newer(self._files, layout.controllers, wanted.older_files)
-        self._outside = access.outside_tokens(self._policy, wanted.outside)
+        self._outside = access.external_vantage_tokens(self._policy, wanted.outside)
         self._texts = policy_edits.edited_texts(
             result, place.policies, layout, self._credentials, wanted, self._outside
         )
@@ -147,13 +155,13 @@ class Installer:
         if (
             lost
             and all(one.name != lost for one in self._layout.controllers)
-            and self._is_led()
-            and checks.member_serves(self._remote(), lost)
+            and self._has_leader()
+            and checks.is_etcd_member_healthy(self._remote(), lost)
         ):
             raise Stop(
                 exit_codes.REFUSED,
                 f"cannot replace the etcd member {lost}: it is healthy, not lost. Nothing was changed. To "
-                f"move it, first run `{uninstalling(context_of(self._place, lost))}`",
+                f"move it, first run `{uninstall_command(context_of(self._place, lost))}`",
             )
         if self._restarts_a_controller() and (found := self._incidents()):
             raise incidents.refusal(found)
@@ -166,28 +174,28 @@ class Installer:
             except (Stop, TargetError, OSError) as error:
                 raise Stop(
                     error.code if isinstance(error, Stop) else exit_codes.ERROR,
-                    "\n".join((str(error), *self._for_others(), self._after_a_stop)),
+                    "\n".join((str(error), *self._client_notices(), self._after_a_stop)),
                 ) from None
             except KeyboardInterrupt:
                 raise Stop(
-                    exit_codes.INTERRUPTED, "\n".join(("", *self._for_others(), self._after_a_stop))
+                    exit_codes.INTERRUPTED, "\n".join(("", *self._client_notices(), self._after_a_stop))
                 ) from None
         unusable = conclusion.show_findings(self._remote(), self._layout, self._wanted, unchecked)
         conclusion.show_next_steps(self._remote(), self._layout, self._wanted, self._client)
-        for sentence in self._for_others():
+        for sentence in self._client_notices():
             render.paragraph(sentence)
         adopt, yes = self._wanted.adopt, self._wanted.yes
         code = exit_codes.DONE if self._restored else offer_adoption(self._remote(), adopt=adopt, yes=yes)
         if unusable:
             raise Stop(
                 exit_codes.UNHEALTHY,
-                f"failover is installed, but not every controller can use {some(unusable)}: see the "
+                f"failover is installed, but not every controller can use {join_abbreviated(unusable)}: see the "
                 "reasons above. `failover validate --live` checks again.",
             )
         return exit_codes.PARTIAL if self._layout.skipped else code
 
-    def _for_others(self) -> Iterator[str]:
-        return conclusion.for_other_clients(self._client_before, self._client.context)
+    def _client_notices(self) -> Iterator[str]:
+        return conclusion.client_update_notices(self._client_before, self._client.context)
 
     def _restarts_a_controller(self) -> bool:
         """Whether a controller or etcd member would restart. With GitOps, restarts for new values are the other tool's."""
@@ -197,7 +205,7 @@ class Installer:
                 self._restored
                 or self._credentials.news(site)
                 or site.outdated_pods()
-                or (not self._wanted.gitops and differs(site))
+                or (not self._wanted.gitops and needs_helm_upgrade(site))
             )
             for site in self._layout.controllers
         )
@@ -213,7 +221,7 @@ class Installer:
 
     def _show_plan(self) -> bool:
         """Print the plan, and return whether anything would change."""
-        news = {one: self._news(one) for one in self._layout.sites}
+        news = {one: self._planned_changes(one) for one in self._layout.sites}
         own = [f"{image} in {name}" for name, image in self._own_images().items()]
         render.line(f"Fleet {self._fleet}, image {', '.join(filter(None, (self._common_image(), *own)))}")
         for sentence in etcd_image_sentences(self._layout.sites):
@@ -236,7 +244,7 @@ class Installer:
         if occasion := self._backup_occasion():
             more.append(
                 f"A backup of the present store goes into {self._backups} first."
-                if any(with_a_store(self._layout.controllers))
+                if any(running_controller_pods(self._layout.controllers))
                 else f"No controller runs, so there is no backup before this {occasion}."
             )
         if self._restored is not None:
@@ -246,18 +254,18 @@ class Installer:
                 f"The store in {self._place.state} will be moved to the controllers, with its journal up to entry "
                 f"{self._entries}. The folder {self._place.policies} becomes the active policy."
             )
-        elif not self._is_led():
+        elif not self._has_leader():
             more.append(
                 "No leader answers. A new store is created only if no controller has one. In that case, if an earlier "
                 "installation has changed the fleet, this command offers to adopt its DNS records."
             )
         for sentence in (*more, *self._warnings()):
             render.paragraph(sentence)
-        pushes = not self._restored and self._is_led() and (bool(self._texts) or self._needs_push())
+        pushes = not self._restored and self._has_leader() and (bool(self._texts) or self._needs_push())
         if pushes:
-            held, bundle = both_policies(self._remote(), self._texts)
+            held, bundle = active_and_local_policy(self._remote(), self._texts)
             render.line(f"The whole policy folder {self._place.policies} will be pushed.")
-            if changes := foreseen_changes(self._remote(), held.bundle, bundle):
+            if changes := preview_changes(self._remote(), held.bundle, bundle):
                 show_changes(changes, render.Format.TABLE)
         return bool(more or pushes or any(news.values()))
 
@@ -276,14 +284,14 @@ class Installer:
     def _common_image(self) -> str:
         return next((one.values["image"] for one in self._layout.sites if not one.values.get("ownImage")), "")
 
-    def _news(self, site: Site) -> list[str]:
+    def _planned_changes(self, site: Site) -> list[str]:
         before = site.installed
         if not any(map(site.workload, site.parts)) and site.parts:
             found = ["install"]
         else:
             found = (
                 []
-                if self._wanted.gitops or not differs(site)
+                if self._wanted.gitops or not needs_helm_upgrade(site)
                 else [
                     f"upgrade from {before['image']}"
                     if before.get("image", site.values["image"]) != site.values["image"]
@@ -297,8 +305,8 @@ class Installer:
             found += (f"{part}'s volume grows to {size}" for part, size in growing_volumes(site).items())
         if site in moved_controllers(self._layout):
             found.append("new address")
-        if lacking := files.lacking(site, self._files):
-            found.append(f"gets {some(lacking)}")
+        if lacking := files.undelivered_files(site, self._files):
+            found.append(f"gets {join_abbreviated(lacking)}")
         joins = (
             self._wanted.replace
             and "etcd" in site.parts
@@ -329,7 +337,7 @@ class Installer:
                 for rule, sentence in self._incidents(overridden=True)
             )
         for site in controllers:
-            yield from (*clouds.proposals(site), *clouds.new_ports(site))
+            yield from (*clouds.describe_proposed_values(site), *clouds.describe_new_ports(site))
             if site.name == self._wanted.replace and site.runs("etcd"):
                 yield f"{site.name} is not replaced: its etcd member is ready."
         yield from (*self._kept_files, *self._layout.skipped)
@@ -360,7 +368,7 @@ class Installer:
             else {}
         )
 
-    def _is_led(self) -> bool:
+    def _has_leader(self) -> bool:
         return any(one["acting"] for one in self._hellos().values())
 
     def _needs_push(self) -> bool:
@@ -368,14 +376,14 @@ class Installer:
         pushes.
         """
         fetch_policy.cache_clear()
-        return _installed_part(load_bundle(fetch_policy(self._remote()).bundle).policy) != _installed_part(
-            load(self._place.policies, elsewhere=True).policy
-        )
+        return _installation_settings(
+            load_bundle(fetch_policy(self._remote()).bundle).policy
+        ) != _installation_settings(load(self._place.policies, elsewhere=True).policy)
 
     def _push(self) -> None:
         def refusal() -> Iterator[str]:
             fetch_policy.cache_clear()
-            held, bundle = both_policies(self._remote())
+            held, bundle = active_and_local_policy(self._remote())
             try:
                 answer = command(
                     self._remote(),
@@ -389,7 +397,7 @@ class Installer:
             else:
                 render.line(f"revision {answer['revision']} of the policy is in force")
 
-        if self._is_led() and self._needs_push():
+        if self._has_leader() and self._needs_push():
             until(refusal, self._wanted.timeout_s)
 
     # -- the steps -----------------------------------------------------------------------------------------------------
@@ -397,13 +405,15 @@ class Installer:
     def _change(self) -> None:
         place, wanted, layout, credentials = self._place, self._wanted, self._layout, self._credentials
         known = read_record(place.state, self._fleet)
-        self._note(has_store=bool(known and known.has_store))
+        self._save_record(has_store=bool(known and known.has_store))
         make_services(layout, wanted)
         if not wanted.gitops:
-            if refused := [text for site in layout.sites if differs(site) for text in refused_pods(site)]:
+            if refused := [
+                text for site in layout.sites if needs_helm_upgrade(site) for text in refused_pods(site)
+            ]:
                 raise Stop(exit_codes.ERROR, "\n".join(refused))
-            try_images([one for one in layout.sites if differs(one)], wanted.timeout_s)
-        if (occasion := self._backup_occasion()) and any(with_a_store(layout.controllers)):
+            try_images([one for one in layout.sites if needs_helm_upgrade(one)], wanted.timeout_s)
+        if (occasion := self._backup_occasion()) and any(running_controller_pods(layout.controllers)):
             acting = {name for name, hello in self._hellos().items() if hello["acting"]}
             acting_first = sorted(layout.controllers, key=lambda one: one.name not in acting)
             present = take_backup(acting_first, self._backups, f"before-{occasion}")
@@ -419,7 +429,7 @@ class Installer:
             files.deliver(site, self._files)
         if self._restored:
             self._after_a_stop = restore.UNFINISHED
-            restore.mark(layout.controllers, self._restored)
+            restore.mark_in_progress(layout.controllers, self._restored)
             self._rollout.empty(*layout.controllers)
         elif untrusted:
             credentials.write(trust_only=True)
@@ -439,17 +449,15 @@ class Installer:
                 exit_codes.ERROR, "the backup was NOT restored: a controller still has the earlier store"
             )
         if self._restored:
-            restore.unmark(layout.controllers)
+            restore.clear_progress_mark(layout.controllers)
             self._after_a_stop = restore.RESTORED
-        self._note(has_store=True)
+        self._save_record(has_store=True)
         self._push()
         for site in layout.controllers:
             files.deliver(site, self._files, only=True)
-        until(
-            lambda: (one for site in layout.controllers for one in unfinished_volumes(site)), wanted.timeout_s
-        )
+        until(lambda: (one for site in layout.controllers for one in pending_resizes(site)), wanted.timeout_s)
 
-    def _note(self, *, has_store: bool) -> None:
+    def _save_record(self, *, has_store: bool) -> None:
         controllers, sites = (
             [one.context for one in found] for found in (self._layout.controllers, self._layout.sites)
         )
@@ -463,20 +471,20 @@ class Installer:
 
     def _seed(self) -> Iterator[str]:
         """Send the initial store if every controller waits. A controller that has a store copies it to etcd itself."""
-        if self._is_led():
+        if self._has_leader():
             return
         ca, waiting = self._credentials.trust.decode(), []
         for url, site in zip(self._urls(), self._layout.controllers, strict=True):
             try:
                 token = self._credentials.token(site, "controller")
-                waiting.append(first_store.waits(site, ca, token))
+                waiting.append(first_store.is_waiting_for_store(site, ca, token))
                 if len(waiting) == len(self._layout.controllers) and all(waiting):
                     backup = self._restored.directory if self._restored else None
                     first_store.send(self._place, self._fleet, site, ca, token, backup, self._revoked)
                     self._has_sent = True
                     render.line("the controllers have received their initial store")
             except (OSError, http.client.HTTPException) as error:
-                yield f"{site.name}: this machine cannot reach the controller at {url} ({why_it_broke(error)}): {how_to_open(url)}"
+                yield f"{site.name}: this machine cannot reach the controller at {url} ({why_connection_failed(error)}): {how_to_open(url)}"
                 return
         try:
             hello = (
@@ -501,13 +509,13 @@ class Installer:
 
         render.line("checking every network path")
         until(blocked, timeout_s)
-        until(lambda: checks.unseen(self._layout, self._remote()), timeout_s)
+        until(lambda: checks.component_problems(self._layout, self._remote()), timeout_s)
         return lost & {one.name for one in self._policy.fleet.clusters}
 
 
-def _installed_part(policy: Policy) -> object:
+def _installation_settings(policy: Policy) -> object:
     clusters = {
         (one.name, one.ipv4, one.ipv6, one.hostname, one.heartbeat_sha256) for one in policy.fleet.clusters
     }
     refused = policy_edits.refused_references(policy)
-    return policy.fleet.vantages, refused, policy.fleet.witnesses, clusters, files.names_in(policy)
+    return policy.fleet.vantages, refused, policy.fleet.witnesses, clusters, files.policy_file_names(policy)

@@ -5,7 +5,7 @@ from pathlib import Path
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Installing:
+class InstallOptions:
     """`images`, `addresses`, `values`: `CLUSTER=…`, or without that for every cluster. `outside`: vantages on other machines.
 
     `older_files`: names of files that are delivered even if the controllers have replaced that version of them.

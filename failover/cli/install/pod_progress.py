@@ -30,7 +30,7 @@ PROGRESS_EVENTS = ("SuccessfulAttachVolume", "Pulling", "Pulled", "Created", "St
 """Each of these ends the wait that an earlier event has reported."""
 
 
-class Unrunnable(Stop):
+class ImageCannotRun(Stop):
     """The node of this pod cannot pull or cannot start its image. The message ends with the pod's events."""
 
     def __init__(self, site: Site, pod: Data, sentence: str, remedy: str) -> None:
@@ -49,12 +49,12 @@ def has_lost_its_volume(pod: Data) -> bool:
     )
 
 
-def wait_of(site: Site, pod: Data) -> Wait:
+def describe_pod_wait(site: Site, pod: Data) -> Wait:
     """Describes the stage in which the pod waits. Raises Unrunnable for an image that cannot be pulled."""
     sentence = (
-        _failure(site, pod)
-        or _wait_for_node(site, pod)
-        or _wait_on_node(site, pod)
+        _describe_failure(site, pod)
+        or _describe_scheduling(site, pod)
+        or _describe_startup(site, pod)
         or f"{_name(pod)} is starting"
     )
     return Wait(f"{site.name}: {sentence}", partial(_details, site, pod))
@@ -65,15 +65,15 @@ def check_exit_codes(site: Site, pod: Data) -> None:
     for one in _containers(pod):
         if (end := one.get("state", {}).get("terminated")) and end["exitCode"]:
             needs = "an etcd image" if one["name"] == "etcd" else "from this release of failover"
-            raise Unrunnable(
+            raise ImageCannotRun(
                 site,
                 pod,
-                f"{site.name}: the image {_image(pod, one['name'])} does not run there: {_last_words(end)}",
+                f"{site.name}: the image {_image(pod, one['name'])} does not run there: {_termination_message(end)}",
                 f"The image has to be {needs}, and built for that cluster's CPU architecture.",
             )
 
 
-def _failure(site: Site, pod: Data) -> str:
+def _describe_failure(site: Site, pod: Data) -> str:
     """Describes the failure that the status of the pod shows, or returns "". Raises Unrunnable."""
     if has_lost_its_volume(pod):
         return f"its etcd member has lost its volume: add `--replace {site.name}`"
@@ -81,21 +81,21 @@ def _failure(site: Site, pod: Data) -> str:
         waiting, image = one.get("state", {}).get("waiting") or {}, _image(pod, one["name"])
         why = one_line(waiting.get("message") or waiting.get("reason", ""), 300)
         if waiting.get("reason") in UNPULLABLE:
-            raise Unrunnable(
+            raise ImageCannotRun(
                 site, pod, f"{site.name} cannot pull the image {image}: {why}", _pull_remedy(one["name"])
             )
         if waiting.get("reason") == PULL_FAILED:
             return f"the node cannot pull the image {image} yet, and is retrying: {why}"
         if (ended := one.get("lastState", {}).get("terminated")) and not one.get("ready"):
-            return f"{_name(pod)} exited with code {ended.get('exitCode')}: {_last_words(ended)}"
+            return f"{_name(pod)} exited with code {ended.get('exitCode')}: {_termination_message(ended)}"
         if waiting.get("message"):
             return f"{_name(pod)} does not start: {why}"
     if (status := pod.get("status", {})).get("phase") == "Failed":
-        return f"{_name(pod)} has failed: {_last_words(status)}"
+        return f"{_name(pod)} has failed: {_termination_message(status)}"
     return ""
 
 
-def _wait_for_node(site: Site, pod: Data) -> str:
+def _describe_scheduling(site: Site, pod: Data) -> str:
     """Describe why the pod has no node yet, or return "". On a first start, every pod waits while its volume is provisioned."""
     if pod["spec"].get("nodeName"):
         return ""
@@ -108,7 +108,7 @@ def _wait_for_node(site: Site, pod: Data) -> str:
     return f"{_name(pod)} waits for a node"
 
 
-def _wait_on_node(site: Site, pod: Data) -> str:
+def _describe_startup(site: Site, pod: Data) -> str:
     """Describe what a scheduled pod waits for, from its latest event: the status says only `ContainerCreating`."""
     containers = _containers(pod)
     if containers and not any("waiting" in one.get("state", {}) for one in containers):
@@ -171,7 +171,7 @@ def _name(pod: Data) -> str:
     return f"pod {re.sub('(?<=^failover-check)-[0-9a-f]+$', '', pod['metadata']['name'])}"
 
 
-def _last_words(ended: Data) -> str:
+def _termination_message(ended: Data) -> str:
     return one_line(
         (str(ended.get("message", "")).strip().splitlines() or [ended.get("reason", "")])[-1], 300
     )

@@ -10,8 +10,8 @@ import yaml
 
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
-from failover.cli.install.pod_progress import CHECK, Unrunnable, check_exit_codes, wait_of
-from failover.cli.install.site import CORE, OURS, PART_LABEL, Data, Site, is_ready, wait
+from failover.cli.install.pod_progress import CHECK, ImageCannotRun, check_exit_codes, describe_pod_wait
+from failover.cli.install.site import CORE, FAILOVER_SELECTOR, PART_LABEL, Data, Site, is_ready, wait
 from failover.cli.install.waiting import Wait, until
 from failover.kube.connection.responses import Forbidden
 from failover.model.errors import Rejected, TargetError
@@ -24,7 +24,7 @@ INSIDE = ["python3", "-m", "failover.cli.install.inside"]
 
 
 def _templates(site: Site) -> dict[str, Data]:
-    objects = yaml.safe_load_all(releases.rendered(site.values | {"servicesOnly": False}))
+    objects = yaml.safe_load_all(releases.render_chart(site.values | {"servicesOnly": False}))
     return {
         one["metadata"]["labels"][PART_LABEL]: one["spec"]["template"]
         for one in objects
@@ -85,9 +85,9 @@ def try_images(sites: Sequence[Site], timeout_s: float) -> None:
     untried = {site: _other_architectures(site) for site in sites}
     while True:
         try:
-            ended = run_pods({site: pod for site in sites if (pod := _trial(site))}, timeout_s)
-        except Unrunnable as failure:
-            site, failed = failure.site, _architecture_under(failure.site, failure.pod)
+            ended = run_pods({site: pod for site in sites if (pod := _image_test_pod(site))}, timeout_s)
+        except ImageCannotRun as failure:
+            site, failed = failure.site, _node_architecture(failure.site, failure.pod)
             untried[site] = [one for one in untried[site] if one != failed]
             if not untried[site]:
                 raise
@@ -95,13 +95,13 @@ def try_images(sites: Sequence[Site], timeout_s: float) -> None:
             continue
         for site in sites:
             for pod in (*([ended[site]] if site in ended else []), *site.pods()):
-                ours = any(one["image"] == site.values["image"] for one in pod["spec"]["containers"])
-                if ours and "architecture" not in site.values and (found := _architecture_under(site, pod)):
+                managed = any(one["image"] == site.values["image"] for one in pod["spec"]["containers"])
+                if managed and "architecture" not in site.values and (found := _node_architecture(site, pod)):
                     site.values["architecture"] = found
         return
 
 
-def _trial(site: Site) -> Data | None:
+def _image_test_pod(site: Site) -> Data | None:
     """A pod with the images that the cluster does not run yet."""
     running = {one["image"] for pod in site.pods() for one in pod["spec"]["containers"]}
     templates = list(_templates(site).values())
@@ -126,7 +126,7 @@ def _other_architectures(site: Site) -> list[str]:
     return sorted(found - {site.values.get("architecture")})
 
 
-def _architecture_under(site: Site, pod: Data) -> str:
+def _node_architecture(site: Site, pod: Data) -> str:
     """Return the architecture of the pod's node. Reads the node again, since an autoscaler may have just added it."""
     name = pod["spec"].get("nodeName")
     node = wait(site.cluster.read(f"/api/v1/nodes/{name}")) if name else None
@@ -171,7 +171,7 @@ def idle_pod(site: Site, claim: str, mount: str, timeout_s: float) -> Iterator[s
 
     def lacking() -> Iterator[Wait]:
         if not is_ready(found := site.get(f"{CORE}/pods/{name}") or pod):
-            yield wait_of(site, found)
+            yield describe_pod_wait(site, found)
 
     site.send("POST", f"{CORE}/pods", pod)
     try:
@@ -200,7 +200,7 @@ def run_pods(pods: Mapping[Site, Data], timeout_s: float) -> dict[Site, Data]:
             if states and all(one.get("terminated") for one in states):
                 ended[site] = pod
             else:
-                yield wait_of(site, pod)
+                yield describe_pod_wait(site, pod)
 
     with ExitStack() as stack:
         for site, pod in pods.items():
@@ -213,5 +213,5 @@ def run_pods(pods: Mapping[Site, Data], timeout_s: float) -> dict[Site, Data]:
 def delete_check_pods(site: Site) -> None:
     """Deletes the pods of a check, also those that a killed command has left."""
     with suppress(TargetError):
-        for pod in site.items(f"{CORE}/pods?{OURS},{PART_LABEL}%3D{CHECK}"):
+        for pod in site.items(f"{CORE}/pods?{FAILOVER_SELECTOR},{PART_LABEL}%3D{CHECK}"):
             site.delete(f"{CORE}/pods/{pod['metadata']['name']}")

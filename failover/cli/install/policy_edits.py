@@ -8,7 +8,7 @@ from pathlib import Path
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.cli.install.credentials import InstallKeys
-from failover.cli.install.options import Installing
+from failover.cli.install.options import InstallOptions
 from failover.cli.install.site import Data
 from failover.cli.install.survey import Layout
 from failover.cli.membership.field_edits import set_field
@@ -17,7 +17,7 @@ from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, documents_by_name
 from failover.policy.fields import NAME_PATTERN
 from failover.policy.loader import load_texts
-from failover.probes.addresses import refusal_of
+from failover.probes.addresses import why_probe_forbidden
 from failover.web.tokens import token_digest
 
 
@@ -26,19 +26,19 @@ def edited_texts(
     root: Path,
     layout: Layout,
     credentials: InstallKeys,
-    wanted: Installing,
+    wanted: InstallOptions,
     outside: Mapping[str, str],
 ) -> dict[str, str]:
     """The files that change, by path. `outside`: tokens of new vantages. Raises Stop, and PolicyError if the policy would be invalid."""
     texts, bundle = dict(result.texts), Bundle(files=result.texts)
     ((fleet, document),) = documents_by_name(bundle, "Fleet").items()
     before = document["spec"]["vantages"]
-    references = [_reference(text) for text in dict.fromkeys(wanted.references)]
+    references = [_parse_reference(text) for text in dict.fromkeys(wanted.references)]
     if ranges := ranges_to_allow(result.policy, wanted.references):
         probes = document["spec"].get("probes") or {}
         allowed = [*(probes.get("allowCidrs") or ()), *ranges]
         set_field(texts, "Fleet", fleet, "probes", probes | {"allowCidrs": allowed})
-    if (after := _vantages(before, layout, credentials, wanted, outside, references)) != before:
+    if (after := _updated_vantages(before, layout, credentials, wanted, outside, references)) != before:
         set_field(texts, "Fleet", fleet, "vantages", after)
     for site in (one for one in layout.sites if "heartbeat" in one.parts):
         digest, known = (
@@ -58,36 +58,36 @@ def edited_texts(
     return {file: text for file, text in texts.items() if text != result.texts[file]}
 
 
-def _vantages(
+def _updated_vantages(
     before: Sequence[Data],
     layout: Layout,
     credentials: InstallKeys,
-    wanted: Installing,
+    wanted: InstallOptions,
     outside: Mapping[str, str],
     references: list[Data],
 ) -> list[Data]:
     """Return the updated vantage list. A vantage without references inherits another vantage's."""
     known = {one["name"]: one for one in before}
-    ours: dict[str, Data] = {}
+    managed: dict[str, Data] = {}
     for site in layout.sites:
         if site.controller:
-            ours[site.name] = {"region": site.region, "controller": True}
+            managed[site.name] = {"region": site.region, "controller": True}
         elif site.vantage:
-            ours[site.name] = {
+            managed[site.name] = {
                 "region": site.region,
                 "tokenSHA256": token_digest(credentials.token(site, "vantage")),
             }
     for name in wanted.outside:
-        if name in ours or known.get(name, {}).get("controller") or not re.fullmatch(NAME_PATTERN, name):
+        if name in managed or known.get(name, {}).get("controller") or not re.fullmatch(NAME_PATTERN, name):
             raise Stop(
                 exit_codes.USAGE,
                 f"--vantage: {name!r} is already a cluster's vantage, or is not a valid "
                 "name (use lower-case letters, digits, - and .)",
             )
-        ours[name] = {"tokenSHA256": token_digest(outside[name])} if name in outside else known[name]
+        managed[name] = {"tokenSHA256": token_digest(outside[name])} if name in outside else known[name]
     fallback: list[Data] = next((one["references"] for one in before if one.get("references")), [])
-    found = {name: one for name, one in known.items() if name in ours or not one.get("controller")}
-    for name, fields in ours.items():
+    found = {name: one for name, one in known.items() if name in managed or not one.get("controller")}
+    for name, fields in managed.items():
         chosen = references or known.get(name, {}).get("references") or fallback
         found[name] = {"name": name, **fields, **({"references": chosen} if chosen else {})}
     return [
@@ -102,12 +102,12 @@ def ranges_to_allow(policy: Policy, references: Sequence[str]) -> list[str]:
     Raises Stop for an address that no entry can allow, such as a cloud's metadata service, and for loopback.
     """
     allowed, found = policy.fleet.probe_allow_cidrs, []
-    for address in (_reference(text)["address"] for text in references):
-        if not refusal_of(address, allowed):
+    for address in (_parse_reference(text)["address"] for text in references):
+        if not why_probe_forbidden(address, allowed):
             continue
         ip = ipaddress.ip_address(address)
         network = ipaddress.ip_network(getattr(ip, "ipv4_mapped", None) or ip)
-        if why := refusal_of(address, [str(network)]):
+        if why := why_probe_forbidden(address, [str(network)]):
             raise Stop(exit_codes.USAGE, f"--reference: {why}")
         if network.is_loopback:
             raise Stop(
@@ -122,10 +122,10 @@ def ranges_to_allow(policy: Policy, references: Sequence[str]) -> list[str]:
 def refused_references(policy: Policy) -> set[str]:
     """The addresses of references that the policy does not let vantages probe."""
     addresses = {one.address for vantage in policy.fleet.vantages for one in vantage.references}
-    return {one for one in addresses if refusal_of(one, policy.fleet.probe_allow_cidrs)}
+    return {one for one in addresses if why_probe_forbidden(one, policy.fleet.probe_allow_cidrs)}
 
 
-def _reference(text: str) -> Data:
+def _parse_reference(text: str) -> Data:
     found = re.fullmatch(r"\[(.+)\](?::([0-9]{1,5}))?|([^:]+)(?::([0-9]{1,5}))?", text)
     address, port = (found[1] or found[3], int(found[2] or found[4] or 443)) if found else (text, 443)
     try:

@@ -18,7 +18,9 @@ def print_values(layout: Layout, folder: Path) -> int:
             (folder / site.name).mkdir(parents=True, exist_ok=True)
             values = site.values | {"printed": json.dumps(site.values, sort_keys=True, default=str)}
             (folder / site.name / "values.yaml").write_text(yaml.safe_dump(values), encoding="utf-8")
-            (folder / site.name / "manifests.yaml").write_text(releases.rendered(values), encoding="utf-8")
+            (folder / site.name / "manifests.yaml").write_text(
+                releases.render_chart(values), encoding="utf-8"
+            )
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{error.filename} cannot be written: {error.strerror}") from None
     render.line(

@@ -27,24 +27,26 @@ class Record(msgspec.Struct):
         return shlex.join(("failover", "install", *self.controllers))
 
 
-def uninstalling(context: str) -> str:
+def uninstall_command(context: str) -> str:
     return shlex.join(("failover", "uninstall", context, "--with-data"))
 
 
-def folder_of(state: Path, fleet: str) -> Path:
+def installation_folder(state: Path, fleet: str) -> Path:
     """Return the local directory for a fleet's installation record and CA."""
     return state / "installations" / fleet
 
 
 def read_record(state: Path, fleet: str) -> Record | None:
     try:
-        return msgspec.json.decode((folder_of(state, fleet) / "record.json").read_bytes(), type=Record)
+        return msgspec.json.decode(
+            (installation_folder(state, fleet) / "record.json").read_bytes(), type=Record
+        )
     except (OSError, msgspec.DecodeError):
         return None
 
 
 def write_record(state: Path, fleet: str, record: Record | None) -> None:
-    file = folder_of(state, fleet) / "record.json"
+    file = installation_folder(state, fleet) / "record.json"
     if record is None:
         file.unlink(missing_ok=True)
     else:

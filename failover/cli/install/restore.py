@@ -9,14 +9,14 @@ from failover.cli import exit_codes
 from failover.cli.directories import actor
 from failover.cli.exit_codes import Stop
 from failover.cli.install.backups import fetch_scheduled
-from failover.cli.install.options import Installing
+from failover.cli.install.options import InstallOptions
 from failover.cli.install.site import CORE, Site
 from failover.cli.install.survey import Layout
 from failover.controller.policies.stored_policy import REVISIONS_KEY
 from failover.controller.storage.persistence import USERS_KEY
 from failover.model.errors import StoreError
 from failover.model.policy import Policy
-from failover.model.text import one_line, some
+from failover.model.text import join_abbreviated, one_line
 from failover.store.backups import backups_in, verified_head
 from failover.store.errors import NoStore
 from failover.store.reader import has_store, open_reader
@@ -41,7 +41,7 @@ class Backup:
     at: str
 
 
-def check_options(wanted: Installing) -> None:
+def check_options(wanted: InstallOptions) -> None:
     """Raises Stop for options that do not go with --restore."""
     if wanted.restore and wanted.replace:
         raise Stop(
@@ -55,7 +55,7 @@ def check_options(wanted: Installing) -> None:
         )
 
 
-def chosen_backup(layout: Layout, wanted: Installing, fleet: str, folder: Path) -> Backup | None:
+def chosen_backup(layout: Layout, wanted: InstallOptions, fleet: str, folder: Path) -> Backup | None:
     """Return the verified backup, or None without `--restore`. Downloads a scheduled backup into `folder`. Raises Stop."""
     if not wanted.restore:
         return None
@@ -100,20 +100,20 @@ def revoked_tokens(store: Path, policy: Policy) -> set[str]:
     if names := [one.name for one in policy.users if revoked.intersection(one.token_sha256)]:
         raise Stop(
             exit_codes.REFUSED,
-            f"revoked-token: the token of {some(names)} was revoked, and your folder of policies would bring it back. The store was not changed.\n"
+            f"revoked-token: the token of {join_abbreviated(names)} was revoked, and your folder of policies would bring it back. The store was not changed.\n"
             "  Remove that User from the folder, or fetch the current policy first.",
         )
     return revoked
 
 
-def mark(sites: Sequence[Site], backup: Backup) -> None:
+def mark_in_progress(sites: Sequence[Site], backup: Backup) -> None:
     for site in sites:
         site.write_secret(
             MARK, {"about": f"{actor()} began to restore {backup.directory.absolute()}".encode()}
         )
 
 
-def unmark(sites: Sequence[Site]) -> None:
+def clear_progress_mark(sites: Sequence[Site]) -> None:
     for site in sites:
         site.delete(f"{CORE}/secrets/failover-{MARK}")
 
@@ -150,6 +150,6 @@ def plan_sentences(backup: Backup, layout: Layout, policies: Path, policy: Polic
     yield "Nothing fails over from now until you have checked `failover status` and typed `failover resume`."
     if layout.lost:
         yield (
-            f"The controller in {some(layout.lost)} is unreachable, and keeps the old store. If that cluster "
+            f"The controller in {join_abbreviated(layout.lost)} is unreachable, and keeps the old store. If that cluster "
             "returns, type `failover uninstall CONTEXT --with-data` for it at once."
         )

@@ -11,11 +11,11 @@ from failover.cli import exit_codes, render
 from failover.cli.exit_codes import Stop
 from failover.cli.install.credentials import LOCAL_MEMBER, peer_urls
 from failover.cli.install.events import event_lines
-from failover.cli.install.options import Installing
-from failover.cli.install.pod_progress import has_lost_its_volume, wait_of
+from failover.cli.install.options import InstallOptions
+from failover.cli.install.pod_progress import describe_pod_wait, has_lost_its_volume
 from failover.cli.install.pods import run_inside
 from failover.cli.install.site import APPS, CORE, Data, Site, host_and_port, is_ready
-from failover.cli.install.storage import release_stateful_sets
+from failover.cli.install.storage import orphan_stateful_sets
 from failover.cli.install.survey import Layout
 from failover.cli.install.waiting import Wait, until
 from failover.model import api_answers
@@ -26,16 +26,18 @@ QUORUM_WITHIN_S = 15.0
 """After this time without an etcd quorum, the network paths between the etcd members are tested."""
 
 
-def differs(site: Site) -> bool:
+def needs_helm_upgrade(site: Site) -> bool:
     """Whether the cluster needs a Helm install or upgrade."""
     if site.release is None or site.release.status != "deployed" or site.installed != site.values:
         return True
-    ours, theirs = (
+    managed, theirs = (
         [one for one in yaml.safe_load_all(text) if one]
-        for text in (releases.rendered(site.values), site.release.manifest)
+        for text in (releases.render_chart(site.values), site.release.manifest)
     )
     gone = site.controller and not site.get(f"{CORE}/services/failover")
-    return ours != theirs or gone or not (site.values["servicesOnly"] or all(map(site.workload, site.parts)))
+    return (
+        managed != theirs or gone or not (site.values["servicesOnly"] or all(map(site.workload, site.parts)))
+    )
 
 
 def apply(site: Site, values: dict[str, object]) -> None:
@@ -61,7 +63,7 @@ class Rollout:
     def __init__(
         self,
         layout: Layout,
-        wanted: Installing,
+        wanted: InstallOptions,
         hellos: Callable[[], dict[str, api_answers.Hello]],
         incidents: Callable[[], list[tuple[str, str]]],
         warm_s: float,
@@ -78,10 +80,10 @@ class Rollout:
         # A member at a new address is not ready before etcd's leader has restarted with that address.
         unreached = moved if any(one not in down for one in self._layout.controllers) else []
         self._wait_for_members([one for one in down if "etcd" in one.parts and one not in unreached])
-        serving, acting = [one for one in sites if one.controller and one not in down], self._acting()
+        serving, acting = [one for one in sites if one.controller and one not in down], self._leader_cluster()
         for site in sorted(serving, key=lambda one: (one.name == acting, one.runs("controller"))):
             if site.outdated_pods() or (not only_running and self._differs(site)):
-                self._change_one(site, unreached, only_running=only_running)
+                self._update_controller(site, unreached, only_running=only_running)
         for site in (one for one in sites if not one.controller):
             if site.runs("vantage") and (site.outdated_pods() or (not only_running and self._differs(site))):
                 time.sleep(max(0.0, self._warm_at - time.monotonic()))
@@ -93,29 +95,29 @@ class Rollout:
             )
 
     def _differs(self, site: Site) -> bool:
-        return not self._wanted.gitops and differs(site)
+        return not self._wanted.gitops and needs_helm_upgrade(site)
 
-    def _acting(self) -> str:
+    def _leader_cluster(self) -> str:
         return next((name for name, hello in self._hellos().items() if hello["acting"]), "")
 
     def _change(self, sites: Sequence[Site], *, only_running: bool = False) -> None:
         changing = [one for one in sites if not only_running and self._differs(one)]
         for site in changing:
             render.line(f"{site.name}: starting {', '.join(site.parts) or 'nothing'}")
-            release_stateful_sets(site, self._wanted.timeout_s)
+            orphan_stateful_sets(site, self._wanted.timeout_s)
         apply_all({one: one.values for one in changing})
         for site in sites:
             for pod in site.outdated_pods():
                 site.delete(f"{CORE}/pods/{pod['metadata']['name']}")
 
-    def _change_one(self, site: Site, unreached: Sequence[Site], *, only_running: bool) -> None:
+    def _update_controller(self, site: Site, unreached: Sequence[Site], *, only_running: bool) -> None:
         """Update one controller while the other two keep the quorum, and wait until it follows the store again."""
         others = [
             one
             for one in self._layout.controllers
             if one not in (site, *unreached) and (one.workload("etcd") or not only_running)
         ]
-        timeout_s, acted = self._wanted.timeout_s, bool(self._acting())
+        timeout_s, acted = self._wanted.timeout_s, bool(self._leader_cluster())
         parts = ("etcd", "controller") if site.runs("controller") else ("etcd",)
         if acted:  # two vantages without a vote would look like two regions that nobody reaches
             time.sleep(max(0.0, self._warm_at - time.monotonic()))
@@ -283,7 +285,7 @@ def _unready(site: Site, parts: Sequence[str], *, current: bool = True) -> Itera
         if not pods or status.get("observedGeneration") != workload.get("metadata", {}).get("generation"):
             yield Wait(
                 f"{site.name}: Kubernetes has yet to create the pod of failover-{part}",
-                partial(_where_to_look, site),
+                partial(_events_hint, site),
             )
             continue
         for pod in pods:
@@ -302,8 +304,8 @@ def _unready(site: Site, parts: Sequence[str], *, current: bool = True) -> Itera
                     partial(event_lines, site, "pod", pod),
                 )
             elif not is_ready(pod):
-                yield wait_of(site, pod)
+                yield describe_pod_wait(site, pod)
 
 
-def _where_to_look(site: Site) -> list[str]:
+def _events_hint(site: Site) -> list[str]:
     return [f"`kubectl --context {site.context} --namespace failover get events` says why."]

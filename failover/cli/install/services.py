@@ -1,16 +1,16 @@
 """Creates the controllers' Services first, because certificates and values need their addresses."""
 
-from failover.cli.install.options import Installing
+from failover.cli.install.options import InstallOptions
 from failover.cli.install.rollout import apply_all
 from failover.cli.install.site import CORE, Site
 from failover.cli.install.survey import Layout
 from failover.cli.install.values import read_addresses
 from failover.cli.install.waiting import until
 
-OF_THE_SERVICE = ("controller", "etcd", "dashboard", "service", "proposed")
+SERVICE_VALUE_KEYS = ("controller", "etcd", "dashboard", "service", "proposed")
 
 
-def make_services(layout: Layout, options: Installing) -> None:
+def make_services(layout: Layout, options: InstallOptions) -> None:
     """Create the missing Services and wait for their addresses. Running workloads stay unchanged."""
     wanted: dict[Site, dict[str, object]] = {}
     for site in () if options.gitops else layout.sites:
@@ -28,7 +28,7 @@ def make_services(layout: Layout, options: Installing) -> None:
         elif site.controller and not site.get(f"{CORE}/services/failover"):
             had_one = site.installed.get("controller", {}).get("enabled")
             before = {key: value for key, value in site.installed.items() if key != "dashboard"}
-            new = {key: site.values[key] for key in OF_THE_SERVICE if key in site.values}
+            new = {key: site.values[key] for key in SERVICE_VALUE_KEYS if key in site.values}
             wanted[site] = site.installed if had_one else before | new | {"servicesOnly": True}
     apply_all(wanted)
     until(lambda: read_addresses(layout), options.timeout_s)

@@ -19,16 +19,16 @@ import yaml
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.controller.clock import SystemClock
-from failover.kube.joining.owner import FLEET_MARK, OwnedCluster, owners_config
+from failover.kube.joining.owner import FLEET_ANNOTATION, OwnedCluster, owners_config
 from failover.rendering.releases import NAMESPACE, RELEASE
 from failover.shipped import CHART
 
 T = TypeVar("T")
 Data = dict[str, Any]
 CORE, APPS = f"/api/v1/namespaces/{NAMESPACE}", f"/apis/apps/v1/namespaces/{NAMESPACE}"
-OURS = "labelSelector=app.kubernetes.io/part-of%3Dfailover"
+FAILOVER_SELECTOR = "labelSelector=app.kubernetes.io/part-of%3Dfailover"
 PART_LABEL = "app.kubernetes.io/component"
-RESTART = "failover/restart"
+RESTART_ANNOTATION = "failover/restart"
 """An annotation on a component's Secret that lists the pods which started with the Secret's earlier content."""
 PORTS = {"api": 7443, "dashboard": 7480, "etcd": 2379, "peer": 2380}
 WORKLOADS = {
@@ -162,11 +162,11 @@ class Site:
             )
 
     def secrets(self) -> list[Data]:
-        return self.items(f"{CORE}/secrets?{OURS}")
+        return self.items(f"{CORE}/secrets?{FAILOVER_SELECTOR}")
 
     def fleet(self) -> str:
         """Return the fleet whose release or Secrets are in this cluster, or ""."""
-        marks = (one["metadata"].get("annotations", {}).get(FLEET_MARK, "") for one in self.secrets())
+        marks = (one["metadata"].get("annotations", {}).get(FLEET_ANNOTATION, "") for one in self.secrets())
         return str(
             self.installed.get("fleet", "of unknown name")
             if self.release or self.printed
@@ -182,8 +182,8 @@ class Site:
         is_new = not self.secret(part)
         begun = (one for one in self.pods(part) if not is_new or one["status"].get("phase") != "Pending")
         marks = {
-            FLEET_MARK: self.values["fleet"],
-            RESTART: ",".join(one["metadata"]["uid"] for one in begun),
+            FLEET_ANNOTATION: self.values["fleet"],
+            RESTART_ANNOTATION: ",".join(one["metadata"]["uid"] for one in begun),
         }
         labels = {"app.kubernetes.io/part-of": "failover"}
         metadata = {
@@ -201,12 +201,14 @@ class Site:
         parts = (part,) if part else tuple(WORKLOADS)
         return [
             one
-            for one in self.items(f"{CORE}/pods?{OURS}")
+            for one in self.items(f"{CORE}/pods?{FAILOVER_SELECTOR}")
             if one["metadata"]["labels"].get(PART_LABEL) in parts
         ]
 
     def outdated_pods(self) -> list[Data]:
-        noted = ",".join(one["metadata"].get("annotations", {}).get(RESTART, "") for one in self.secrets())
+        noted = ",".join(
+            one["metadata"].get("annotations", {}).get(RESTART_ANNOTATION, "") for one in self.secrets()
+        )
         return [one for one in self.pods() if one["metadata"]["uid"] in noted]
 
     def runs(self, part: str) -> bool:
@@ -217,7 +219,7 @@ class Site:
 
     def volumes(self) -> dict[str, str]:
         """The uid of each claim, by its name."""
-        found = (one["metadata"] for one in self.items(f"{CORE}/persistentvolumeclaims?{OURS}"))
+        found = (one["metadata"] for one in self.items(f"{CORE}/persistentvolumeclaims?{FAILOVER_SELECTOR}"))
         return {one["name"]: one["uid"] for one in found}
 
     def close(self) -> None:

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from functools import partial
 
 from failover.cli import render
-from failover.cli.install.clouds import Cloud, cloud_of, without_driver
+from failover.cli.install.clouds import Cloud, cloud_of, disks_without_driver
 from failover.cli.install.events import event_lines
-from failover.cli.install.site import APPS, CORE, OURS, Data, Site, chart_defaults, merged, wait
+from failover.cli.install.site import APPS, CORE, FAILOVER_SELECTOR, Data, Site, chart_defaults, merged, wait
 from failover.cli.install.waiting import Wait, until
 from failover.kube.capacity.quantities import quantity
 
@@ -39,7 +39,7 @@ def proposed_class(site: Site, cloud: Cloud) -> Data:
     if classes is None or drivers is None:
         return {}
     default = classes.get(_default(classes))
-    if default and not any(one.serves(default) for one in without_driver(cloud, drivers)):
+    if default and not any(one.serves(default) for one in disks_without_driver(cloud, drivers)):
         return {}
     for disks in (one for one in cloud.disks if one.driver in drivers):
         if disks.usual in classes:
@@ -52,7 +52,7 @@ def proposed_class(site: Site, cloud: Cloud) -> Data:
 
 def has_only_unbound_claims(site: Site) -> bool:
     """Whether all of the cluster's claims are still unbound, so that deleting them loses no data."""
-    claims = site.items(f"{CORE}/persistentvolumeclaims?{OURS}")
+    claims = site.items(f"{CORE}/persistentvolumeclaims?{FAILOVER_SELECTOR}")
     return bool(claims) and not any(one["spec"].get("volumeName") for one in claims)
 
 
@@ -131,7 +131,7 @@ def enlarge_volumes(site: Site) -> None:
         site.send("PATCH", _claim_path(part), {"spec": {"resources": {"requests": {"storage": size}}}})
 
 
-def release_stateful_sets(site: Site, timeout_s: float) -> None:
+def orphan_stateful_sets(site: Site, timeout_s: float) -> None:
     """Delete StatefulSets whose claims change, as Kubernetes refuses that update. Helm's new ones adopt the orphaned pods."""
     parts = changed_claims(site)
     for part in parts:
@@ -146,7 +146,7 @@ def release_stateful_sets(site: Site, timeout_s: float) -> None:
     )
 
 
-def unfinished_volumes(site: Site) -> Iterator[Wait]:
+def pending_resizes(site: Site) -> Iterator[Wait]:
     """Each volume that is still smaller than its claim asks for."""
     for part in ("controller", "etcd"):
         claim = site.get(_claim_path(part))
@@ -167,7 +167,7 @@ def _unusable_class(site: Site) -> Iterator[str]:
     if (classes := _classes(site)) is None or site.values.get("newStorageClass"):
         return
     cloud, chosen = cloud_of(site), site.values.get("storageClass") or _default(classes)
-    absent = without_driver(cloud, _drivers(site))
+    absent = disks_without_driver(cloud, _drivers(site))
     lacking = {name: one.driver for name, item in classes.items() for one in absent if one.serves(item)}
     if names := [name for name in classes if name not in lacking]:
         remedy = f"The cluster has {', '.join(names)}: give `--values {site.name}=FILE` with `storageClass: {names[0]}` in it"

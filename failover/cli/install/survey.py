@@ -11,18 +11,18 @@ from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.access import ClientFile
-from failover.cli.install.incidents import without_cluster
-from failover.cli.install.options import Installing
+from failover.cli.install.incidents import unreachable_cluster_advice
+from failover.cli.install.options import InstallOptions
 from failover.cli.install.site import CORE, Data, Site, wait
 from failover.cli.install.storage import storage_obstacles
-from failover.cli.membership.files import kubeconfigs, noted_in
-from failover.cli.membership.joining import name_of
-from failover.kube.permissions.access import GrantedPermissions, in_words
+from failover.cli.membership.files import kubeconfig_folder, read_join_notes
+from failover.cli.membership.joining import cluster_name_of
+from failover.kube.permissions.access import GrantedPermissions, describe_permissions
 from failover.model.errors import TargetError
 from failover.model.policy import Policy
 from failover.rendering.releases import NAMESPACE
 
-KINDS = (
+REQUIRED_RESOURCES = (
     *(("", name, NAMESPACE) for name in ("secrets", "services", "serviceaccounts", "pods")),
     *(("apps", name, NAMESPACE) for name in ("statefulsets", "deployments")),
     ("coordination.k8s.io", "leases", NAMESPACE),
@@ -65,21 +65,21 @@ def by_site(sites: Sequence[Site], given: Sequence[str], option: str) -> dict[Si
     return found
 
 
-def survey(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> None:
+def survey(layout: Layout, place: Place, policy: Policy, wanted: InstallOptions) -> None:
     """Inspect the clusters, and record in `layout` which get a controller or a vantage. Raises Stop, TargetError."""
     if len(set(wanted.contexts)) == 2:
-        raise Stop(exit_codes.USAGE, _two_sites(place, policy, wanted.contexts))
+        raise Stop(exit_codes.USAGE, _explain_two_site_refusal(place, policy, wanted.contexts))
     for context in dict.fromkeys(wanted.contexts):
         try:
-            _add(layout, place, policy, wanted, context)
+            _add_site(layout, place, policy, wanted, context)
         except TargetError as error:
             raise Stop(
                 exit_codes.ERROR,
                 f"cannot access context {context}, and nothing was changed: {error}\n  {_remedy(place, policy, context)}",
             ) from None
-    _find_earlier(layout, place, policy, wanted)
+    _find_installed_controllers(layout, place, policy, wanted)
     if wanted.restore:
-        _leave_lost_ones(layout, place, wanted)
+        _skip_lost_controllers(layout, place, wanted)
     _choose_controllers(layout, wanted, policy.fleet.witnesses)
     _choose_vantages(layout, place, policy, wanted)
 
@@ -91,10 +91,10 @@ def _remedy(place: Place, policy: Policy, context: str) -> str:
     with suppress(Stop):
         if cluster and (remote := ClientFile(policy.fleet.name).context):
             status = read_status(replace(place, remote=remote, named=True))
-    return without_cluster(status, cluster or "CLUSTER")
+    return unreachable_cluster_advice(status, cluster or "CLUSTER")
 
 
-def _two_sites(place: Place, policy: Policy, contexts: Sequence[str]) -> str:
+def _explain_two_site_refusal(place: Place, policy: Policy, contexts: Sequence[str]) -> str:
     known = [one for name in policy.fleet.witnesses if (one := context_of(place, name)) not in contexts]
     command = shlex.join(("failover", "install", *dict.fromkeys(contexts), known[0] if known else "CONTEXT"))
     return (
@@ -110,7 +110,7 @@ def _two_sites(place: Place, policy: Policy, contexts: Sequence[str]) -> str:
     )
 
 
-def _add(layout: Layout, place: Place, policy: Policy, wanted: Installing, context: str) -> Site:
+def _add_site(layout: Layout, place: Place, policy: Policy, wanted: InstallOptions, context: str) -> Site:
     site = Site.open(wanted.kubeconfig, context)
     try:
         identify(site, place, policy)
@@ -134,11 +134,11 @@ def identify(site: Site, place: Place, policy: Policy) -> None:
             f"this fleet is {policy.fleet.name}. Nothing was changed. If the other fleet is no longer "
             f"in use: `failover uninstall {site.context} --with-data`",
         )
-    noted = {name: noted_in(kubeconfigs(place) / f"{name}.yaml").get("uid") for name in members}
+    noted = {name: read_join_notes(kubeconfig_folder(place) / f"{name}.yaml").get("uid") for name in members}
     site.name = (
         next((name for name in members if noted[name] == uid), "")
         or site.installed.get("cluster")
-        or name_of(site.context)
+        or cluster_name_of(site.context)
     )
     if site.name not in members or noted[site.name] not in (None, uid) or not site.get(CORE):
         raise Stop(
@@ -149,7 +149,7 @@ def identify(site: Site, place: Place, policy: Policy) -> None:
 
 
 def context_of(place: Place, cluster: str) -> str:
-    return noted_in(kubeconfigs(place) / f"{cluster}.yaml").get("context", cluster)
+    return read_join_notes(kubeconfig_folder(place) / f"{cluster}.yaml").get("context", cluster)
 
 
 def controller_clusters(policy: Policy) -> list[str]:
@@ -158,7 +158,7 @@ def controller_clusters(policy: Policy) -> list[str]:
     return [str(one.name) for one in policy.fleet.vantages if one.controller and one.name in clusters]
 
 
-def _find_earlier(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> None:
+def _find_installed_controllers(layout: Layout, place: Place, policy: Policy, wanted: InstallOptions) -> None:
     """Find the installed controllers, including those in the policy, unless their cluster has neither release nor volume."""
     named = {one.name: one for one in layout.sites}
     for site in sorted(layout.sites, key=lambda one: len(one.installed.get("controllers", ()))):
@@ -179,7 +179,7 @@ def _find_earlier(layout: Layout, place: Place, policy: Policy, wanted: Installi
                 other.close()
 
 
-def _leave_lost_ones(layout: Layout, place: Place, wanted: Installing) -> None:
+def _skip_lost_controllers(layout: Layout, place: Place, wanted: InstallOptions) -> None:
     """Leave unreachable controllers out of a restore, which needs no quorum.
 
     The user must name every reachable controller that still has its store, or there would be two stores.
@@ -194,7 +194,7 @@ def _leave_lost_ones(layout: Layout, place: Place, wanted: Installing) -> None:
         del layout.earlier[name]
 
 
-def _choose_controllers(layout: Layout, wanted: Installing, witnesses: Sequence[str]) -> None:
+def _choose_controllers(layout: Layout, wanted: InstallOptions, witnesses: Sequence[str]) -> None:
     """Choose up to three controller clusters in different regions: installed ones first, then witnesses, then the rest."""
     named, earlier = {one.name: one for one in layout.sites}, layout.earlier
     if left := sorted(set(earlier) - set(named) - {wanted.replace}):
@@ -243,7 +243,7 @@ def _choose_controllers(layout: Layout, wanted: Installing, witnesses: Sequence[
         site.controller = True
 
 
-def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: Installing) -> None:
+def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: InstallOptions) -> None:
     """Add a vantage in each region that has neither a controller nor a separately installed vantage."""
     fleet, named = policy.fleet, {one.name: one for one in layout.sites}
     clusters, known = {str(one.name) for one in fleet.clusters}, {str(one.name) for one in fleet.vantages}
@@ -255,7 +255,8 @@ def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: Insta
         covered.add(entry.region)
         try:
             (
-                named.get(entry.name) or _add(layout, place, policy, wanted, context_of(place, entry.name))
+                named.get(entry.name)
+                or _add_site(layout, place, policy, wanted, context_of(place, entry.name))
             ).vantage = True
         except TargetError as error:
             layout.skipped.append(
@@ -271,19 +272,23 @@ def obstacles(sites: Sequence[Site], *, by_helm: bool, restores: bool) -> Iterat
                 f"{site.name} does not have the required Helm values yet: the same command with `--print DIR` "
                 "writes them. Apply them, then run the command again without `--print`."
             )
-        kinds = list(KINDS if by_helm else (one for one in KINDS if one[1] in ("secrets", "pods", "leases")))
+        kinds = list(
+            REQUIRED_RESOURCES
+            if by_helm
+            else (one for one in REQUIRED_RESOURCES if one[1] in ("secrets", "pods", "leases"))
+        )
         if by_helm and site.values.get("priorityClass", {}).get("create", True):
             kinds.append(("scheduling.k8s.io", "priorityclasses", ""))
         if by_helm and site.values.get("newStorageClass"):
             kinds.append(("storage.k8s.io", "storageclasses", ""))
-        rights = [
+        permissions = [
             (verb, group, kind, "", namespace, "")
             for group, kind, namespace in kinds
             for verb in ("get", "create", "patch", "delete")
         ]
-        if lacking := wait(GrantedPermissions(site.cluster.transport).lacking(rights)):
+        if lacking := wait(GrantedPermissions(site.cluster.transport).lacking(permissions)):
             yield (
-                f"{site.name}: you may not {'; '.join(in_words(lacking))}. Ask an "
+                f"{site.name}: you may not {'; '.join(describe_permissions(lacking))}. Ask an "
                 "administrator of the cluster to run the same command."
             )
         elif by_helm:

@@ -8,7 +8,7 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.lock import locked
 from failover.cli.install.pods import delete_check_pods
-from failover.cli.install.record import Record, forget_context, read_record, uninstalling, write_record
+from failover.cli.install.record import Record, forget_context, read_record, uninstall_command, write_record
 from failover.cli.install.site import CORE, WORKLOADS, Site
 from failover.cli.install.waiting import until
 from failover.cli.run_plan import confirm
@@ -16,7 +16,7 @@ from failover.model.errors import PolicyError, TargetError
 from failover.policy import load
 from failover.rendering import releases
 
-GONE_WITHIN_S = 120.0
+DELETION_TIMEOUT_S = 120.0
 
 
 def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_data: bool, yes: bool) -> int:
@@ -39,7 +39,7 @@ def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_da
                 if site.release is None and (site.printed or any(map(site.workload, WORKLOADS))):
                     silent.append(
                         f"{site.name} was skipped: another tool installed failover there. Remove failover with that "
-                        f"tool; then `{uninstalling(context)}` deletes the Secrets and volumes."
+                        f"tool; then `{uninstall_command(context)}` deletes the Secrets and volumes."
                     )
                 elif site.release or (with_data and (site.fleet() or site.volumes())):
                     sites.append(site)
@@ -103,7 +103,7 @@ def _remove(sites: Sequence[Site], *, with_data: bool) -> None:
             for site in sites
             for one in site.pods()
         ),
-        GONE_WITHIN_S,
+        DELETION_TIMEOUT_S,
     )
     emptied = sites if with_data else ()
     for site in emptied:
@@ -113,7 +113,7 @@ def _remove(sites: Sequence[Site], *, with_data: bool) -> None:
         lambda: (
             f"{one.name}: volume {name} has not been deleted yet" for one in emptied for name in one.volumes()
         ),
-        GONE_WITHIN_S,
+        DELETION_TIMEOUT_S,
     )
     for site in emptied:
         for secret in site.secrets():

@@ -12,23 +12,25 @@ import yaml
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.cli.install.clouds import cloud_of, proposed_service
-from failover.cli.install.options import Installing
+from failover.cli.install.options import InstallOptions
 from failover.cli.install.site import CORE, PORTS, Data, Site, chart_defaults, merged
 from failover.cli.install.storage import has_only_unbound_claims, proposed_class
 from failover.cli.install.survey import Layout, by_site
 from failover.model.errors import LocalFault
 from failover.model.policy import Policy
-from failover.policy.text import NotText, decoded
+from failover.policy.text import NotText, decode_text
 from failover.rendering import releases
 
 ADDRESS_PORTS = {"port": "api", "etcdPort": "etcd", "peerPort": "peer"}
-DECIDED_LATER = ("controllers", "servicesOnly", "secrets", "printed", "proposed", "architecture")
-OF_THE_CLASS = ("storageClass", "newStorageClass")
-NOT_YET = "not-yet.invalid"
+COMPUTED_VALUE_KEYS = ("controllers", "servicesOnly", "secrets", "printed", "proposed", "architecture")
+STORAGE_CLASS_KEYS = ("storageClass", "newStorageClass")
+PLACEHOLDER_HOST = "not-yet.invalid"
 HOST = re.compile(r"[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:.]*")
 
 
-def choose_values(layout: Layout, policy: Policy, wanted: Installing, images: Mapping[Site, Data]) -> None:
+def choose_values(
+    layout: Layout, policy: Policy, wanted: InstallOptions, images: Mapping[Site, Data]
+) -> None:
     """Set each cluster's values. Raises Stop for values that the chart refuses."""
     files, hosts = (
         by_site(layout.sites, wanted.values, "--values"),
@@ -40,7 +42,7 @@ def choose_values(layout: Layout, policy: Policy, wanted: Installing, images: Ma
         own: Data = {}
         for file in files[site]:
             own = merged(own, _read(file))
-        ours = {
+        managed = {
             "fleet": policy.fleet.name,
             "cluster": site.name,
             **images[site],
@@ -48,13 +50,14 @@ def choose_values(layout: Layout, policy: Policy, wanted: Installing, images: Ma
             "etcd": {"enabled": site.controller and three},
             "vantage": {"enabled": site.vantage},
         }
-        if found := list(_contradictions(own, ours | dict.fromkeys(DECIDED_LATER))):
+        if found := list(_conflicting_keys(own, managed | dict.fromkeys(COMPUTED_VALUE_KEYS))):
             raise Stop(
                 exit_codes.USAGE,
                 f"{site.name}: --values sets {', '.join(found)}, which `failover install` sets itself: take it out of the file",
             )
         site.values = merged(
-            _base(site, own, files_given=bool(files[site]), host="".join(hosts.get(site, [])[-1:])), ours
+            _user_values(site, own, files_given=bool(files[site]), host="".join(hosts.get(site, [])[-1:])),
+            managed,
         )
         site.values = with_proposals(site)
         if not site.values["ownImage"]:
@@ -76,7 +79,7 @@ def choose_values(layout: Layout, policy: Policy, wanted: Installing, images: Ma
     read_addresses(layout)
     for site in layout.sites:
         try:
-            releases.rendered(site.values)
+            releases.render_chart(site.values)
         except LocalFault as error:
             raise Stop(
                 exit_codes.USAGE,
@@ -84,7 +87,7 @@ def choose_values(layout: Layout, policy: Policy, wanted: Installing, images: Ma
             ) from None
 
 
-def _base(site: Site, own: Data, *, files_given: bool, host: str) -> Data:
+def _user_values(site: Site, own: Data, *, files_given: bool, host: str) -> Data:
     """Return the user's values. New files replace earlier values, except the address, etcd state and detected settings."""
     before, service = site.installed, site.installed.get("service", {})
     values = dict(before)
@@ -120,14 +123,14 @@ def with_proposals(site: Site) -> Data:
         if new_volumes and "storageClass" not in values and "storageClass" not in proposed:
             proposed |= proposed_class(site, cloud)
     if values.get("storageClass", proposed.get("storageClass")) != proposed.get("storageClass"):
-        proposed = {key: value for key, value in proposed.items() if key not in OF_THE_CLASS}
+        proposed = {key: value for key, value in proposed.items() if key not in STORAGE_CLASS_KEYS}
     values = {key: value for key, value in values.items() if key != "proposed"}
     return merged(proposed, values) | ({"proposed": proposed} if proposed else {})
 
 
 def _read(file: str) -> Data:
     try:
-        data = yaml.safe_load(decoded(Path(file).read_bytes())) or {}
+        data = yaml.safe_load(decode_text(Path(file).read_bytes())) or {}
     except (OSError, NotText, yaml.YAMLError) as error:
         raise Stop(
             exit_codes.USAGE, f"--values {file} cannot be read: {getattr(error, 'strerror', None) or error}"
@@ -144,11 +147,11 @@ def _read(file: str) -> Data:
     return data
 
 
-def _contradictions(own: Data, ours: Data) -> Iterator[str]:
-    for key in sorted(own.keys() & ours.keys()):
-        if isinstance(own[key], dict) and isinstance(ours[key], dict):
-            yield from (f"{key}.{inner}" for inner in _contradictions(own[key], ours[key]))
-        elif own[key] != ours[key]:
+def _conflicting_keys(own: Data, managed: Data) -> Iterator[str]:
+    for key in sorted(own.keys() & managed.keys()):
+        if isinstance(own[key], dict) and isinstance(managed[key], dict):
+            yield from (f"{key}.{inner}" for inner in _conflicting_keys(own[key], managed[key]))
+        elif own[key] != managed[key]:
             yield key
 
 
@@ -157,7 +160,7 @@ def read_addresses(layout: Layout) -> list[str]:
     for site in layout.controllers:
         site.address = _address(site)
     lacking = [one for one in layout.controllers if one.address is None]
-    unknown = {"host": NOT_YET} | {key: PORTS[name] for key, name in ADDRESS_PORTS.items()}
+    unknown = {"host": PLACEHOLDER_HOST} | {key: PORTS[name] for key, name in ADDRESS_PORTS.items()}
     listed = [
         one.address or {"name": one.name} | unknown
         for one in sorted(layout.controllers, key=lambda one: one.name)

@@ -21,7 +21,7 @@ class Wait:
 
 
 @cache
-def tell_once(sentence: str) -> None:
+def print_wait_once(sentence: str) -> None:
     """Print a waiting message once per command, because several steps wait for the same pods."""
     render.print_message(f"  waiting: {sentence}")
 
@@ -43,15 +43,18 @@ def until(
             raise Stop(
                 exit_codes.ERROR,
                 "\n".join(
-                    (*_in_full(found), f"Timed out after {waited_s:.0f} s; raise --timeout to wait longer.")
+                    (
+                        *_lines_with_details(found),
+                        f"Timed out after {waited_s:.0f} s; raise --timeout to wait longer.",
+                    )
                 ),
             )
         for one in found if waited_s >= tell_after_s else ():
-            tell_once(one.sentence)
+            print_wait_once(one.sentence)
         time.sleep(EVERY_S)
 
 
-def _in_full(found: Iterable[Wait]) -> list[str]:
+def _lines_with_details(found: Iterable[Wait]) -> list[str]:
     """Each sentence once, with its details below it. Two pods that pull one image share their sentence."""
     details: dict[str, list[str]] = {}
     for one in found:

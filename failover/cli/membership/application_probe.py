@@ -10,13 +10,13 @@ from typing import Any
 
 from failover.cli.membership.endpoint import private_ranges, with_resolved_name
 from failover.cli.membership.probe import TIMEOUT_S
-from failover.kube.joining.owner import WayIn, sorted_addresses
+from failover.kube.joining.owner import ServiceEndpoint, endpoint_from_addresses
 from failover.kube.joining.routes import IngressRoute, RouteRequest
-from failover.kube.joining.survey import Running
+from failover.kube.joining.survey import SurveyedWorkload
 from failover.model.addresses import is_address
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult, Signal
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.probes import ProberSet
 
 REQUESTS_MAX = 6
@@ -36,7 +36,7 @@ CERTIFICATE_FAILURES = {
 }
 """Messages, keyed by a phrase in OpenSSL's error."""
 
-RunningByCluster = Mapping[str, Collection[Running]]
+RunningByCluster = Mapping[str, Collection[SurveyedWorkload]]
 """The workloads of one application, by cluster."""
 Routes = Mapping[str, Sequence[IngressRoute]]
 """Ingress routes, by cluster."""
@@ -67,7 +67,9 @@ async def propose_probes(
 async def propose_probe(workloads: RunningByCluster, routes: Routes) -> ProposedProbe:
     """The first probe that passes in every cluster with replicas. Otherwise the one that passes in most of them."""
     if idle := sorted({one.ref.name for found in workloads.values() for one in found if one.scales_to_zero}):
-        return ProposedProbe(findings=(f"{some(idle)} can scale to zero, and probes would keep it running",))
+        return ProposedProbe(
+            findings=(f"{join_abbreviated(idle)} can scale to zero, and probes would keep it running",)
+        )
     serving = {
         cluster: _routes_to(found, routes.get(cluster, ()))
         for cluster, found in sorted(workloads.items())
@@ -77,7 +79,7 @@ async def propose_probe(workloads: RunningByCluster, routes: Routes) -> Proposed
         return ProposedProbe(findings=("no cluster runs a replica",))
     failed: list[ProposedProbe] = []
     for route in _most_promising(serving):
-        tried = await asyncio.gather(*(_try(route.request, found) for found in serving.values()))
+        tried = await asyncio.gather(*(_try_request(route.request, found) for found in serving.values()))
         passes = all(passed for passed, _ in tried)
         findings = tuple(
             f"{cluster}: {sentence}"
@@ -97,7 +99,7 @@ async def propose_probe(workloads: RunningByCluster, routes: Routes) -> Proposed
 
 
 def _routes_to(
-    workloads: Collection[Running], routes: Sequence[IngressRoute]
+    workloads: Collection[SurveyedWorkload], routes: Sequence[IngressRoute]
 ) -> dict[RouteRequest, IngressRoute]:
     """Return the routes to these workloads' pods. If two routes match a request, prefer one with an address."""
     return {
@@ -145,7 +147,9 @@ def _fields(request: RouteRequest) -> dict[str, Any]:
     return {"kind": "https" if request.tls else "http", "port": request.port, **named, "path": request.path}
 
 
-async def _try(request: RouteRequest, routes: Mapping[RouteRequest, IngressRoute]) -> tuple[bool, str]:
+async def _try_request(
+    request: RouteRequest, routes: Mapping[RouteRequest, IngressRoute]
+) -> tuple[bool, str]:
     """Whether the request passes in one cluster, and a sentence that says where it went and what came back."""
     if (route := routes.get(request)) is None:
         return False, "no Ingress or HTTPRoute routes this request to the application"
@@ -153,18 +157,18 @@ async def _try(request: RouteRequest, routes: Mapping[RouteRequest, IngressRoute
         return False, f"no address is reported for {route.source}"
     addresses = [one for one in route.addresses if is_address(one)] or route.addresses[:1]
     if is_address(addresses[0]):
-        way_in = sorted_addresses(addresses, "", request.port)
+        way_in = endpoint_from_addresses(addresses, "", request.port)
     else:
-        way_in, _ = await with_resolved_name(WayIn(hostname=addresses[0], port=request.port))
+        way_in, _ = await with_resolved_name(ServiceEndpoint(hostname=addresses[0], port=request.port))
         if not way_in.resolved:
             return False, f"{way_in.hostname} does not resolve on this machine"
     result = await _send(request, way_in)
     if result.outcome.is_success:
-        return True, f"passed at {some(addresses)}"
-    return False, f"at {some(addresses)}, {_failure(result)}"
+        return True, f"passed at {join_abbreviated(addresses)}"
+    return False, f"at {join_abbreviated(addresses)}, {_describe_failure(result)}"
 
 
-async def _send(request: RouteRequest, way_in: WayIn) -> ProbeResult:
+async def _send(request: RouteRequest, way_in: ServiceEndpoint) -> ProbeResult:
     first, *others = (*way_in.ipv4, *way_in.ipv6, *way_in.resolved)
     host = _host(request) or way_in.hostname
     prober = ProberSet(allow_cidrs=tuple(private_ranges(way_in)))
@@ -188,7 +192,7 @@ async def _send(request: RouteRequest, way_in: WayIn) -> ProbeResult:
         await prober.close()
 
 
-def _failure(result: ProbeResult) -> str:
+def _describe_failure(result: ProbeResult) -> str:
     if result.detail.startswith("HTTP "):
         return f"the answer was {result.detail}"
     general = FAILURES.get(result.outcome, "the answer was not HTTP")

@@ -7,15 +7,15 @@ from contextlib import suppress
 from failover.cli import render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.membership.files import kubeconfigs, noted_in
-from failover.cli.membership.joining import name_of
+from failover.cli.membership.files import kubeconfig_folder, read_join_notes
+from failover.cli.membership.joining import cluster_name_of
 from failover.controller.clock import SystemClock
-from failover.kube.apply.at_once import at_once
+from failover.kube.apply.concurrency import map_concurrently
 from failover.kube.connection.files import load
 from failover.kube.joining.owner import OwnedCluster, owners_config
 from failover.model.errors import TargetError
-from failover.model.text import some
-from failover.policy.path_lists import files_of
+from failover.model.text import join_abbreviated
+from failover.policy.path_lists import split_path_list
 
 ANSWER_MAX_S = 20.0
 """The timeout for reading a cluster's identity, including up to 15 s for a credential plugin."""
@@ -26,8 +26,8 @@ async def find_contexts(place: Place, kubeconfig: str, uids: Mapping[str, str]) 
 
     It contacts contexts with unrelated names only for a cluster whose name leads to no context, or to another cluster.
     """
-    contexts = [name for kind, name in load(files_of(kubeconfig)).entries if kind == "context"]
-    found = {name: context for name in uids if (context := _named_for(place, name, contexts))}
+    contexts = [name for kind, name in load(split_path_list(kubeconfig)).entries if kind == "context"]
+    found = {name: context for name in uids if (context := _context_by_name(place, name, contexts))}
     reached = await _identities(kubeconfig, found.values())
     sought = [
         name
@@ -35,20 +35,25 @@ async def find_contexts(place: Place, kubeconfig: str, uids: Mapping[str, str]) 
         if uid and (name not in found or reached[found[name]] not in ("", uid))
     ]
     if sought and (others := [one for one in contexts if one not in reached]):
-        render.print_message(f"looking for {some(sought)} in the contexts {some(others)}")
+        render.print_message(
+            f"looking for {join_abbreviated(sought)} in the contexts {join_abbreviated(others)}"
+        )
         reached |= await _identities(kubeconfig, others)
     by_uid = {uid: context for context, uid in reversed(reached.items())}
     return found | {name: by_uid[uids[name]] for name in sought if uids[name] in by_uid}
 
 
-def _named_for(place: Place, cluster: str, contexts: list[str]) -> str:
+def _context_by_name(place: Place, cluster: str, contexts: list[str]) -> str:
     """The context by which the cluster joined on this machine, or else one with the cluster's name; "" for none."""
-    for name in (noted_in(kubeconfigs(place) / f"{cluster}.yaml").get("context", cluster), cluster):
+    for name in (
+        read_join_notes(kubeconfig_folder(place) / f"{cluster}.yaml").get("context", cluster),
+        cluster,
+    ):
         if name in contexts:
             return name
     for context in contexts:
         with suppress(Stop):
-            if name_of(context) == cluster:
+            if cluster_name_of(context) == cluster:
                 return context
     return ""
 
@@ -65,4 +70,4 @@ async def _identities(kubeconfig: str, contexts: Iterable[str]) -> dict[str, str
                 await cluster.close()
         return context, ""
 
-    return dict(await at_once(list(contexts), read))
+    return dict(await map_concurrently(list(contexts), read))

@@ -6,8 +6,8 @@ from failover.cli import exit_codes, render
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.install.record import forget_context, uninstalling
-from failover.cli.membership.files import kubeconfigs, noted_in
+from failover.cli.install.record import forget_context, uninstall_command
+from failover.cli.membership.files import kubeconfig_folder, read_join_notes
 from failover.cli.membership.witnesses import witnesses_set
 from failover.cli.run_plan import move
 from failover.kube.joining.responder import RESPONDER
@@ -57,8 +57,8 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
     except PolicyError as error:
         file.write_bytes(before)
         raise Stop(exit_codes.ERROR, f"the policies would be invalid without {name}:\n{error}") from None
-    kubeconfig = kubeconfigs(place) / f"{name}.yaml"
-    context = noted_in(kubeconfig).get("context", "CONTEXT")
+    kubeconfig = kubeconfig_folder(place) / f"{name}.yaml"
+    context = read_join_notes(kubeconfig).get("context", "CONTEXT")
     kubeconfig.unlink(missing_ok=True)
     rest = "" if wanted.cascade or wanted.gone else " Its workloads keep running."
     left = (
@@ -71,7 +71,7 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
         remedy = (
             "Rotate those credentials if others can access that cluster."
             if wanted.gone
-            else f"`{uninstalling(context)}` removes the release and its Secrets."
+            else f"`{uninstall_command(context)}` removes the release and its Secrets."
         )
         render.paragraph(
             "`failover install` created a Helm release in that cluster. If it ran a controller, its "
@@ -79,13 +79,15 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
             indent="  ",
         )
     if not wanted.gone:
-        ours = f"serviceaccount/{ACCOUNT} deployment/{RESPONDER[1]} service/{RESPONDER[1]}"
+        managed = f"serviceaccount/{ACCOUNT} deployment/{RESPONDER[1]} service/{RESPONDER[1]}"
         render.paragraph(
             "The cluster keeps failover's service account, and the responder if `join "
             "--responder` started one. A cluster administrator can remove both:",
             indent="  ",
         )
-        render.line(f"    kubectl --context {context} --namespace failover delete --ignore-not-found {ours}")
+        render.line(
+            f"    kubectl --context {context} --namespace failover delete --ignore-not-found {managed}"
+        )
     for sentence in answer["left"]:
         render.paragraph(sentence, indent="  ")
 

@@ -1,12 +1,12 @@
-"""Finds the endpoint (`way_in`) at which clients reach a joining cluster, from the options and the cluster's Services."""
+"""Finds the endpoint (`service_endpoint`) at which clients reach a joining cluster, from the options and the cluster's Services."""
 
 import re
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import ip_address, ip_network
 
-from failover.kube.connection.responses import MissingRight
-from failover.kube.joining.owner import OwnedCluster, WayIn, sorted_addresses
+from failover.kube.connection.responses import MissingPermission
+from failover.kube.joining.owner import OwnedCluster, ServiceEndpoint, endpoint_from_addresses
 from failover.kube.joining.responder import RESPONDER, wait_until_ready
 from failover.model.addresses import is_address
 from failover.model.errors import LocalFault, NotFound
@@ -17,15 +17,15 @@ NETWORK_BITS = {4: 16, 6: 48}
 """The prefix of a cloud's largest private network, by IP version."""
 
 
-async def way_in_of(cluster: OwnedCluster, endpoint: str) -> WayIn | None:
+async def resolve_endpoint(cluster: OwnedCluster, endpoint: str) -> ServiceEndpoint | None:
     """Resolve `--endpoint`, which is `service/NAMESPACE/NAME`, an address or a host name."""
     if not endpoint:
         return None
     if not endpoint.startswith("service/"):
         host, port = _host_and_port(endpoint)
         if is_address(host):
-            return sorted_addresses([host], "", port)
-        found, error = await with_resolved_name(WayIn(hostname=host, port=port))
+            return endpoint_from_addresses([host], "", port)
+        found, error = await with_resolved_name(ServiceEndpoint(hostname=host, port=port))
         if not found.resolved:
             raise LocalFault(f"{host} does not resolve to an address: {error}")
         return found
@@ -35,7 +35,7 @@ async def way_in_of(cluster: OwnedCluster, endpoint: str) -> WayIn | None:
             f"{endpoint!r} is not a valid endpoint: write service/NAMESPACE/NAME, an address or a host name"
         )
     try:
-        return await _given(cluster, namespace, service)
+        return await _service_endpoint(cluster, namespace, service)
     except NotFound:
         raise LocalFault(f"there is no Service {namespace}/{service}; write service/NAMESPACE/NAME") from None
 
@@ -52,7 +52,7 @@ def _host_and_port(text: str) -> tuple[str, int]:
     return match[1], int(match[2] or 443)
 
 
-async def with_resolved_name(found: WayIn) -> tuple[WayIn, str]:
+async def with_resolved_name(found: ServiceEndpoint) -> tuple[ServiceEndpoint, str]:
     """Resolve the endpoint's host name, unless it has fixed addresses. Also returns the resolver's error, if any."""
     if found.ipv4 or found.ipv6:
         return found, ""
@@ -60,24 +60,24 @@ async def with_resolved_name(found: WayIn) -> tuple[WayIn, str]:
     return replace(found, resolved=answer.addresses), answer.error
 
 
-async def responder_of(cluster: OwnedCluster) -> WayIn:
+async def ensure_responder(cluster: OwnedCluster) -> ServiceEndpoint:
     """Start the responder pods, which answer probes, and return their endpoint.
 
-    Raises MissingRight if the user may not start them and no administrator has done so.
+    Raises MissingPermission if the user may not start them and no administrator has done so.
     """
     try:
         await cluster.start_responder()
-    except MissingRight:
-        with suppress(NotFound, MissingRight):
+    except MissingPermission:
+        with suppress(NotFound, MissingPermission):
             await wait_until_ready(cluster.transport, cluster.clock)
-            return await _given(cluster, *RESPONDER)
+            return await _service_endpoint(cluster, *RESPONDER)
         raise
-    return await _given(cluster, *RESPONDER)
+    return await _service_endpoint(cluster, *RESPONDER)
 
 
-async def _given(cluster: OwnedCluster, namespace: str, service: str) -> WayIn:
+async def _service_endpoint(cluster: OwnedCluster, namespace: str, service: str) -> ServiceEndpoint:
     """Return a Service's external endpoint. Raises NotFound if the Service does not exist."""
-    found = await cluster.way_in(namespace, service)
+    found = await cluster.service_endpoint(namespace, service)
     if found is None:
         raise LocalFault(
             f"the Service {namespace}/{service} has no external address: it must be of type "
@@ -86,7 +86,7 @@ async def _given(cluster: OwnedCluster, namespace: str, service: str) -> WayIn:
     return (await with_resolved_name(found))[0]  # the name of a new load balancer takes minutes to resolve
 
 
-def private_ranges(*found: WayIn | None) -> list[str]:
+def private_ranges(*found: ServiceEndpoint | None) -> list[str]:
     """Return the private address ranges of these endpoints, which the policy must allow probes to reach.
 
     An internal load balancer with a host name changes addresses within its network, so the whole network counts.

@@ -9,13 +9,13 @@ from typing import Any
 
 import yaml
 
-from failover.cli.membership.files import write_whole
+from failover.cli.membership.files import write_atomically
 from failover.policy.bundle import NoAliasDumper
 
 
 def write_texts(texts: Mapping[str, str]) -> None:
     for file, text in texts.items():
-        write_whole(Path(os.path.realpath(file)), text)
+        write_atomically(Path(os.path.realpath(file)), text)
 
 
 def set_field(texts: dict[str, str], kind: str, name: str, key: str, value: Any) -> None:

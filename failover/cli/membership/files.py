@@ -16,12 +16,12 @@ HEADER = "# Written by `failover join`. Change what you like; every field: docs/
 ASSUMED = "assumedFree"
 
 
-def kubeconfigs(place: Place) -> Path:
+def kubeconfig_folder(place: Place) -> Path:
     """Return the folder with the controller's kubeconfig for each cluster."""
     return place.state.resolve() / "kubeconfigs"
 
 
-def noted_in(kubeconfig: Path) -> dict[str, str]:
+def read_join_notes(kubeconfig: Path) -> dict[str, str]:
     """Read what `join` recorded in a cluster's kubeconfig: its `uid`, and the user's `context`. Empty if the file is unreadable."""
     with suppress(OSError, yaml.YAMLError, KeyError, TypeError, ValueError, IndexError):
         return dict(yaml.safe_load(kubeconfig.read_text(encoding="utf-8"))[EXTENSIONS][0]["extension"])
@@ -65,7 +65,7 @@ def restore(file: Path, before: bytes | None) -> None:
         file.write_bytes(before)
 
 
-def write_whole(file: Path, text: str, mode: int = 0o644) -> None:
+def write_atomically(file: Path, text: str, mode: int = 0o644) -> None:
     """Write a file atomically."""
     new = file.with_name(f".{file.name}.new")
     descriptor = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
@@ -77,4 +77,4 @@ def write_whole(file: Path, text: str, mode: int = 0o644) -> None:
 def write_private(file: Path, text: str) -> None:
     """Write a file with credentials atomically, with mode 0600."""
     file.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    write_whole(file, text, 0o600)
+    write_atomically(file, text, 0o600)

@@ -18,17 +18,17 @@ from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.membership.application_probe import ProposedProbe, Routes, RunningByCluster, propose_probes
-from failover.cli.membership.joining import join, name_of
-from failover.cli.membership.rights import Joining
+from failover.cli.membership.joining import cluster_name_of, join
+from failover.cli.membership.permissions import JoinOptions
 from failover.controller.clock import SystemClock
 from failover.kube.joining.owner import OwnedCluster, owners_config
 from failover.kube.joining.routes import IngressRoute, read_routes
-from failover.kube.joining.survey import Running, survey
+from failover.kube.joining.survey import SurveyedWorkload, survey
 from failover.model.errors import TargetError
 from failover.model.policy import WorkloadRef
-from failover.model.text import one_line, some
+from failover.model.text import join_abbreviated, one_line
 
-RunningWorkloads = Mapping[WorkloadRef, Mapping[str, Running]]
+RunningWorkloads = Mapping[WorkloadRef, Mapping[str, SurveyedWorkload]]
 """Each workload, by the clusters that have it."""
 
 FLEET = (
@@ -100,7 +100,7 @@ NGINX = (
 )
 
 
-def init(place: Place, contexts: list[str], wanted: Joining, *, fleet: str, example: str) -> None:
+def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, example: str) -> None:
     """Write the first policy files and join the clusters. Raises Stop if the folder is not empty."""
     folder = place.policies
     if folder.is_file():
@@ -127,7 +127,7 @@ def init(place: Place, contexts: list[str], wanted: Joining, *, fleet: str, exam
     running, routes = _survey(contexts, wanted)
     left_out = _infrastructure(running)
     own = {ref: places for ref, places in running.items() if ref not in left_out and ref.namespace != example}
-    found = _write_applications(folder, own, routes, [name_of(context) for context in contexts])
+    found = _write_applications(folder, own, routes, [cluster_name_of(context) for context in contexts])
     if found:
         join(place, contexts, replace(wanted, quiet=True))  # it grants what these applications need
     render.line(
@@ -142,8 +142,8 @@ def init(place: Place, contexts: list[str], wanted: Joining, *, fleet: str, exam
         render.paragraph(
             f"Applications that run in several clusters: {', '.join(found)}. Review their files in {folder}."
         )
-    _tell_of_probes(found)
-    _tell_of_infrastructure(left_out)
+    _print_probe_summary(found)
+    _print_infrastructure(left_out)
 
 
 def _write_example(folder: Path, name: str) -> None:
@@ -159,23 +159,23 @@ def _placement(clusters: Collection[str], all_of_them: Collection[str]) -> list[
     return [{"cluster": cluster} for cluster in sorted(clusters)]
 
 
-def _survey(contexts: list[str], wanted: Joining) -> tuple[RunningWorkloads, Routes]:
+def _survey(contexts: list[str], wanted: JoinOptions) -> tuple[RunningWorkloads, Routes]:
     """The workloads that several of these clusters have, and each cluster's routes. Raises Stop."""
 
-    async def look(context: str) -> tuple[list[Running], list[IngressRoute]]:
+    async def look(context: str) -> tuple[list[SurveyedWorkload], list[IngressRoute]]:
         cluster = OwnedCluster(owners_config(wanted.kubeconfig, context), SystemClock())
         try:
             return await survey(cluster), await read_routes(cluster)
         finally:
             await cluster.close()
 
-    places: dict[WorkloadRef, dict[str, Running]] = defaultdict(dict)
+    places: dict[WorkloadRef, dict[str, SurveyedWorkload]] = defaultdict(dict)
     routes: dict[str, list[IngressRoute]] = {}
     for context in contexts:
         try:
-            running, routes[name_of(context)] = asyncio.run(look(context))
+            running, routes[cluster_name_of(context)] = asyncio.run(look(context))
             for one in running:
-                places[one.ref][name_of(context)] = one
+                places[one.ref][cluster_name_of(context)] = one
         except TargetError as error:
             sentence = f"the clusters have joined, but no application was written: {error}; see docs/reference/policy.md"
             raise Stop(exit_codes.ERROR, sentence) from None
@@ -196,7 +196,7 @@ def _write_applications(
     folder: Path, running: RunningWorkloads, routes: Routes, clusters: Collection[str]
 ) -> dict[str, ProposedProbe]:
     """Write an application for each namespace of these workloads. Returns the probe that was proposed for each."""
-    by_namespace: dict[str, dict[WorkloadRef, Mapping[str, Running]]] = defaultdict(dict)
+    by_namespace: dict[str, dict[WorkloadRef, Mapping[str, SurveyedWorkload]]] = defaultdict(dict)
     for ref, places in running.items():
         by_namespace[ref.namespace][ref] = places
     applications = {name: _by_cluster(by_namespace[name]) for name in sorted(by_namespace)}
@@ -210,7 +210,7 @@ def _write_applications(
 
 
 def _by_cluster(workloads: RunningWorkloads) -> RunningByCluster:
-    found: dict[str, list[Running]] = defaultdict(list)
+    found: dict[str, list[SurveyedWorkload]] = defaultdict(list)
     for places in workloads.values():
         for cluster, one in places.items():
             found[cluster].append(one)
@@ -222,7 +222,7 @@ def probe_text(proposal: ProposedProbe) -> str:
 
     def comments() -> Iterator[str]:
         if proposal.probe is None:
-            yield f"No probe: {some(proposal.findings)}. See docs/guides/checks.md."
+            yield f"No probe: {join_abbreviated(proposal.findings)}. See docs/guides/checks.md."
             return
         if proposal.passes:
             yield f"This probe comes from {proposal.source}. Vantages send it to each cluster's endpoint."
@@ -232,7 +232,7 @@ def probe_text(proposal: ProposedProbe) -> str:
 
     lines = [f"# {comment}" for comment in comments()]
     if proposal.probe is not None:
-        lines.append(f"{'' if proposal.passes else '# '}probe: {_flow(dict(proposal.probe))}")
+        lines.append(f"{'' if proposal.passes else '# '}probe: {_inline_yaml(dict(proposal.probe))}")
     return "".join(f"  {line}\n" for line in lines)
 
 
@@ -241,29 +241,29 @@ def application_text(name: str, workloads: RunningWorkloads, clusters: Collectio
     placements = {ref: _placement(places, clusters) for ref, places in workloads.items()}
     first, *others = placements.values()
     shared = all(one == first for one in others)
-    lines = [f"  placement: {_flow(first)}"] if shared else []
+    lines = [f"  placement: {_inline_yaml(first)}"] if shared else []
     lines.append("  workloads:")
     for ref, places in workloads.items():
         row: dict[str, object] = {"kind": ref.object_kind, "namespace": ref.namespace, "name": ref.name}
         row |= {"replicas": "each"} if _runs_in_each(ref, places.values()) else {}
-        lines.append(f"    - {_flow(row if shared else row | {'placement': placements[ref]})}")
-    return APPLICATION.format(metadata=_flow({"name": name}), name=name) + "".join(
+        lines.append(f"    - {_inline_yaml(row if shared else row | {'placement': placements[ref]})}")
+    return APPLICATION.format(metadata=_inline_yaml({"name": name}), name=name) + "".join(
         f"{line}\n" for line in lines
     )
 
 
-def _runs_in_each(ref: WorkloadRef, places: Collection[Running]) -> bool:
+def _runs_in_each(ref: WorkloadRef, places: Collection[SurveyedWorkload]) -> bool:
     """Whether each cluster has a copy of its own, such as a cache: one replica, or a StatefulSet of the same size."""
     counts = {one.replicas for one in places}
     same = counts == {1} or (ref.object_kind == "StatefulSet" and len(counts) == 1 and counts != {0})
     return same and not any(one.autoscaled for one in places)
 
 
-def _flow(value: object) -> str:
+def _inline_yaml(value: object) -> str:
     return yaml.safe_dump(value, sort_keys=False, default_flow_style=True, width=math.inf).strip()
 
 
-def _tell_of_probes(proposals: Mapping[str, ProposedProbe]) -> None:
+def _print_probe_summary(proposals: Mapping[str, ProposedProbe]) -> None:
     if passing := [name for name, one in proposals.items() if one.passes]:
         render.paragraph(
             f"These applications got a `probe`, which passed in every cluster that runs them: {', '.join(passing)}."
@@ -275,7 +275,7 @@ def _tell_of_probes(proposals: Mapping[str, ProposedProbe]) -> None:
             render.paragraph(f"{name}: {one_line(one.findings[0])}", indent="  ")
 
 
-def _tell_of_infrastructure(left_out: Mapping[WorkloadRef, str]) -> None:
+def _print_infrastructure(left_out: Mapping[WorkloadRef, str]) -> None:
     names: dict[tuple[str, str], list[str]] = defaultdict(list)
     for ref, why in left_out.items():
         names[ref.namespace, why].append(ref.name)
@@ -285,4 +285,4 @@ def _tell_of_infrastructure(left_out: Mapping[WorkloadRef, str]) -> None:
             "application, so failover never moves or stops them:"
         )
     for (namespace, why), found in sorted(names.items()):
-        render.paragraph(f"{namespace}: {some(found)} ({why})", indent="  ")
+        render.paragraph(f"{namespace}: {join_abbreviated(found)} ({why})", indent="  ")

@@ -10,7 +10,7 @@ from failover.cli.directories import Place, chosen_context, environment_context
 from failover.cli.exit_codes import Stop
 from failover.cli.install.access import ClientFile
 from failover.cli.membership.deployed_objects import DeployedObjects, read_deployed
-from failover.cli.membership.files import kubeconfigs, noted_in
+from failover.cli.membership.files import kubeconfig_folder, read_join_notes
 from failover.cli.policy_source import policy_of
 from failover.controller.storage.persistence import IDENTITIES_KEY
 from failover.model.errors import LocalFault, PolicyError
@@ -58,7 +58,9 @@ def read_fleet_state(
         render.print_message(f"joining without the controllers: {stop.sentence}")
         state = _read(place, policy) if has_store(place.state) else FleetState(store=store)
     noted = {
-        file.stem: uid for file in kubeconfigs(place).glob("*.yaml") if (uid := noted_in(file).get("uid"))
+        file.stem: uid
+        for file in kubeconfig_folder(place).glob("*.yaml")
+        if (uid := read_join_notes(file).get("uid"))
     }
     members = {str(entry.name) for entry in policy.fleet.clusters} if policy else set()
     known = {**state.identities, **noted}

@@ -10,19 +10,19 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.membership.contexts import find_contexts
 from failover.cli.membership.deployed_objects import read_deployed
-from failover.cli.membership.files import kubeconfigs, noted_in
+from failover.cli.membership.files import kubeconfig_folder, read_join_notes
 from failover.cli.policy_source import policy_of
 from failover.controller.clock import SystemClock
-from failover.kube.apply.at_once import at_once
 from failover.kube.apply.checks import served_plurals
+from failover.kube.apply.concurrency import map_concurrently
 from failover.kube.joining.owner import OwnedCluster, owners_config
-from failover.kube.permissions.access import by_namespace, in_words
+from failover.kube.permissions.access import describe_by_namespace, describe_permissions
 from failover.kube.permissions.granting import (
     MissingGrant,
-    add,
+    apply_addition,
     controller_subject,
-    creators_of,
     lacking_to_add,
+    namespace_creators,
     plan_addition,
     restorable_namespaces,
 )
@@ -30,8 +30,8 @@ from failover.kube.permissions.rbac import objects_at, roles_for
 from failover.model.errors import LocalFault, TargetError
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import Manifests
-from failover.model.rbac import Right
-from failover.model.text import one_line, some, without_name
+from failover.model.rbac import RbacPermission
+from failover.model.text import join_abbreviated, one_line, without_name
 from failover.rendering import load_rendered
 
 T = TypeVar("T")
@@ -58,7 +58,8 @@ def plan_grants(place: Place, answer: GrantRow, kubeconfig: str, *, previous: bo
     result = policy_of(place) if place.is_pushed else load_rendered(place.policies)
     deployed = read_deployed(place, names) if previous else None
     uids = {
-        row["cluster"]: row["uid"] or noted_in(kubeconfigs(place) / f"{row['cluster']}.yaml").get("uid", "")
+        row["cluster"]: row["uid"]
+        or read_join_notes(kubeconfig_folder(place) / f"{row['cluster']}.yaml").get("uid", "")
         for row in answer["missing_rights"]
     }
     contexts = asyncio.run(find_contexts(place, kubeconfig, uids))
@@ -76,15 +77,16 @@ def plan_grants(place: Place, answer: GrantRow, kubeconfig: str, *, previous: bo
                 applications=tuple(one for one in wanted if cluster in one.clusters),
             )
         )
-    found = _in_each(targets, _addition)
+    found = _run_in_each_cluster(targets, _plan_cluster_grant)
     if problems := [one for one in found if isinstance(one, TargetError)]:
         raise Stop(
-            exit_codes.ERROR, _listed("the permissions cannot be granted, and nothing was changed", problems)
+            exit_codes.ERROR,
+            _format_problems("the permissions cannot be granted, and nothing was changed", problems),
         )
     return {target: one for target, one in zip(targets, found, strict=True) if isinstance(one, MissingGrant)}
 
 
-async def _addition(cluster: OwnedCluster, target: GrantTarget) -> MissingGrant:
+async def _plan_cluster_grant(cluster: OwnedCluster, target: GrantTarget) -> MissingGrant:
     """Plan one cluster's grant. Raises TargetError if the context reaches the wrong cluster or the user may not grant it."""
     if await cluster.uid() != target.uid:
         why = (
@@ -97,19 +99,19 @@ async def _addition(cluster: OwnedCluster, target: GrantTarget) -> MissingGrant:
         )
     objects = [objects_at(one, target.name) for one in target.applications]
     plurals = await served_plurals(cluster.discovery, (item for each in objects for item in each))
-    creators = creators_of(target.applications)
+    creators = namespace_creators(target.applications)
     used = {item.ref.namespace for each in objects for item in each} - {""}
     restorable = await restorable_namespaces(cluster, used, creators)
     roles = roles_for((), objects, await controller_subject(cluster), plurals, restorable=restorable)
     addition = await plan_addition(cluster, roles, creators)
     if addition.missing:
         raise LocalFault(
-            f"the namespace {some(addition.missing)} does not exist, and no manifest creates it: add a Namespace to the "
+            f"the namespace {join_abbreviated(addition.missing)} does not exist, and no manifest creates it: add a Namespace to the "
             "manifests, or name it as the application's `namespace`"
         )
     if lacking := await lacking_to_add(cluster, addition):
         raise LocalFault(
-            f"you may not {in_words(lacking)[0]}. Ask an administrator to run this command, or run `failover join "
+            f"you may not {describe_permissions(lacking)[0]}. Ask an administrator to run this command, or run `failover join "
             f"{target.context} --name {target.name}` to write a file that an administrator can apply"
         )
     return addition
@@ -117,21 +119,21 @@ async def _addition(cluster: OwnedCluster, target: GrantTarget) -> MissingGrant:
 
 def show_grants(grants: Grants, warnings: Iterable[str], output: render.Format) -> None:
     """Print the permissions that each cluster will grant. With JSON or YAML output, print them on stderr."""
-    clusters: dict[tuple[tuple[Right, ...], tuple[str, ...]], list[str]] = {}
+    clusters: dict[tuple[tuple[RbacPermission, ...], tuple[str, ...]], list[str]] = {}
     for target, one in grants.items():
         created = tuple(item["metadata"]["name"] for item in one.namespaces)
         clusters.setdefault((one.rights, created), []).append(target.name)
     lines = []
-    for (rights, created), names in clusters.items():
+    for (permissions, created), names in clusters.items():
         lines.append(("", f"failover gets these permissions in {', '.join(names)}:"))
-        for namespace, words in by_namespace(rights, named_max=None).items():
+        for namespace, words in describe_by_namespace(permissions, named_max=None).items():
             first = ", which is created first" if namespace in created else ""
             lines.append(
                 ("  ", f"in namespace {namespace}{first}:" if namespace else "in the whole cluster:")
             )
             lines += [("    ", f"+ {one}") for one in words]
     limits = (
-        f"If the namespace {some(one.unrestorable)} is deleted in {target.name}, a failover cannot create its objects again. "
+        f"If the namespace {join_abbreviated(one.unrestorable)} is deleted in {target.name}, a failover cannot create its objects again. "
         f"`failover join {target.context} --name {target.name}` adds the admission policy that allows this."
         for target, one in grants.items()
         if one.unrestorable
@@ -146,18 +148,20 @@ def show_grants(grants: Grants, warnings: Iterable[str], output: render.Format) 
 
 def make_grants(grants: Grants) -> None:
     """Grant the permissions. Raises Stop, naming the clusters where that failed."""
-    found = _in_each(list(grants), lambda cluster, target: add(cluster, grants[target]))
+    found = _run_in_each_cluster(
+        list(grants), lambda cluster, target: apply_addition(cluster, grants[target])
+    )
     done = [target.name for target, one in zip(grants, found, strict=True) if one is None]
     if done:
         render.print_message(f"the permissions were granted in {', '.join(done)}")
     if problems := [one for one in found if one is not None]:
         raise Stop(
             exit_codes.ERROR,
-            _listed("nothing was deployed, because not all permissions were granted", problems),
+            _format_problems("nothing was deployed, because not all permissions were granted", problems),
         )
 
 
-def _in_each(
+def _run_in_each_cluster(
     targets: Sequence[GrantTarget], work: Callable[[OwnedCluster, GrantTarget], Awaitable[T]]
 ) -> list[T | TargetError]:
     """Run `work` in each cluster, a few at a time, and return each result or error."""
@@ -172,7 +176,7 @@ def _in_each(
         except TargetError as error:
             return LocalFault(f"{target.name}: {without_name(str(error), target.name)}")
 
-    return asyncio.run(at_once(targets, in_one))
+    return asyncio.run(map_concurrently(targets, in_one))
 
 
 def _open(target: GrantTarget) -> OwnedCluster:
@@ -187,5 +191,5 @@ def _open(target: GrantTarget) -> OwnedCluster:
     )
 
 
-def _listed(title: str, problems: Iterable[TargetError]) -> str:
+def _format_problems(title: str, problems: Iterable[TargetError]) -> str:
     return "\n".join([f"{title}:", *(f"  {one}" for one in problems)])

@@ -19,19 +19,26 @@ from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.record import Record, read_record
-from failover.cli.membership.endpoint import private_ranges, responder_of, way_in_of
-from failover.cli.membership.files import ASSUMED, document_text, kubeconfigs, noted_in, restore, write_whole
+from failover.cli.membership.endpoint import ensure_responder, private_ranges, resolve_endpoint
+from failover.cli.membership.files import (
+    ASSUMED,
+    document_text,
+    kubeconfig_folder,
+    read_join_notes,
+    restore,
+    write_atomically,
+)
 from failover.cli.membership.fleet_state import read_fleet_state
-from failover.cli.membership.probe import connection_probe, is_ours, request_probe, run_probe
-from failover.cli.membership.rights import Joining, JoiningCluster, grant_rights, provide_token
+from failover.cli.membership.permissions import JoiningCluster, JoinOptions, grant_permissions, provide_token
+from failover.cli.membership.probe import connection_probe, is_generated_probe, request_probe, run_probe
 from failover.cli.membership.witnesses import witnesses_set
 from failover.controller.clock import SystemClock
 from failover.kube.capacity.growth import Growth, as_quantities, find_growth
-from failover.kube.connection.responses import MissingRight
+from failover.kube.connection.responses import MissingPermission
 from failover.kube.joining.owner import (
     NodeLocation,
     OwnedCluster,
-    WayIn,
+    ServiceEndpoint,
     owners_config,
 )
 from failover.kube.joining.survey import ingress_services
@@ -39,7 +46,7 @@ from failover.model.errors import LocalFault, PolicyError, TargetError
 from failover.model.ids import ClusterName
 from failover.model.observation import Outcome, ProbeResult
 from failover.model.policy import ClusterEntry, Policy
-from failover.model.text import counted, some
+from failover.model.text import counted, join_abbreviated
 from failover.policy import LoadResult, load
 from failover.policy.fields import NAME_PATTERN
 from failover.rendering import load_rendered
@@ -48,7 +55,7 @@ from failover.status.document import Status
 OWN_MACHINES = "own-machines"
 
 
-def join(place: Place, contexts: list[str], wanted: Joining) -> None:
+def join(place: Place, contexts: list[str], wanted: JoinOptions) -> None:
     """Join the clusters one at a time. Raises Stop at the first failure."""
     if place.policies.is_file():
         raise Stop(
@@ -65,7 +72,7 @@ def join(place: Place, contexts: list[str], wanted: Joining) -> None:
     policy = _policy(place)
     record = read_record(place.state, policy.fleet.name) if policy else None
     members = {str(one.name) for one in policy.fleet.clusters} if policy else set()
-    again = any((wanted.name or name_of(context)) in members for context in contexts)
+    again = any((wanted.name or cluster_name_of(context)) in members for context in contexts)
     fleet = read_fleet_state(
         place,
         policy,
@@ -75,7 +82,7 @@ def join(place: Place, contexts: list[str], wanted: Joining) -> None:
     )
     known = dict(fleet.identities)
     for context in contexts:
-        name = wanted.name or name_of(context)
+        name = wanted.name or cluster_name_of(context)
         try:
             cluster = OwnedCluster(
                 replace(owners_config(wanted.kubeconfig, context), name=name), SystemClock()
@@ -84,7 +91,7 @@ def join(place: Place, contexts: list[str], wanted: Joining) -> None:
                 place=place, context=context, name=name, wanted=wanted, cluster=cluster, fleet=fleet
             )
             joined = asyncio.run(_join(member, known))
-        except MissingRight as error:
+        except MissingPermission as error:
             raise Stop(
                 exit_codes.ERROR,
                 f"{error}\n"
@@ -95,9 +102,9 @@ def join(place: Place, contexts: list[str], wanted: Joining) -> None:
             raise Stop(exit_codes.ERROR, f"{context} cannot join: {error}") from None
         known[name] = joined.found.uid
         if not wanted.quiet:
-            _tell(member, joined)
+            _print_join_result(member, joined)
     if record is not None and not wanted.quiet:
-        render.paragraph(next_install(fleet.store, record, contexts))
+        render.paragraph(install_advice(fleet.store, record, contexts))
     elif fleet.store.remote is not None and not wanted.quiet:
         render.paragraph(
             "Permissions take effect immediately. To send a new cluster, endpoint or kubeconfig to the "
@@ -106,7 +113,7 @@ def join(place: Place, contexts: list[str], wanted: Joining) -> None:
         )
 
 
-def name_of(context: str) -> str:
+def cluster_name_of(context: str) -> str:
     """Derive a cluster name from a context name, such as `arn:aws:eks:eu-west-1:1:cluster/prod` or `gke_project_zone_prod`."""
     last = context.rpartition("/")[2]
     if last.startswith("gke_"):
@@ -144,32 +151,32 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
     try:
         found = await cluster.look()
         _check_identity(member.context, name, found, known)
-        way_in = await way_in_of(cluster, wanted.endpoint)
+        way_in = await resolve_endpoint(cluster, wanted.endpoint)
         file = member.place.policies / f"cluster-{name}.yaml"
-        if wanted.responder and way_in is None and "endpoint" not in _said(file):
+        if wanted.responder and way_in is None and "endpoint" not in _read_spec(file):
             raise LocalFault(
                 "--responder requires the address at which clients reach the cluster; add --endpoint"
             )
         responder, refused = None, None
         try:
-            responder = await responder_of(cluster) if wanted.responder else None
-        except MissingRight as error:
+            responder = await ensure_responder(cluster) if wanted.responder else None
+        except MissingPermission as error:
             refused = error
         before = file.read_bytes() if file.exists() else None
         document = _document(file, name, _with_own_datacenter(member, found), wanted, member.kubeconfig)
-        _add_way_in(document["spec"], way_in, responder)
+        _set_endpoint(document["spec"], way_in, responder)
         growth = await find_growth(cluster)
         with ExitStack() as undoing:
             if wanted.witness:
                 undoing.enter_context(_as_witness(member))
-            result = await _written_with_best_probe(member, file, document, way_in, growth)
+            result = await _write_with_best_probe(member, file, document, way_in, growth)
             try:
-                await grant_rights(member, found, result, refused)
+                await grant_permissions(member, found, result, refused)
             except (Stop, TargetError):
                 restore(file, before)
                 raise
         await provide_token(member, found, result.policy)
-        member.news[:0] = _of_growth(growth, result.policy.fleet.cluster(ClusterName(name)), file)
+        member.news[:0] = _autoscaling_notices(growth, result.policy.fleet.cluster(ClusterName(name)), file)
         unreachable = not document["spec"].get("endpoint") and not wanted.quiet
         ingress = await ingress_services(cluster) if unreachable else []
     finally:
@@ -188,13 +195,13 @@ def _as_witness(member: JoiningCluster) -> AbstractContextManager[None]:
     name = ClusterName(member.name)
     if held := [one.application for one in member.fleet.deployed.held(name)]:
         raise LocalFault(
-            f"a witness cannot run applications, but {name} holds objects of {some(held)}. Remove "
+            f"a witness cannot run applications, but {name} holds objects of {join_abbreviated(held)}. Remove "
             "the cluster from their placements, then run `failover prune`"
         )
     before = load(member.place.policies, elsewhere=True, vantages_follow=True)
     if placed := [one.name for one in before.policy.applications if name in one.clusters]:
         member.news.append(
-            f"The cluster leaves the placement of {some(placed)}. Workloads there keep running, but are no longer monitored."
+            f"The cluster leaves the placement of {join_abbreviated(placed)}. Workloads there keep running, but are no longer monitored."
         )
     return witnesses_set(before, (*before.policy.fleet.witnesses, name))
 
@@ -219,11 +226,11 @@ def _document(
     file: Path,
     name: str,
     found: NodeLocation,
-    wanted: Joining,
+    wanted: JoinOptions,
     kubeconfig: Path,
 ) -> dict[str, Any]:
     """The new Cluster document. Fields that a person wrote stay, unless an option overrides them."""
-    said = _said(file)
+    said = _read_spec(file)
     region = wanted.region or said.get("region") or _as_name(found.region)
     if not region:
         why = (
@@ -248,7 +255,9 @@ def _document(
     }
 
 
-def _add_way_in(spec: dict[str, Any], way_in: WayIn | None, responder: WayIn | None) -> None:
+def _set_endpoint(
+    spec: dict[str, Any], way_in: ServiceEndpoint | None, responder: ServiceEndpoint | None
+) -> None:
     """Set the endpoint and the probe in a cluster's `spec`. Probes go to the responder, if there is one."""
     if way_in is not None:
         given = {"ipv4": list(way_in.ipv4), "ipv6": list(way_in.ipv6), "hostname": way_in.hostname}
@@ -262,22 +271,26 @@ def _add_way_in(spec: dict[str, Any], way_in: WayIn | None, responder: WayIn | N
         spec["probes"] = {"allowCidrs": list(allowed)}
 
 
-def _probe_of(way_in: WayIn, said: dict[str, Any]) -> dict[str, Any]:
+def _probe_of(way_in: ServiceEndpoint, said: dict[str, Any]) -> dict[str, Any]:
     """Return the endpoint's probe. A handwritten probe only gets the new port; one with its own address is unchanged."""
     if "address" in said:
         return said
-    return connection_probe(way_in) if is_ours(said) else {**said, "port": way_in.port}
+    return connection_probe(way_in) if is_generated_probe(said) else {**said, "port": way_in.port}
 
 
-async def _written_with_best_probe(
-    member: JoiningCluster, file: Path, document: dict[str, Any], way_in: WayIn | None, growth: Growth | None
+async def _write_with_best_probe(
+    member: JoiningCluster,
+    file: Path,
+    document: dict[str, Any],
+    way_in: ServiceEndpoint | None,
+    growth: Growth | None,
 ) -> LoadResult:
     """Write the document, preferring an HTTP(S) probe to a TCP probe if it passes and the policy allows it."""
     spec = document["spec"]
-    if way_in is not None and is_ours(spec["probe"]) and (probe := await request_probe(way_in)):
+    if way_in is not None and is_generated_probe(spec["probe"]) and (probe := await request_probe(way_in)):
         with suppress(Stop):  # Route 53's health checks take no 404
-            return _written(member, file, {**document, "spec": {**spec, "probe": probe}}, growth)
-    return _written(member, file, document, growth)
+            return _write_and_reload(member, file, {**document, "spec": {**spec, "probe": probe}}, growth)
+    return _write_and_reload(member, file, document, growth)
 
 
 def _with_own_datacenter(member: JoiningCluster, found: NodeLocation) -> NodeLocation:
@@ -289,7 +302,7 @@ def _with_own_datacenter(member: JoiningCluster, found: NodeLocation) -> NodeLoc
     return found
 
 
-def _said(file: Path) -> dict[str, Any]:
+def _read_spec(file: Path) -> dict[str, Any]:
     """The `spec` of a cluster's document; empty without one."""
     document = yaml.safe_load(file.read_text(encoding="utf-8")) if file.exists() else {}
     return dict(document.get("spec") or {})
@@ -299,14 +312,14 @@ def _as_name(text: str) -> str:
     return re.sub(r"[^a-z0-9.-]+", "-", text.lower()).strip("-.")[:63]
 
 
-def _written(
+def _write_and_reload(
     member: JoiningCluster, file: Path, document: Mapping[str, Any], growth: Growth | None = None
 ) -> LoadResult:
     """Write the document if it changed, and reload the policies. If they are invalid, restore the file and raise Stop."""
     before = file.read_bytes() if file.exists() else None
     old = (before or b"").decode("utf-8")
     if (text := document_text(old, document, growth)) != old:
-        write_whole(file, text)
+        write_atomically(file, text)
     pushed = member.fleet.pushed
     try:
         return load_rendered(
@@ -327,7 +340,7 @@ def _written(
 # -- telling -----------------------------------------------------------------------------------------------------------
 
 
-def _tell(member: JoiningCluster, joined: Joined) -> None:
+def _print_join_result(member: JoiningCluster, joined: Joined) -> None:
     """Print the result of the join, with warnings and next steps."""
     spec, context = joined.spec, member.context
     nodes = f", {counted(joined.found.nodes, 'node')}" if joined.found.nodes is not None else ""
@@ -348,12 +361,14 @@ def _tell(member: JoiningCluster, joined: Joined) -> None:
         probe = joined.result.policy.fleet.cluster(ClusterName(member.name)).data_probe
         but = f", but {joined.probed.detail}" if joined.probed.partly else ""
         render.paragraph(f"Its probe passes from here: {probe.probe}, port {probe.port}{but}.", indent="  ")
-    _tell_of_silence(context, spec, _behind(joined.result, member.wanted.endpoint), joined.probed)
+    _warn_about_probe(
+        context, spec, _endpoint_application(joined.result, member.wanted.endpoint), joined.probed
+    )
     for sentence in member.news:
         render.paragraph(sentence, indent="  ")
 
 
-def _tell_of_silence(
+def _warn_about_probe(
     context: str, spec: Mapping[str, Any], behind: str, probed: ProbeResult | None = None
 ) -> None:
     """Warn of a probe that does not pass, or that will not without replicas. `behind`: the application at the endpoint, "" for none."""
@@ -388,31 +403,31 @@ def _tell_of_silence(
     render.paragraph(text, indent="  ")
 
 
-def _of_growth(growth: Growth | None, entry: ClusterEntry, file: Path) -> Iterator[str]:
+def _autoscaling_notices(growth: Growth | None, entry: ClusterEntry, file: Path) -> Iterator[str]:
     """Yield a notice that the cluster autoscales, and how much extra capacity its policy assumes."""
     if growth is None:
         return
     counted_on = entry.assumed_free.by_name() if entry.assumed_free is not None else {}
     if not growth.guess and any(amount > growth.free.get(name, 0) for name, amount in counted_on.items()):
-        yield f"{growth.why}. New nodes can currently add only {_amounts(growth.free)}: lower {ASSUMED} in {file}."
+        yield f"{growth.why}. New nodes can currently add only {_format_resources(growth.free)}: lower {ASSUMED} in {file}."
     elif counted_on:
         guess = (
             f" That is a guess: set {ASSUMED} in {file}."
             if growth.guess and counted_on == growth.free
             else ""
         )
-        yield f"{growth.why}. Plans assume that new nodes can add {_amounts(counted_on)}.{guess}"
+        yield f"{growth.why}. Plans assume that new nodes can add {_format_resources(counted_on)}.{guess}"
     elif not growth.free.get("cpu"):
         yield f"{growth.why}. The cluster cannot currently add capacity."
     else:
         yield f"{growth.why}. Plans assume no new nodes: to include them, set {ASSUMED} in {file}."
 
 
-def _amounts(free: Mapping[str, int]) -> str:
+def _format_resources(free: Mapping[str, int]) -> str:
     return ", ".join(f"{name} {amount}" for name, amount in as_quantities(free).items())
 
 
-def _behind(result: LoadResult, endpoint: str) -> str:
+def _endpoint_application(result: LoadResult, endpoint: str) -> str:
     """The application whose own Service is the endpoint; "" for none."""
     namespace = endpoint.removeprefix("service/").partition("/")[0] if endpoint.startswith("service/") else ""
     return next(
@@ -425,7 +440,7 @@ def _behind(result: LoadResult, endpoint: str) -> str:
     )
 
 
-def next_install(store: Place, record: Record, joined: Sequence[str]) -> str:
+def install_advice(store: Place, record: Record, joined: Sequence[str]) -> str:
     """Explain which `failover install` command sends the new clusters to the controllers.
 
     `store`: where to reach the installed controllers. `joined`: the contexts that just joined.
@@ -435,20 +450,20 @@ def next_install(store: Place, record: Record, joined: Sequence[str]) -> str:
         f"kubeconfig to the controllers, run `{record.command}`."
     )
     with suppress(Stop):
-        for name in _unread(read_status(store)) if store.remote is not None else ():
-            context = noted_in(kubeconfigs(store) / f"{name}.yaml").get("context", name)
+        for name in _unreadable_clusters(read_status(store)) if store.remote is not None else ():
+            context = read_join_notes(kubeconfig_folder(store) / f"{name}.yaml").get("context", name)
             if context in record.controllers and context not in joined:
-                return f"{sentence} {_without(name, context, record, joined)}"
+                return f"{sentence} {_replacement_advice(name, context, record, joined)}"
     return sentence
 
 
-def _unread(status: Status) -> list[str]:
+def _unreadable_clusters(status: Status) -> list[str]:
     return [
         one["name"] for one in status["clusters"] if one["inventory_error"] and not one["inventory_fresh"]
     ]
 
 
-def _without(name: str, context: str, record: Record, joined: Sequence[str]) -> str:
+def _replacement_advice(name: str, context: str, record: Record, joined: Sequence[str]) -> str:
     left = [one for one in record.controllers if one != context]
     new = next((one for one in joined if one not in left), "CONTEXT")
     command = shlex.join(("failover", "install", *left, new, "--replace", name))

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from failover.cli.membership.endpoint import private_ranges
-from failover.kube.joining.owner import WayIn
+from failover.kube.joining.owner import ServiceEndpoint
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import ProbeDefinition, ProbeKind, ProbeResult, Signal
 from failover.model.policy import Policy
@@ -13,21 +13,24 @@ from failover.policy.certificates import read_certificates
 from failover.probes import ProberSet, build_definitions
 
 TIMEOUT_S = 3.0
-SERVING = [200, 204, 301, 302, 303, 307, 308, 404]
+HEALTHY_STATUSES = [200, 204, 301, 302, 303, 307, 308, 404]
 """HTTP statuses that a healthy ingress controller returns for an unknown host, depending on its Ingresses."""
 
 
-def connection_probe(way_in: WayIn) -> dict[str, Any]:
+def connection_probe(way_in: ServiceEndpoint) -> dict[str, Any]:
     """Return a TCP probe, which passes at any listening server."""
     return {"kind": "tcp", "port": way_in.port}
 
 
-def is_ours(probe: Mapping[str, Any]) -> bool:
+def is_generated_probe(probe: Mapping[str, Any]) -> bool:
     """Whether the probe has only settings that `join` generates, so that `join` may replace it."""
-    return probe.keys() <= {"kind", "port", "statuses"} and probe.get("statuses", SERVING) == SERVING
+    return (
+        probe.keys() <= {"kind", "port", "statuses"}
+        and probe.get("statuses", HEALTHY_STATUSES) == HEALTHY_STATUSES
+    )
 
 
-async def request_probe(way_in: WayIn) -> dict[str, Any] | None:
+async def request_probe(way_in: ServiceEndpoint) -> dict[str, Any] | None:
     """Return the first HTTPS or HTTP probe that passes now, or None.
 
     A request is better than a TCP probe, because many load balancers accept connections without any backend.
@@ -35,7 +38,7 @@ async def request_probe(way_in: WayIn) -> dict[str, Any] | None:
     prober = ProberSet(allow_cidrs=tuple(private_ranges(way_in)))
     first, *others = (*way_in.ipv4, *way_in.ipv6) or (way_in.hostname,)
     try:
-        for kind, port in _requests(way_in):
+        for kind, port in _candidate_probes(way_in):
             definition = ProbeDefinition(
                 subject=Subject(cluster=ClusterName("")),
                 signal=Signal.DATA_PLANE,
@@ -45,18 +48,18 @@ async def request_probe(way_in: WayIn) -> dict[str, Any] | None:
                 port=port,
                 server_name=way_in.hostname,
                 host=way_in.hostname,
-                statuses=tuple(SERVING),
+                statuses=tuple(HEALTHY_STATUSES),
                 interval_s=TIMEOUT_S,
                 timeout_s=TIMEOUT_S,
             )
             if (await prober.probe(definition)).outcome.is_success:
-                return {"kind": kind.value, "port": port, "statuses": list(SERVING)}
+                return {"kind": kind.value, "port": port, "statuses": list(HEALTHY_STATUSES)}
     finally:
         await prober.close()
     return None
 
 
-def _requests(way_in: WayIn) -> Iterator[tuple[ProbeKind, int]]:
+def _candidate_probes(way_in: ServiceEndpoint) -> Iterator[tuple[ProbeKind, int]]:
     """Yield HTTPS, then HTTP: an ingress controller's default certificate is unverifiable and changes at each start."""
     yield ProbeKind.HTTPS, way_in.port
     yield ProbeKind.HTTP, way_in.plain_port or way_in.port

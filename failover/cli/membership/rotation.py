@@ -26,16 +26,18 @@ from failover.kube.joining.tokens import SUBJECT, is_answered_with_401, lifetime
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
 from failover.model.policy import Policy
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.policy import load
 from failover.store.errors import NoStore
 
-WITHIN_S = 180.0
-AGAIN = "Run the same command again. Until it completes, the controllers may be unable to use that cluster."
+ROTATION_TIMEOUT_S = 180.0
+RETRY_ADVICE = (
+    "Run the same command again. Until it completes, the controllers may be unable to use that cluster."
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Holder:
+class ClusterToken:
     """A cluster and the kubeconfig with its token. `held`: the controllers' copy of that file, or else the local copy."""
 
     site: Site
@@ -61,7 +63,7 @@ def rotate_tokens(
             site.values = site.installed
         client = ClientFile(policy.fleet.name).context if controllers else place.remote
         remote = replace(place, remote=client, named=True) if client else place
-        holders = list(_holders(chosen or [*map(sites.of_cluster, clusters)], controllers, policy))
+        holders = list(_cluster_tokens(chosen or [*map(sites.of_cluster, clusters)], controllers, policy))
         if not holders:
             raise Stop(
                 exit_codes.ERROR, "no cluster has a token that `failover join` made, and nothing was changed"
@@ -74,10 +76,10 @@ def rotate_tokens(
                 try:
                     _rotate(holder, controllers, remote if controllers else None, policy.fleet.name)
                 except (Stop, TargetError, OSError) as error:
-                    raise Stop(exit_codes.ERROR, f"{holder.site.name}: {error}\n{AGAIN}") from None
+                    raise Stop(exit_codes.ERROR, f"{holder.site.name}: {error}\n{RETRY_ADVICE}") from None
                 except KeyboardInterrupt:
                     raise Stop(
-                        exit_codes.INTERRUPTED, f"\n{holder.site.name}: interrupted. {AGAIN}"
+                        exit_codes.INTERRUPTED, f"\n{holder.site.name}: interrupted. {RETRY_ADVICE}"
                     ) from None
 
 
@@ -105,13 +107,15 @@ class _Sites:
         return self._by_name.get(name) or self.of_context(context_of(self._place, name))
 
 
-def _holders(sites: Sequence[Site], controllers: Sequence[Site], policy: Policy) -> Iterator[Holder]:
+def _cluster_tokens(
+    sites: Sequence[Site], controllers: Sequence[Site], policy: Policy
+) -> Iterator[ClusterToken]:
     delivered = {name: data for site in controllers for name, data in site.secret("files").items()}
     for site in dict.fromkeys(sites):
         file = Path(policy.fleet.cluster(ClusterName(site.name)).access.kubeconfig)
         held = delivered.get(file.name) or (file.read_bytes() if file.is_file() else b"")
         if token_claims(token := _token_in(held)).get("sub") == SUBJECT:
-            yield Holder(site=site, file=file, held=held, token=token)
+            yield ClusterToken(site=site, file=file, held=held, token=token)
         else:
             render.paragraph(f"{site.name} is left out: {file} has no token that `failover join` made.")
 
@@ -133,20 +137,20 @@ def _refuse_in_an_incident(place: Place, overrides: Sequence[str]) -> None:
         )
 
 
-def _show_plan(holders: Sequence[Holder], controllers: Sequence[Site]) -> None:
+def _show_plan(holders: Sequence[ClusterToken], controllers: Sequence[Site]) -> None:
     render.paragraph(
         f"In {', '.join(one.site.name for one in holders)}, the service account failover will be "
         "recreated. That revokes every token that it ever had. The controllers lose access to each "
         "cluster for a few seconds, one cluster at a time."
     )
     render.paragraph(
-        f"The controllers in {some([one.name for one in controllers])} get the new tokens, without a restart."
+        f"The controllers in {join_abbreviated([one.name for one in controllers])} get the new tokens, without a restart."
         if controllers
         else "The new tokens go into the kubeconfigs on this machine. A controller on another machine is locked out until you copy them there."
     )
 
 
-def _rotate(holder: Holder, controllers: Sequence[Site], remote: Place | None, fleet: str) -> None:
+def _rotate(holder: ClusterToken, controllers: Sequence[Site], remote: Place | None, fleet: str) -> None:
     site, old = holder.site, holder.token
     wait(renew_account(site.cluster, fleet))
     token = wait(make_token(site.cluster, lifetime_s(old)))
@@ -157,22 +161,22 @@ def _rotate(holder: Holder, controllers: Sequence[Site], remote: Place | None, f
         write_private(holder.file, holder.file.read_text(encoding="utf-8").replace(own, token))
     for one in controllers:
         files.deliver(one, {holder.file.name: holder.held.replace(old.encode(), token.encode())})
-    until(partial(_still_taken, site, old), WITHIN_S)
+    until(partial(_old_token_accepted, site, old), ROTATION_TIMEOUT_S)
     if remote is None or remote.remote is None:
         render.line(
             f"{site.name}: the old token is refused, and {'the controllers were sent' if controllers else f'{holder.file} has'} the new one"
         )
         return
-    until(partial(_unusable, remote, site.name), WITHIN_S)
+    until(partial(_access_problems, remote, site.name), ROTATION_TIMEOUT_S)
     render.line(f"{site.name}: the old token is refused, and the controllers use the new one")
 
 
-def _still_taken(site: Site, token: str) -> Iterator[str]:
+def _old_token_accepted(site: Site, token: str) -> Iterator[str]:
     if not wait(is_answered_with_401(site.cluster, token)):
         yield f"{site.name} still accepts the old token"
 
 
-def _unusable(remote: Place, cluster: str) -> Iterator[str]:
+def _access_problems(remote: Place, cluster: str) -> Iterator[str]:
     """Yield each controller's problems with the cluster. The old token is revoked, so access proves that the new one arrived."""
     assert remote.remote is not None
     try:

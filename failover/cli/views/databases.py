@@ -48,10 +48,10 @@ def show_databases(status: Status, name: str, output: render.Format) -> None:
         return
     render.table(HEADINGS, member_rows(status, found), wide=output is render.Format.WIDE)
     for database in found:
-        _details(database)
+        _show_details(database)
 
 
-def _details(database: DatabaseRow) -> None:
+def _show_details(database: DatabaseRow) -> None:
     used = (
         f"used by {', '.join(database['applications'])}"
         if database["applications"]

@@ -6,7 +6,7 @@ from typing import Any
 import yaml
 
 from failover.cli import render
-from failover.model.text import some, without_name
+from failover.model.text import join_abbreviated, without_name
 
 INDENT = "  "
 COLUMNS = ("CLUSTER", "IDENTIFIER", "WEIGHT", "SHARE", "ROLE", "TARGET")
@@ -19,28 +19,30 @@ def write_discovery(zone: str, found: dict[str, Any], output: render.Format) -> 
     wide = output is render.Format.WIDE
     for note in found["notes"]:
         render.paragraph(f"{zone}: {without_name(note, zone)}")
-    ours = [one for one in found["names"] if one["application"] or any(m["cluster"] for m in one["members"])]
-    if not ours and not found["notes"]:
+    managed = [
+        one for one in found["names"] if one["application"] or any(m["cluster"] for m in one["members"])
+    ]
+    if not managed and not found["notes"]:
         render.paragraph(f"{zone}: no DNS name points to the endpoint of a cluster")
-    for row in ours:
+    for row in managed:
         owner = f"; in the policy of {row['application']}" if row["application"] else ""
         render.line(f"\n{render.paint(row['name'], render.Colour.BOLD)}  {row['routing']}{owner}")
-        _show_members(row["members"], wide=wide)
-        _show_verdict(row)
-    for row in (one for one in found["names"] if one not in ours):
-        members = some(one["identifier"] for one in row["members"])
+        _show_routing_records(row["members"], wide=wide)
+        _show_advice(row)
+    for row in (one for one in found["names"] if one not in managed):
+        members = join_abbreviated(one["identifier"] for one in row["members"])
         render.line(f"\n{row['name']}  {row['routing']}: {members}")
-        _show_verdict({**row, "terraform": None})
+        _show_advice({**row, "terraform": None})
     if others := [name.rstrip(".") for name in found["others"]]:
         render.line()
         render.paragraph(
             "Other DNS names, which point to no cluster's endpoint: "
-            f"{some(others, len(others) if wide else 10)}. If a global load balancer or a "
+            f"{join_abbreviated(others, len(others) if wide else 10)}. If a global load balancer or a "
             "delegated name server handles failover for a name, leave the name out of the policy."
         )
 
 
-def _show_members(members: list[dict[str, Any]], *, wide: bool) -> None:
+def _show_routing_records(members: list[dict[str, Any]], *, wide: bool) -> None:
     rows = [
         (
             one["cluster"] or "(none)",
@@ -57,7 +59,7 @@ def _show_members(members: list[dict[str, Any]], *, wide: bool) -> None:
         render.table([COLUMNS[at] for at in filled], cells, indent=INDENT, wide=wide)
 
 
-def _show_verdict(row: dict[str, Any]) -> None:
+def _show_advice(row: dict[str, Any]) -> None:
     """Show a DNS name's problem, suggested policy line and next steps. Lines to copy are never wrapped."""
     if row["reason"]:
         render.paragraph(render.Coloured(row["reason"], render.Colour.RED), indent=INDENT)

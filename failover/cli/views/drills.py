@@ -6,11 +6,11 @@ from failover.cli import render
 from failover.cli.refusals import refusal_text
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.plan import show_plan
-from failover.cli.views.report import write_promises
+from failover.cli.views.report import write_objectives
 from failover.execution.drills import wording
 from failover.execution.drills.report import DrillReport
 from failover.model.codec import to_plain
-from failover.model.drills import How
+from failover.model.drills import DrillMethod
 from failover.model.text import counted
 
 COLOURS = {"passed": Colour.GREEN, "failed": Colour.RED}
@@ -22,13 +22,13 @@ def show_drill_plan(planned: dict[str, Any], output: render.Format) -> None:
         return
     domain, hold = planned["domain"], wording.duration(planned["hold_s"])
     does = {
-        How.PLAN: f"plans for the loss of {domain} and checks permissions, credentials and standbys; it changes nothing",
-        How.APPLICATION: f"moves its applications away from {domain}, waits for {hold}, and fails back",
-        How.REGION: f"drains {domain}, keeps it drained for {hold}, and fails back",
-        How.TRAFFIC: f"moves traffic away from {domain} for {hold}, and fails back; workloads there keep running",
+        DrillMethod.PLAN: f"plans for the loss of {domain} and checks permissions, credentials and standbys; it changes nothing",
+        DrillMethod.APPLICATION: f"moves its applications away from {domain}, waits for {hold}, and fails back",
+        DrillMethod.REGION: f"drains {domain}, keeps it drained for {hold}, and fails back",
+        DrillMethod.TRAFFIC: f"moves traffic away from {domain} for {hold}, and fails back; workloads there keep running",
     }
     render.paragraph(Coloured(f"drill {planned['name']} {does[planned['how']]}", Colour.BOLD))
-    for sentence in planned["stays"] if planned["how"] != How.PLAN else ():
+    for sentence in planned["stays"] if planned["how"] != DrillMethod.PLAN else ():
         render.paragraph(f"the drill's report will say: {sentence}", indent="  ")
     for one in planned.get("not_proven", ()):  # a controller of an earlier release has none
         render.paragraph(
@@ -76,7 +76,7 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
     render.paragraph(about, indent="  ")
     if made.promises:
         render.line()
-        write_promises(made.promises, last=True)
+        write_objectives(made.promises, last=True)
     if made.not_proven:
         render.line("\napplications not proven, because no request shows that their clients are served:")
     for application in made.not_proven:

@@ -6,14 +6,14 @@ from failover.cli import clock, exit_codes, render
 from failover.cli.exit_codes import Stop
 from failover.cli.views.ages import age, with_age
 from failover.cli.views.journal_text import overriding, workload
-from failover.cli.views.status_tables import cordons_of, replicas, stale, verdict_word
+from failover.cli.views.status_tables import cordons_of, replicas, stale_warning, verdict_word
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
 from failover.model.text import without_name
 from failover.status.condition import Shown
 from failover.status.document import ApplicationRow, ClusterRow, PlaceRow, RefusalRow, Status
 from failover.status.of_automation import paused_by
-from failover.status.of_fleet import of_zones
+from failover.status.of_fleet import zone_conditions
 from failover.status.off_target import off_target
 from failover.status.outages import domains_of
 from failover.status.records import answers_of
@@ -35,7 +35,7 @@ def explain(status: Status, name: str, output: render.Format) -> None:
     ]
     applications = [item for item in status["applications"] if item["name"] == name]
     if not clusters and not applications:
-        raise Stop(exit_codes.USAGE, _unknown(status, name))
+        raise Stop(exit_codes.USAGE, _unknown_name_error(status, name))
     refusals = [item for item in status["refusals"] if not applications or item["application"] in ("", name)]
     zones = [
         item
@@ -52,22 +52,24 @@ def explain(status: Status, name: str, output: render.Format) -> None:
         "zones": zones,
         "refusals": refusals,
         "overridden_by": _overridden_by(status, clusters, applications),
-        "holding_back": _holding_back(status),
+        "holding_back": _automation_blockers(status),
     }
     if render.data(found, output):
         return
     if not is_current(status):
-        render.paragraph(stale(status))
+        render.paragraph(stale_warning(status))
     for item in clusters:
-        _cluster(status, item)
+        _show_cluster(status, item)
     for application in applications:
-        _application(status, application)
-    for sentence in [one.sentence for one in of_zones({**status, "zones": zones}) if one.shown is Shown.NOTE]:
+        _show_application(status, application)
+    for sentence in [
+        one.sentence for one in zone_conditions({**status, "zones": zones}) if one.shown is Shown.NOTE
+    ]:
         render.paragraph(f"! {sentence}")
     if refusals:
         render.line("Rules that stop automation:")
         for refusal in refusals:
-            _refusal(refusal, name if any(one["verdict"] != "HEALTHY" for one in clusters) else "")
+            _show_refusal(refusal, name if any(one["verdict"] != "HEALTHY" for one in clusters) else "")
     for sentence in _superseded(status, {item["name"] for item in applications}, clusters):
         render.paragraph(sentence)
     for sentence in found["overridden_by"]:
@@ -91,7 +93,7 @@ def _overridden_by(
     ]
 
 
-def _unknown(status: Status, name: str) -> str:
+def _unknown_name_error(status: Status, name: str) -> str:
     """Return the error for an unknown name, listing all domains and applications."""
     domains = sorted({one.partition("/")[2] for item in status["clusters"] for one in domains_of(item)})
     applications = [item["name"] for item in status["applications"]]
@@ -126,7 +128,7 @@ def _survivability(status: Status, applications: set[str], clusters: list[Cluste
     ends = (seconds_of(run["closed_at"]) for run in status["runs"] if run["closed_at"])
     outdated = any(end > seconds_of(asked["at"]) for end in ends)
     when = f"checked {age(asked['at'])} ago{', before the latest run' if outdated else ''}"
-    found = [_loss(item, when) for item in asked["outcomes"] if domains & set(item["domains"])]
+    found = [_describe_loss(item, when) for item in asked["outcomes"] if domains & set(item["domains"])]
     for row, verb in (("broken", "would break"), ("unshown", "may break")):
         found += [
             f"The loss of {item['domain']} {verb} the objective `{item['promise']}` ({when})."
@@ -136,7 +138,7 @@ def _survivability(status: Status, applications: set[str], clusters: list[Cluste
     return found
 
 
-def _loss(item: Row, when: str) -> str:
+def _describe_loss(item: Row, when: str) -> str:
     where, source = ", ".join(item["domains"]), f"({when}; `failover survivability`)"
     if item["survives"] is None:
         return f"If {where} were lost: unknown, because there is no recent inventory of {', '.join(item['unseen'])} {source}."
@@ -146,7 +148,7 @@ def _loss(item: Row, when: str) -> str:
     return f"If {where} were lost: {told} {source}."
 
 
-def _holding_back(status: Status) -> list[str]:
+def _automation_blockers(status: Status) -> list[str]:
     """List the reasons that currently block all automation."""
     found = []
     if not is_current(status):
@@ -167,20 +169,20 @@ def _holding_back(status: Status) -> list[str]:
 # -- one cluster -------------------------------------------------------------------------------------------------------
 
 
-def _cluster(status: Status, item: ClusterRow) -> None:
+def _show_cluster(status: Status, item: ClusterRow) -> None:
     place = f"{item['provider']} / {item['region']} / {item['datacenter']}"
     word = with_age(status, item["verdict"])
     render.line(f"{item['name']} ({place}): {render.paint(word, verdict_word(item['verdict']).colour)}")
     render.paragraph(item["sentence"], indent="  ")
     for signal in item["signals"]:
-        _votes(signal)
+        _show_votes(signal)
     if item["replicas_ready"] is not None:
         counts = (item["replicas_ready"], item["replicas_wanted"], item["replicas_last_seen"])
         word = replicas(*counts, serves=item["serves"])
         render.line(f"  replicas: {word}, read {age(item['inventory_at'])} ago")
     if item["nodes"]:
         render.paragraph(
-            f"nodes: {_reading(item['nodes'], item['name'])}; node health does not affect the verdict",
+            f"nodes: {_inventory_text(item['nodes'], item['name'])}; node health does not affect the verdict",
             indent="  ",
         )
     for found in item["duplicates"]:
@@ -218,7 +220,7 @@ def _cluster(status: Status, item: ClusterRow) -> None:
     render.paragraph(f"what would change the verdict: {change}", indent="  ")
 
 
-def _votes(signal: Row) -> None:
+def _show_votes(signal: Row) -> None:
     """One signal, with the vote of every vantage."""
     render.line(
         f"  {SIGNALS[signal['signal']]}: {signal['state']} (quorum {signal['quorum']} of {signal['configured']})"
@@ -250,19 +252,19 @@ def _what_would_change(item: ClusterRow) -> str:
 # -- one application ---------------------------------------------------------------------------------------------------
 
 
-def _application(status: Status, item: ApplicationRow) -> None:
+def _show_application(status: Status, item: ApplicationRow) -> None:
     ready = with_age(status, f"{item['ready']} of {item['wanted']} replicas ready", inspected=True)
     render.paragraph(f"{item['name']}: {ready}")
-    render.paragraph(_service(status, item), indent="  ")
+    render.paragraph(_service_text(status, item), indent="  ")
     if ServiceState.UNVERIFIED in (service_of(item), *map(service_of, item["clusters"])):
         render.paragraph(f"verification requires: {_what_would_verify(item)}", indent="  ")
     render.line(f"  mode {item['mode']}, floor {item['floor']} %, on shortage {item['on_shortage']}")
-    intended = off_target(status, item)
+    desired = off_target(status, item)
     for cluster in item["clusters"]:
-        _application_in(status, cluster, intended.get(cluster["cluster"]))
-        render.paragraph(_service(status, cluster, item.get("service_reason", "")), indent="    ")
+        _show_in_cluster(status, cluster, desired.get(cluster["cluster"]))
+        render.paragraph(_service_text(status, cluster, item.get("service_reason", "")), indent="    ")
     if "placement" in item:  # a controller of an earlier version says nothing of it
-        _placement(item["placement"])
+        _show_placement(item["placement"])
     for record in item["records"]:
         values = ", ".join(answers_of(record)) if record["known"] else "unknown (the zone cannot be read)"
         held = with_age(status, values, inspected=True)
@@ -274,7 +276,7 @@ def _application(status: Status, item: ApplicationRow) -> None:
         render.paragraph(text, indent="  ")
 
 
-def _service(status: Status, item: ApplicationRow | PlaceRow, told: str = "") -> str:
+def _service_text(status: Status, item: ApplicationRow | PlaceRow, told: str = "") -> str:
     """Format a service state, such as `failing: HTTP 404 for shop.example.test`. `told`: a reason already shown, to omit."""
     word, reason = with_age(status, service_of(item)), item.get("service_reason", "")
     return f"{word}: {reason}" if reason and reason != told else word
@@ -291,27 +293,27 @@ def _what_would_verify(item: ApplicationRow) -> str:
     )
 
 
-def _application_in(status: Status, item: PlaceRow, intended: int | None = None) -> None:
+def _show_in_cluster(status: Status, item: PlaceRow, desired: int | None = None) -> None:
     """Show one application in one cluster: ready replicas, its own verdict, and the latest inventory of its workloads."""
     word = replicas(item["ready"], item["wanted"], item["last_seen"], serves=item["serves"])
     parts = ["never read" if word == "-" else with_age(status, f"{word} ready", inspected=True)]
-    parts += [f"{intended} desired"] if intended is not None else []
+    parts += [f"{desired} desired"] if desired is not None else []
     if item["verdict"]:
         parts.append(f"application verdict {with_age(status, item['verdict'])}: {item['sentence']}")
     if item["workloads"]:
-        parts.append(_reading(item["workloads"], item["cluster"]))
+        parts.append(_inventory_text(item["workloads"], item["cluster"]))
     render.paragraph(f"{item['cluster']:<18} {'   '.join(parts)}", indent="  ")
     for text in waiting_in(item, clock.now()):
         render.paragraph(text, indent="    ")
 
 
-def _placement(placement: Row) -> None:
+def _show_placement(placement: Row) -> None:
     """The placement rules in force, and why the latest run placed each replica where it did."""
-    promise = f", must survive the loss of a {placement['survives']}" if placement["survives"] else ""
+    objective = f", must survive the loss of a {placement['survives']}" if placement["survives"] else ""
     window = f", in window {placement['window']}" if placement["window"] else ""
-    render.line(f"  tier {placement['tier']}{promise}{window}")
+    render.line(f"  tier {placement['tier']}{objective}{window}")
     for item in placement["workloads"]:
-        rules = ", ".join(_rule(rule) for rule in item["rules"])
+        rules = ", ".join(_format_rule(rule) for rule in item["rules"])
         spread = "".join(
             f"; spread over {one['over']}s"
             + (f", at least {one['at_least']}" if one["at_least"] else "")
@@ -332,7 +334,7 @@ def _placement(placement: Row) -> None:
             render.paragraph(f"what would change it: {row['would_change']}", indent="      ")
 
 
-def _rule(rule: Row) -> str:
+def _format_rule(rule: Row) -> str:
     bounds = [f"weight {rule['weight']}"]
     bounds += [f"min {rule['min']}"] if rule["min"] else []
     bounds += [f"max {rule['max']}"] if rule["max"] is not None else []
@@ -340,12 +342,12 @@ def _rule(rule: Row) -> str:
     return f"{rule['cluster']} ({', '.join(bounds)})"
 
 
-def _reading(found: Row, cluster: str) -> str:
+def _inventory_text(found: Row, cluster: str) -> str:
     outcome = "not ready" if found["outcome"] == "wrong-answer" else found["outcome"]
     return f"{outcome}, {without_name(found['detail'], cluster)} ({age(found['seen_at'])} ago)"
 
 
-def _refusal(item: RefusalRow, domain: str) -> None:
+def _show_refusal(item: RefusalRow, domain: str) -> None:
     """Show one refusal of automation. `domain`: the domain to name in the suggested command, or "" if unknown."""
     about = f"{item['application']}: " if item["application"] else ""
     rules = " ".join(f"--override {code}" for code in item.get("causes") or (item["code"],))

@@ -6,7 +6,7 @@ from typing import Any
 from failover.cli.views.object_names import object_name
 from failover.model.drills import DRILLS
 from failover.model.records import PROXIED, label_of
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
 Row = dict[str, Any]
 """An entry as the store's reader gives it; `entry` is the event."""
@@ -20,7 +20,7 @@ VERBS = {
     "app-push": "pushed",
     "dns-release": "released the DNS name",
 }
-LANDED = ("applied", "unchanged")
+SUCCESS_RESULTS = ("applied", "unchanged")
 
 
 class JournalFormatter:
@@ -67,12 +67,12 @@ class JournalFormatter:
         if run not in ("", DRILLS) and run not in self._steps and event["kind"] != "run-opened":
             self._steps[run] = {}
             for earlier in self._entries_of(run):
-                self._learn(earlier)
-        self._learn(row)
+                self._remember_steps(earlier)
+        self._remember_steps(row)
         step = event["intent"]["step"] if event["kind"] == "intent" else event.get("step", "")
         return self._steps.get(run, {}).get(step, {"id": step})
 
-    def _learn(self, row: Row) -> None:
+    def _remember_steps(self, row: Row) -> None:
         event = row["entry"]
         if event["kind"] in ("run-opened", "run-widened"):
             known = self._steps.setdefault(row["run"], {})
@@ -154,36 +154,38 @@ def overriding(rules: Sequence[str]) -> str:
     return f" overriding {', '.join(rules)}" if rules else ""
 
 
-def _reason(text: str) -> str:
+def _reason_suffix(text: str) -> str:
     return f": {text}" if text else ""
 
 
-def _opened(row: Row, event: Row, _: Row) -> str:
+def _describe_run_opened(row: Row, event: Row, _: Row) -> str:
     plan = event["plan"]
     waits = "" if event["approved"] else ", waits for approval"
     done = f"{plan_title(plan)}{overriding(plan['overrides'])}{waits}"
-    return f"run {row['run']} opened by {event['actor']}: {done}{_reason(event['reason'])}"
+    return f"run {row['run']} opened by {event['actor']}: {done}{_reason_suffix(event['reason'])}"
 
 
-def _intent(row: Row, event: Row, step: Row) -> str:
+def _describe_intent(row: Row, event: Row, step: Row) -> str:
     del row
     intent = event["intent"]
-    return f"about to apply {step_text(step)}{overriding(intent['overrides'])}{_reason(intent['reason'])}"
+    return (
+        f"about to apply {step_text(step)}{overriding(intent['overrides'])}{_reason_suffix(intent['reason'])}"
+    )
 
 
-def _effect(row: Row, event: Row, step: Row) -> str:
+def _describe_effect(row: Row, event: Row, step: Row) -> str:
     about = step_text(step)
-    if step.get("kind") == "object" and event["result"] in LANDED:
+    if step.get("kind") == "object" and event["result"] in SUCCESS_RESULTS:
         return _object_done(step, event["after"])
     if about.endswith(": fence"):
         about += f" raised to epoch {row['epoch']}"
-    if event["result"] in LANDED:
+    if event["result"] in SUCCESS_RESULTS:
         return about + (" (already up to date)" if event["result"] == "unchanged" else "")
     again = f"; tries again at {event['not_before'][11:19]} UTC" if event["not_before"] else ""
-    return f"{about}: {event['result']}{_reason(event['detail'])}{again}"
+    return f"{about}: {event['result']}{_reason_suffix(event['detail'])}{again}"
 
 
-def _step_done(row: Row, event: Row, step: Row) -> str:
+def _describe_step_done(row: Row, event: Row, step: Row) -> str:
     del row
     if event.get("verification"):
         servers = event["verification"]["servers"]
@@ -205,33 +207,33 @@ def _step_done(row: Row, event: Row, step: Row) -> str:
         return f"{step['served']} in {step['cluster']}: {event['note']}"
     if step.get("kind") in ("wait-ready", "wait-database"):
         return f"{step['application']}: {event['note']}"
-    return f"{step_text(step)}{_reason(event['note'])}"
+    return f"{step_text(step)}{_reason_suffix(event['note'])}"
 
 
-def _resolvers(row: Row, event: Row, step: Row) -> str:
+def _describe_resolvers(row: Row, event: Row, step: Row) -> str:
     del row
     giving = sum(1 for item in event["answers"] if item["matches"])
     names = ", ".join(change["after"]["name"] for change in step.get("changes", ()))
     return f"{names or step_text(step)}: new answer given by {giving} of {len(event['answers'])} resolvers after the old TTL"
 
 
-def _said(row: Row, event: Row, step: Row) -> str:
+def _describe_user_command(row: Row, event: Row, step: Row) -> str:
     del row, step
     verb = VERBS.get(event["verb"], event["verb"])
     target = event["target"] or ("every domain" if event["verb"] == "ack" else "")
-    return f"{event['actor']} {verb}{f' {target}' if target else ''}{_reason(event['reason'])}"
+    return f"{event['actor']} {verb}{f' {target}' if target else ''}{_reason_suffix(event['reason'])}"
 
 
-def _drill_began(row: Row, event: Row, step: Row) -> str:
+def _describe_drill_start(row: Row, event: Row, step: Row) -> str:
     del row, step
     what = f"{event['domain']}, how: {event['drill']['how']}"
-    return f"drill {event['id']} requested by {event['actor']} ({what}){_reason(event['reason'])}"
+    return f"drill {event['id']} requested by {event['actor']} ({what}){_reason_suffix(event['reason'])}"
 
 
 def _recoveries(event: Row) -> str:
     """Format recovery times, such as `shop served elsewhere after 12.5 s, ledger unknown`."""
     return (
-        some(
+        join_abbreviated(
             f"{one['application']} unknown"
             if one["seconds"] is None
             else f"{one['application']} served elsewhere after {'at most ' * one['at_most']}{one['seconds']:g} s"
@@ -242,23 +244,23 @@ def _recoveries(event: Row) -> str:
 
 
 _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
-    "run-opened": _opened,
+    "run-opened": _describe_run_opened,
     "run-approved": lambda row, event, step: (
         f"approved by {event['actor']}: {event.get('reason', '')}".rstrip(": ")
     ),
     "run-widened": lambda row, event, step: f"plan extended: {event['reason']}",
-    "intent": _intent,
-    "effect": _effect,
-    "step-done": _step_done,
-    "resolvers-asked": _resolvers,
+    "intent": _describe_intent,
+    "effect": _describe_effect,
+    "step-done": _describe_step_done,
+    "resolvers-asked": _describe_resolvers,
     "step-failed": lambda row, event, step: f"{step_text(step)} failed: {event['refusal']['sentence']}",
     "run-halted": lambda row, event, step: f"halted: {event['refusal']['sentence']}",
     "run-resumed": lambda row, event, step: f"resumed by {event['actor']}",
     "abort-requested": lambda row, event, step: (
-        f"abort requested by {event['actor']}{_reason(event['reason'])}"
+        f"abort requested by {event['actor']}{_reason_suffix(event['reason'])}"
     ),
     "run-closed": lambda row, event, step: f"{event['state']}: {event['sentence']}",
-    "person-said": _said,
+    "person-said": _describe_user_command,
     "baselines-recovered": lambda row, event, step: str(event["sentence"]),
     "member-rejoined": lambda row, event, step: str(event["sentence"]),
     "request-answered": lambda row, event, step: f"answered {event['verb']} request {event['request']}",
@@ -269,9 +271,9 @@ _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
         f"policy {event['generation']} in force, replacing {event['previous']}"
     ),
     "job-finished": lambda row, event, step: (
-        f"schedule {event['schedule']}: {event['result']}{_reason(event['sentence'])}"
+        f"schedule {event['schedule']}: {event['result']}{_reason_suffix(event['sentence'])}"
     ),
-    "drill-began": _drill_began,
+    "drill-began": _describe_drill_start,
     "drill-measured": lambda row, event, step: f"drill {event['id']} measured: {_recoveries(event)}",
     "drill-turned": lambda row, event, step: f"drill {event['id']} is failing back: {event['reason']}",
     "drill-ended": lambda row, event, step: f"drill {event['id']} {event['outcome']}: {event['sentence']}",

@@ -8,7 +8,7 @@ GROUP_WAIT_S = 30.0
 """Alertmanager's default `group_wait`."""
 
 
-def write_trials(results: list[Any], hold_s: float, output: render.Format) -> None:
+def write_notifier_tests(results: list[Any], hold_s: float, output: render.Format) -> None:
     if not render.data(results, output):
         for row in results:
             word = "the test was sent, but not resolved" if row["sent"] else "the test was not accepted"

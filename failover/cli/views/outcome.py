@@ -17,7 +17,7 @@ CODES = {
     "halted": exit_codes.PARTIAL,
     "refused": exit_codes.REFUSED,
 }
-HEADS = {
+OUTCOME_PREFIXES = {
     "partial": "partial",
     "refused": "refused, nothing was changed",
     "failed": "failed, nothing was changed",
@@ -25,7 +25,7 @@ HEADS = {
 WARNINGS_NAMED = 5
 
 
-def tell_outcome(outcome: Row, *, head: str = "") -> int:
+def print_outcome(outcome: Row, *, head: str = "") -> int:
     """Write the warnings, then one last line with what is missing. Returns the exit code. `head`: replaces its first words."""
     warnings, state = outcome["warnings"], outcome["state"]
     for item in warnings[:WARNINGS_NAMED]:
@@ -35,7 +35,7 @@ def tell_outcome(outcome: Row, *, head: str = "") -> int:
     if outcome["summary"]:
         for sentence in unexplained_overrides([outcome["next_command"]], outcome["summary"]):
             print_message(sentence)
-        head = head or HEADS.get(state, "")
+        head = head or OUTCOME_PREFIXES.get(state, "")
         remedy = f"{outcome['remedy']}, then " if outcome["remedy"] else ""
         then = f". Next: {remedy}`{outcome['next_command']}`" if outcome["next_command"] else ""
         print_message(f"{f'{head}: ' if head else ''}{outcome['summary']}{then}")

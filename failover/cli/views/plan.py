@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from failover.cli import render
-from failover.cli.refusals import REFUSED, further_rules, refusal_text
+from failover.cli.refusals import REFUSED, also_overridden_lines, refusal_text
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import plan_title, record_change, step_subject, workload
 from failover.cli.views.objects import object_changes
@@ -36,7 +36,7 @@ def show_plan(
         render.paragraph(sentence, indent="  ")
     for part in plan["applications"]:
         if part["left_out"] not in answer["refusals"]:  # those follow below
-            _application(part, plan["steps"], wide=wide)
+            _show_application(part, plan["steps"], wide=wide)
     if plan["steps"] and wide:
         render.line("\nsteps, in dependency order:")
         render.table(
@@ -66,7 +66,7 @@ def _notes_and_refusals(answer: Row, heading: str) -> None:
         lines = refusal_text(answer["refusals"], command, reasons, heading=heading).splitlines()
     elif command:
         lines = [
-            *further_rules(reasons),
+            *also_overridden_lines(reasons),
             f"to also move the applications that are left out or waiting: {command}",
         ]
     else:
@@ -85,7 +85,7 @@ def domain_of(plan: Row) -> str:
     return f"{plan['domain']['kind']}/{plan['domain']['name']}"
 
 
-def _application(part: Row, steps: list[Row], *, wide: bool) -> None:
+def _show_application(part: Row, steps: list[Row], *, wide: bool) -> None:
     name = part["application"]
     about = f" (version {part['release']})" if part.get("release") else f" (mode {part['mode']})"
     removes = any(item.get("action") for item in part.get("objects", ()))
@@ -98,11 +98,11 @@ def _application(part: Row, steps: list[Row], *, wide: bool) -> None:
     if objects:
         render.table(["", "OBJECT", "CHANGE", "CLUSTERS"], objects, indent="  ", wide=wide)
     rows = [
-        _replicas(item, item["reason"], item["would_change"])
+        _replica_row(item, item["reason"], item["would_change"])
         for item in part["placements"]
         if wide or item["before"] != item["after"]
     ]
-    rows += [_replicas(item, _shed(item)) for item in part["sheds"]]
+    rows += [_replica_row(item, _shed_reason(item)) for item in part["sheds"]]
     if rows and objects:
         render.line()
     if rows:
@@ -114,14 +114,14 @@ def _application(part: Row, steps: list[Row], *, wide: bool) -> None:
             one for one in steps if one["application"] == name and one["kind"] in ("database", "restart")
         ):
             render.paragraph(f"~ {step['reason']}", indent="  ")
-    sentences = [*_autoscalers(name, steps), *_records(part, steps), *part["notes"]]
+    sentences = [*_autoscaler_changes(name, steps), *_record_changes(part, steps), *part["notes"]]
     if not (objects or rows or sentences):
         sentences = ["every cluster already has this version" if part.get("release") else "nothing changes"]
     for sentence in sentences:
         render.paragraph(sentence, indent="  ")
 
 
-def _replicas(item: Row, why: str, would_change: str = "") -> list[str]:
+def _replica_row(item: Row, why: str, would_change: str = "") -> list[str]:
     """One workload in one cluster: `+ south-1 deployment/shop/web 6 -> 9 why`."""
     more = item["after"] - item["before"]
     sign = "+" if more > 0 else "-" if more < 0 else "="
@@ -135,14 +135,14 @@ def _replicas(item: Row, why: str, would_change: str = "") -> list[str]:
     ]
 
 
-def _shed(item: Row) -> str:
+def _shed_reason(item: Row) -> str:
     """Why replicas of another application change."""
     if item["after"] < item["before"]:
         return f"{item['owner']} frees capacity for {workload(item['made_room_for'])}"
     return f"{item['owner']} gets back the replicas that were shed"
 
 
-def _autoscalers(application: str, steps: list[Row]) -> Iterator[str]:
+def _autoscaler_changes(application: str, steps: list[Row]) -> Iterator[str]:
     """Describe changes to autoscaler limits, which a failback restores."""
     for step in steps:
         if step["application"] == application and step.get("field") == "autoscaler-min":
@@ -155,7 +155,7 @@ def _autoscalers(application: str, steps: list[Row]) -> Iterator[str]:
             yield f"~ {step['cluster']} {name}: {limits}"
 
 
-def _records(part: Row, steps: list[Row]) -> Iterator[str]:
+def _record_changes(part: Row, steps: list[Row]) -> Iterator[str]:
     """Describe DNS record changes. For a staged failback, include each stage's share of the traffic."""
     stages = [
         step

@@ -48,7 +48,7 @@ def changes_between(before: Bundle, after: Bundle) -> list[PolicyChange]:
             for one in (old, new)
         )
         found += [
-            _change(f"{application}: {ref}", _text(was.get(ref)), _text(now.get(ref)))
+            _change(f"{application}: {ref}", _manifest_yaml(was.get(ref)), _manifest_yaml(now.get(ref)))
             for ref in {**now, **was}
             if was.get(ref) != now.get(ref)
         ]
@@ -61,7 +61,7 @@ def changes_between(before: Bundle, after: Bundle) -> list[PolicyChange]:
     return found
 
 
-def _text(manifest: Manifest | None) -> str | None:
+def _manifest_yaml(manifest: Manifest | None) -> str | None:
     if manifest is None:
         return None
     bodies = {cluster: json.loads(body) for cluster, body in manifest.varied}
@@ -104,7 +104,7 @@ def show_changes(changes: list[PolicyChange], output: render.Format) -> None:
         return
     for one in changes:
         render.line(Coloured(f"{one['name']}: {one['change']}", Colour.BOLD))
-        for text in _shown(one["diff"], whole=output is render.Format.WIDE):
+        for text in _truncate_diff(one["diff"], whole=output is render.Format.WIDE):
             render.line(Coloured(f"  {text}", COLOURS[text[0]]) if text[:1] in COLOURS else f"  {text}")
     if not changes:
         render.line("no difference from the controller's policy")
@@ -129,7 +129,7 @@ def _show_consequences(consequences: list[Data], output: render.Format) -> None:
         render.line(f"  … {len(ordered) - len(shown)} more: `-o wide` shows all")
 
 
-def _shown(lines: list[str], *, whole: bool) -> Iterator[str]:
+def _truncate_diff(lines: list[str], *, whole: bool) -> Iterator[str]:
     yield from lines if whole else lines[:LINES_MAX]
     if not whole and len(lines) > LINES_MAX:
         yield f"… {len(lines) - LINES_MAX} more lines: `-o wide` shows all"

@@ -8,7 +8,7 @@ from failover.cli import render
 from failover.model.codec import from_newer
 from failover.model.ids import ApplicationName
 from failover.model.policy_update import PolicyUpdate, UpdateKind
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.policy.workload_edits import EditedApplication, edit_file
 
 NO_LAST_NEWLINE = "\n\\ No newline at end of file\n"
@@ -76,7 +76,7 @@ def _row(
 
 
 def _sentence(update: PolicyUpdate, *, kept: bool) -> str:
-    ref, where = update.workload, some(update.clusters)
+    ref, where = update.workload, join_abbreviated(update.clusters)
     if kept:
         return (
             f"{ref} exists in no cluster, but removing it would leave the application without "

@@ -27,10 +27,10 @@ def write_probes(found: dict[str, Any], output: render.Format) -> int:
             optional=("ADDRESS", "MS"),
             wide=output is render.Format.WIDE,
         )
-    return exit_codes.DONE if not problems and _all_well(rows) else exit_codes.UNHEALTHY
+    return exit_codes.DONE if not problems and _all_probes_pass(rows) else exit_codes.UNHEALTHY
 
 
-def _all_well(rows: list[dict[str, object]]) -> bool:
+def _all_probes_pass(rows: list[dict[str, object]]) -> bool:
     """Whether all probes pass. An API server that rejects anonymous probes passes if its workloads can be read."""
     unread = (Outcome.LOCAL.value, Outcome.SERVER_ERROR.value)
     read = {

@@ -11,13 +11,13 @@ from failover.execution.guards.rules import unexplained_overrides
 from failover.execution.runs.phase_names import PHASES
 
 if TYPE_CHECKING:
-    from failover.execution.drills.report import Promise
+    from failover.execution.drills.report import ObjectiveResult
 
 
 PROBLEMS = {"left_out": "left out", "failures": "failed", "silent_servers": "unresponsive name server"}
 
 
-def write_report(made: dict[str, Any], promises: "Sequence[Promise]" = ()) -> None:
+def write_report(made: dict[str, Any], objectives: "Sequence[ObjectiveResult]" = ()) -> None:
     """Write the report for a person."""
     title = f"run {made['run']}: {made['run_kind']} of {made['domain']}, {state_of_run(made)}"
     render.paragraph(Coloured(title, Colour.BOLD))
@@ -30,9 +30,9 @@ def write_report(made: dict[str, Any], promises: "Sequence[Promise]" = ()) -> No
     ]
     for sentence in filter(None, about):
         render.paragraph(sentence, indent="  ")
-    if promises:
+    if objectives:
         render.line("\nwhat clients saw, from the first failure:")
-        write_promises(promises, last=False)
+        write_objectives(objectives, last=False)
     render.line()
     rows = [
         [key[:-2].replace("_", "-"), _seconds(made["phases"][key]), moments]
@@ -68,7 +68,7 @@ def _seconds(value: float | None) -> str:
     return "-" if value is None else f"{value:.2f}"
 
 
-def write_promises(promises: "Sequence[Promise]", *, last: bool) -> None:
+def write_objectives(objectives: "Sequence[ObjectiveResult]", *, last: bool) -> None:
     """Write a table of objectives and measured results. `last`: add a column for the previous drill."""
     from failover.execution.drills import wording
 
@@ -80,9 +80,9 @@ def write_promises(promises: "Sequence[Promise]", *, last: bool) -> None:
             *[wording.total(one.last)] * last,
             wording.result(one),
         ]
-        for one in promises
+        for one in objectives
     ]
     render.table(["OBJECTIVE", "TARGET", "FOUND", *["LAST TIME"] * last, "RESULT"], rows, wide=True)
-    for one in promises:
+    for one in objectives:
         if text := wording.parts(one):
             render.paragraph(f"{one.subject}: {text}", indent="  ")

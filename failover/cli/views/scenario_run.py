@@ -7,9 +7,9 @@ from failover.cli import exit_codes, render
 
 if TYPE_CHECKING:
     from failover.lab.simulation.scenario_file import Script
-    from failover.lab.simulation.scenario_player import Staged
+    from failover.lab.simulation.scenario_player import SimulatedScenarioResult
 
-TELLING = (
+KEY_EVENT_MARKERS = (
     "fault ",
     "person ",
     "run.",
@@ -23,7 +23,9 @@ TELLING = (
 WIDTH = 120
 
 
-def show_scenario(name: str, script: "Script", result: "Staged", *, log: bool, output: render.Format) -> int:
+def show_scenario(
+    name: str, script: "Script", result: "SimulatedScenarioResult", *, log: bool, output: render.Format
+) -> int:
     """Print the scenario's description, log and result, and return the exit code."""
     unmet = [f"at {second:g} s: {sentence}" for second, sentence in result.unmet]
     violations = [str(item) for item in result.violations]
@@ -47,7 +49,7 @@ def show_scenario(name: str, script: "Script", result: "Staged", *, log: bool, o
         render.line()
         render.block(script.does)
         render.line()
-        for line in result.lines if log else _telling(result.lines):
+        for line in result.lines if log else _key_events(result.lines):
             render.line(line if log else textwrap.shorten(line, WIDTH, placeholder=" …"))
         render.line()
         for sentence in unmet:
@@ -65,5 +67,5 @@ def show_scenario(name: str, script: "Script", result: "Staged", *, log: bool, o
     return exit_codes.DONE if result.holds else exit_codes.ERROR
 
 
-def _telling(lines: list[str]) -> list[str]:
-    return [line for line in lines if any(word in line for word in TELLING)]
+def _key_events(lines: list[str]) -> list[str]:
+    return [line for line in lines if any(word in line for word in KEY_EVENT_MARKERS)]

@@ -9,12 +9,14 @@ if TYPE_CHECKING:
     from failover.lab.simulation.findings import Violation
     from failover.lab.simulation.player import Result
     from failover.lab.simulation.sweep import Sweep
-    from failover.lab.simulation.unfixed import Unfixed
-NAMED = 12
+    from failover.lab.simulation.unfixed import UnfixedFindings
+UNCOVERED_SHOWN_MAX = 12
 """The most uncovered items that are named: a small sweep leaves many uncovered."""
 
 
-def sweep_summary(found: "Sweep", known: "Unfixed", faults: list[str], hours: float) -> dict[str, Any]:
+def sweep_summary(
+    found: "Sweep", known: "UnfixedFindings", faults: list[str], hours: float
+) -> dict[str, Any]:
     return {
         "seeds": found.seeds,
         "logs": found.digest,
@@ -28,7 +30,7 @@ def sweep_summary(found: "Sweep", known: "Unfixed", faults: list[str], hours: fl
                 "violations": [str(item) for item in one.violations],
                 "findings": [_finding(item) for item in one.violations],
                 "unfixed": not known.new(one.seed, one.violations),
-                "replay": _replay(one.seed, faults, hours),
+                "replay": _replay_command(one.seed, faults, hours),
             }
             for one in found.failed
         ],
@@ -52,11 +54,11 @@ def _finding(one: "Violation") -> dict[str, Any]:
     }
 
 
-def with_class(one: "Violation") -> str:
+def format_violation(one: "Violation") -> str:
     return f"{one} [{one.harm.words}]"
 
 
-def _replay(seed: int, faults: list[str], hours: float) -> str:
+def _replay_command(seed: int, faults: list[str], hours: float) -> str:
     longer = [f"--hours {hours:g}"] if hours else []
     return " ".join(
         ["failover simulate --seed", str(seed), *longer, "--log", *(f"--faults {name}" for name in faults)]
@@ -96,7 +98,7 @@ def show_seed(result: "Result", *, log: bool, output: render.Format) -> int:
             f"{len(result.violations) or 'no'} violation{'s' if len(result.violations) > 1 else ''}"
         )
         for one in result.violations:
-            render.line(f"VIOLATION {with_class(one)}")
+            render.line(f"VIOLATION {format_violation(one)}")
     return exit_codes.ERROR if result.violations else exit_codes.DONE
 
 
@@ -107,8 +109,12 @@ def show_sweep(summary: dict[str, Any]) -> None:
     met = summary["coverage"]["faults"]
     render.line(f"faults: {len(met)} kinds, {sum(met.values())} times")
     if never := summary["never_met"]:
-        more = f", and {len(never) - NAMED} more (-o json names all)" if len(never) > NAMED else ""
-        render.line(f"never covered: {', '.join(never[:NAMED])}{more}")
+        more = (
+            f", and {len(never) - UNCOVERED_SHOWN_MAX} more (-o json names all)"
+            if len(never) > UNCOVERED_SHOWN_MAX
+            else ""
+        )
+        render.line(f"never covered: {', '.join(never[:UNCOVERED_SHOWN_MAX])}{more}")
     if summary["below_the_mark"]:
         render.line(f"covered too rarely: {', '.join(summary['below_the_mark'])}")
     for one in summary["failed"]:

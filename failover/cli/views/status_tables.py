@@ -19,27 +19,27 @@ from failover.status.condition import Condition, Rank, Shown
 from failover.status.conditions import conditions_of
 from failover.status.document import ClusterRow, EtcdMemberRow, RunRow, ScheduleRow, Status
 from failover.status.headline import headline_of
-from failover.status.of_automation import because, stale_sentence
+from failover.status.of_automation import reason_suffix, stale_sentence
 from failover.status.off_target import intended_beside_ready
-from failover.status.offers import tasks_of, untold
 from failover.status.outages import (
     NOT_SERVING,
-    OPEN,
+    UNFINISHED_STATES,
     OutagePlace,
+    describe_outage_end,
     domains_of,
-    how_it_ended,
     outages,
     reachable,
     verdict_shown,
 )
 from failover.status.records import answers_of
 from failover.status.service_texts import clusters_text, has_exceptions, is_failing, service_of
+from failover.status.suggested_commands import tasks_of, without_repeats
 from failover.status.times import inspected_at, is_current
 
 NOTES_SHOWN = 4
 UNKNOWN_PART = " + ?"
 """Follows a count that leaves out workloads which cannot be read."""
-ROWS_LEFT = 3
+QUIET_ROWS_MIN = 3
 """The number of problem-free rows that a table keeps, however small the screen is."""
 
 
@@ -60,7 +60,7 @@ class Table:
 
     def without_quiet_rows(self, excess: int) -> "Table":
         """Drop problem-free rows from the end, to save up to `excess` lines."""
-        leave_out = [at for at, quiet in enumerate(self.quiet) if quiet][ROWS_LEFT:]
+        leave_out = [at for at, quiet in enumerate(self.quiet) if quiet][QUIET_ROWS_MIN:]
         leave_out = leave_out[-excess - 1 :] if excess > 0 and len(leave_out) > 1 else []
         rows = [row for at, row in enumerate(self.rows) if at not in leave_out]
         return replace(self, rows=rows, quiet=(), hidden=len(leave_out))
@@ -80,7 +80,11 @@ def show(status: Status, output: render.Format, user: User | None = None) -> Non
     screen = render.screen()
     with redirect_stdout(render.TextPage(screen)) as top:
         _summary(status, user, wide=wide)
-    tables = [_clusters(status, wide=wide), _applications(status, wide=wide), *_others(status, wide=wide)]
+    tables = [
+        _cluster_table(status, wide=wide),
+        _application_table(status, wide=wide),
+        *_other_tables(status, wide=wide),
+    ]
     if rows := databases.member_rows(status, status.get("databases", ())):
         well = [not one["findings"] for one in status["databases"] for _ in one["members"]]
         tables.insert(2, Table(headings=databases.HEADINGS, rows=rows, optional=["LAG"], quiet=well))
@@ -127,7 +131,10 @@ def headlines(status: Status, conditions: Sequence[Condition]) -> list[Coloured]
     """Return the headline. A stale status gets two lines: a warning, and the last known headline."""
     word, sentence = headline_of(status, conditions)
     if not is_current(status):
-        return [stale(status), Coloured(f"{age(status['at'])} ago: {word}: {sentence}", Colour.YELLOW)]
+        return [
+            stale_warning(status),
+            Coloured(f"{age(status['at'])} ago: {word}: {sentence}", Colour.YELLOW),
+        ]
     red = any(one.rank <= Rank.HELD for one in conditions)
     return [
         Coloured(
@@ -136,7 +143,7 @@ def headlines(status: Status, conditions: Sequence[Condition]) -> list[Coloured]
     ]
 
 
-def stale(status: Status) -> Coloured:
+def stale_warning(status: Status) -> Coloured:
     """The first line about a status that no active controller keeps up to date."""
     return Coloured(f"STALE: {stale_sentence(status, clock.now())}", Colour.RED)
 
@@ -164,7 +171,7 @@ def _summary(status: Status, user: User | None, *, wide: bool) -> None:
             render.paragraph(text, indent="  ", hanging="")
     told = [
         one.sentence
-        for one in untold(status, conditions)
+        for one in without_repeats(status, conditions)
         if one.shown is Shown.NOTE or (one.shown is Shown.ALERT and not wide)
     ]
     tasks = {one.condition.code for one in found}
@@ -191,13 +198,13 @@ def replicas(ready: int | None, wanted: int | None, last_seen: int | None, *, se
 def cordons_of(status: Status, targets: list[str]) -> list[str]:
     """The cordons of these domains or vantages, each with its author and reason."""
     return [
-        f"cordoned ({item['target']}) by {item['by']}{because(item)}"
+        f"cordoned ({item['target']}) by {item['by']}{reason_suffix(item)}"
         for item in status["cordons"]
         if item["target"] in targets
     ]
 
 
-def _clusters(status: Status, *, wide: bool) -> Table:
+def _cluster_table(status: Status, *, wide: bool) -> Table:
     moved = {
         name: item for item in outages(status) if item.over and not item.application for name in item.clusters
     }
@@ -247,7 +254,7 @@ def _cluster_ready(status: Status, item: ClusterRow, *, wide: bool) -> str:
 
 def _cluster_notes(status: Status, item: ClusterRow, moved: OutagePlace | None, *, wide: bool) -> list[str]:
     """The notes in a cluster's row. `moved`: its outage, where that is over."""
-    found = [how_it_ended(moved, clock.now())] if moved else []
+    found = [describe_outage_end(moved, clock.now())] if moved else []
     found += cordons_of(status, domains_of(item))
     if item["hold_down_until"]:
         found.append(f"held down until {item['hold_down_until'][11:19]} UTC (`failover ack {item['name']}`)")
@@ -282,7 +289,7 @@ def service_word(word: str) -> str:
     return Coloured(word, colours[word]) if word in colours else word
 
 
-def _applications(status: Status, *, wide: bool) -> Table:
+def _application_table(status: Status, *, wide: bool) -> Table:
     rows, quiet = [], []
     by_cluster = ["CLUSTERS"] if wide or any(map(has_exceptions, status["applications"])) else []
     old = [] if is_current(status) else [age(inspected_at(status))]
@@ -319,22 +326,24 @@ def _applications(status: Status, *, wide: bool) -> Table:
 # -- runs, vantages, zones, schedules ----------------------------------------------------------------------------------
 
 
-def _others(status: Status, *, wide: bool) -> list[Table]:
-    runs = [item for item in status["runs"] if item["state"] in OPEN] or status["runs"][-3 if wide else -1 :]
+def _other_tables(status: Status, *, wide: bool) -> list[Table]:
+    runs = [item for item in status["runs"] if item["state"] in UNFINISHED_STATES] or status["runs"][
+        -3 if wide else -1 :
+    ]
     found = (
         [replace(run_table(runs, notes=wide), spare=not is_current(status) or not _any_open(runs))]
         if runs
         else []
     )
-    found += _drills(status)
+    found += _drill_tables(status)
     if wide:
-        found += [_vantages(status), _zones(status)]
-        found += [_schedules(status)] if status["schedules"] else []
-        found += [_notifiers(status)] if status.get("notifiers") else []
+        found += [_vantage_table(status), _zone_table(status)]
+        found += [_schedule_table(status)] if status["schedules"] else []
+        found += [_notifier_table(status)] if status.get("notifiers") else []
     return found
 
 
-def _drills(status: Status) -> list[Table]:
+def _drill_tables(status: Status) -> list[Table]:
     """Return the drill tables. A short screen may drop them, because each problem also has a note."""
     if (drills := status.get("drills")) is None:
         return []
@@ -399,7 +408,7 @@ def _note_on_run(run: RunRow) -> str:
 
 
 def _any_open(runs: Sequence[RunRow]) -> bool:
-    return any(item["state"] in OPEN for item in runs)
+    return any(item["state"] in UNFINISHED_STATES for item in runs)
 
 
 def _vantage_line(status: Status) -> str:
@@ -418,7 +427,7 @@ def _vantage_line(status: Status) -> str:
     return "; ".join([f"Vantages: {count} of {len(status['vantages'])} report", *trouble])
 
 
-def _vantages(status: Status) -> Table:
+def _vantage_table(status: Status) -> Table:
     rows = [
         [
             item["name"] + (" (controller)" if item["controller"] else ""),
@@ -432,7 +441,7 @@ def _vantages(status: Status) -> Table:
     return Table(headings=["VANTAGE", "REGION", "STATE", "SEEN", "NOTE"], rows=rows)
 
 
-def _zones(status: Status) -> Table:
+def _zone_table(status: Status) -> Table:
     rows = []
     for zone in status["zones"]:
         agree = sum(1 for item in zone["servers"] if item["matches"])
@@ -442,7 +451,7 @@ def _zones(status: Status) -> Table:
     return Table(headings=["ZONE", "READABLE", "SERIAL", "SERVERS", "NOTE"], rows=rows)
 
 
-def _schedules(status: Status) -> Table:
+def _schedule_table(status: Status) -> Table:
     rows = [
         [item["name"], item["job"], _minute(item["next"]), _last_run(item), item["sentence"]]
         for item in status["schedules"]
@@ -450,7 +459,7 @@ def _schedules(status: Status) -> Table:
     return Table(headings=["SCHEDULE", "JOB", "NEXT (UTC)", "LAST (UTC)", "NOTE"], rows=rows)
 
 
-def _notifiers(status: Status) -> Table:
+def _notifier_table(status: Status) -> Table:
     rows = [[one["name"], one["type"], one["waiting"], one["trouble"]] for one in status.get("notifiers", ())]
     return Table(headings=["NOTIFIER", "TYPE", "WAITING", "NOTE"], rows=rows)
 

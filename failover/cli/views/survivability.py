@@ -5,9 +5,9 @@ from typing import Any
 
 from failover.cli import exit_codes, render
 from failover.cli.views.journal_text import workload
-from failover.model.text import counted, some
+from failover.model.text import counted, join_abbreviated
 
-SHOWN = 3
+ITEMS_SHOWN_MAX = 3
 ANSWERS = {True: "yes", False: "NO", None: "unknown"}
 
 
@@ -29,7 +29,7 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
             item["unplaced"] or "-",
             item["shed"] or "-",
             f"{item['headroom_percent']:g} % {item['tightest']}" if item["tightest"] else "-",
-            _short(item["short"], wide=wide),
+            _format_shortages(item["short"], wide=wide),
         ]
         for item in found["outcomes"]
     ]
@@ -61,11 +61,11 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
     for item in found["outcomes"]:
         for sentence in item.get("names", ()):
             losses.setdefault(sentence, []).append(" + ".join(item["domains"]))
-    names = [f"{sentence} (loss of {some(domains, 2)})" for sentence, domains in losses.items()]
+    names = [f"{sentence} (loss of {join_abbreviated(domains, 2)})" for sentence, domains in losses.items()]
     writers = {
         one["database"]: one["sentence"] for item in found["outcomes"] for one in item.get("databases", ())
     }
-    for sentence in (*names, *writers.values(), *_capacity(found["outcomes"])):
+    for sentence in (*names, *writers.values(), *_capacity_notes(found["outcomes"])):
         render.paragraph(f"! {sentence}")
     for sentence in (*found.get("unseen_losses", ()), *found.get("needed_vantages", ())):
         render.paragraph(f"! {sentence}")
@@ -81,8 +81,10 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
             + ("" if names else ": a cluster could not be read recently")
         )
     for item in found.get("idle", ()):
-        promise = ", so its `survives` objective is meaningless" if item["promised"] else ""
-        render.paragraph(f"! {item['application']}: {workload(item['workload'])} runs in no cluster{promise}")
+        objective = ", so its `survives` objective is meaningless" if item["promised"] else ""
+        render.paragraph(
+            f"! {item['application']}: {workload(item['workload'])} runs in no cluster{objective}"
+        )
     for item in found.get("rto", ()):
         if wide or not item["holds"] or item["pods_s"] is None:
             render.paragraph("! " * (not item["holds"]) + item["sentence"])
@@ -105,17 +107,21 @@ def _show_clients(outcomes: list[dict[str, Any]], *, wide: bool) -> None:
                 f"{cluster} {percent} %"
                 for cluster, percent in sorted(shares.items(), key=lambda one: -one[1])
             ]
-            applications.setdefault(", ".join(told) if wide else some(told, 2 * SHOWN), []).append(name)
+            applications.setdefault(
+                ", ".join(told) if wide else join_abbreviated(told, 2 * ITEMS_SHOWN_MAX), []
+            ).append(name)
         for shares, names in applications.items():
-            key = (", ".join(names) if wide else some(names, SHOWN), shares)
+            key = (", ".join(names) if wide else join_abbreviated(names, ITEMS_SHOWN_MAX), shares)
             domains.setdefault(key, []).append(" + ".join(item["domains"]))
     if domains:
         render.line()
-        rows = [[", ".join(lost) if wide else some(lost, 1), *key] for key, lost in domains.items()]
+        rows = [
+            [", ".join(lost) if wide else join_abbreviated(lost, 1), *key] for key, lost in domains.items()
+        ]
         render.table(["IF LOST", "APPLICATIONS", "CLIENTS AFTERWARDS"], rows, wide=wide)
 
 
-def _capacity(outcomes: list[dict[str, Any]]) -> Iterator[str]:
+def _capacity_notes(outcomes: list[dict[str, Any]]) -> Iterator[str]:
     """Capacity that is lost without a shortage, and applications that rely on new nodes."""
     lost: dict[int, list[str]] = {}
     growing: dict[str, list[str]] = {}
@@ -125,18 +131,18 @@ def _capacity(outcomes: list[dict[str, Any]]) -> Iterator[str]:
             lost.setdefault(item["capacity_lost"], []).append(domains)
         for name in item.get("need_new_nodes", ()):
             growing.setdefault(name, []).append(domains)
-    for replicas, where in sorted(lost.items(), reverse=True)[:SHOWN]:
+    for replicas, where in sorted(lost.items(), reverse=True)[:ITEMS_SHOWN_MAX]:
         yield (
-            f"losing {some(where, SHOWN)} would remove {counted(replicas, 'replica')} "
+            f"losing {join_abbreviated(where, ITEMS_SHOWN_MAX)} would remove {counted(replicas, 'replica')} "
             "with `replicas: each`; that capacity is not replaced"
         )
     for name, where in sorted(growing.items()):
-        yield f"{name} survives only if clusters add nodes (assumedFree), after the loss of {some(where, SHOWN)}"
+        yield f"{name} survives only if clusters add nodes (assumedFree), after the loss of {join_abbreviated(where, ITEMS_SHOWN_MAX)}"
 
 
-def _short(short: list[dict[str, Any]], *, wide: bool) -> str:
+def _format_shortages(short: list[dict[str, Any]], *, wide: bool) -> str:
     rows = [f"{item['application']} {workload(item['workload'])} -{item['missing']}" for item in short]
-    more = len(rows) - SHOWN
+    more = len(rows) - ITEMS_SHOWN_MAX
     if wide or more <= 0:
         return ", ".join(rows)
-    return f"{', '.join(rows[:SHOWN])} and {more} more"
+    return f"{', '.join(rows[:ITEMS_SHOWN_MAX])} and {more} more"

@@ -10,7 +10,7 @@ from failover.model.journal import EffectRecorded, IntentRecorded, JournalEntry
 from failover.model.text import without_name
 
 
-def _tell_unknown(rows: Sequence[dict[str, Any]]) -> None:
+def _warn_drift_unknown(rows: Sequence[dict[str, Any]]) -> None:
     if rows and rows[0]["drift_unknown"]:
         render.print_message(rows[0]["drift_unknown"])
 
@@ -48,7 +48,7 @@ def write_zones(rows: list[dict[str, Any]], output: render.Format) -> int:
                 render.paragraph(f"{row['zone']}: {sentence}")
             if row["unread"]:
                 render.paragraph(f"{row['zone']}: {row['unread']}")
-        _tell_unknown(rows)
+        _warn_drift_unknown(rows)
     wrong = any(
         row["drift"]
         or row["differs"]
@@ -99,7 +99,7 @@ def write_servers(found: list[dict[str, Any]], output: render.Format) -> int:
         for row in found:
             for sentence in (*row["drift"], *row["sentences"]):
                 render.paragraph(f"{row['zone']}: {sentence}")
-        _tell_unknown(found)
+        _warn_drift_unknown(found)
     fine = all(row["effective"] and not row["sentences"] and not row["drift"] for row in found)
     return exit_codes.DONE if fine else exit_codes.UNHEALTHY
 

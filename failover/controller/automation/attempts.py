@@ -4,7 +4,7 @@ from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
 from math import inf
 
-from failover.model.time import doubling_s
+from failover.model.time import exponential_backoff_s
 
 Pauses = tuple[float, float]
 """The first pause and the longest, in seconds. Each is twice the one before: `(5, 30)` gives 5, 10, 20, 30, 30."""
@@ -34,8 +34,8 @@ class Attempts:
     def allows(self, key: Hashable, now_mono: float) -> bool:
         count = self._counts.get(key)
         return count is None or (
-            now_mono - count.last_attempt_mono >= doubling_s(count.attempts, *self._after_attempt)
-            and now_mono - count.last_run_mono >= doubling_s(count.runs, *self._after_run)
+            now_mono - count.last_attempt_mono >= exponential_backoff_s(count.attempts, *self._after_attempt)
+            and now_mono - count.last_run_mono >= exponential_backoff_s(count.runs, *self._after_run)
         )
 
     def note_attempt(self, keys: Iterable[Hashable], now_mono: float) -> None:

@@ -10,10 +10,10 @@ from failover.model.databases import fence_part_name, part_name
 from failover.model.ids import ClusterName
 from failover.model.journal import MemberRejoined
 from failover.model.replication import MemberRole
-from failover.planner.databases.deposed import is_still_the_writer, owed_fences, plan_fence
-from failover.planner.databases.situation import Situation
+from failover.planner.databases.deposed import is_still_the_writer, pending_fences, plan_fence
+from failover.planner.databases.situation import DatabaseSituation
 
-OldWriter = tuple[Situation, ClusterName]
+OldWriter = tuple[DatabaseSituation, ClusterName]
 
 
 class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
@@ -27,7 +27,7 @@ class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
         if context.doubt:
             return None
         situations = [
-            Situation(
+            DatabaseSituation(
                 database=database,
                 state=context.databases.state(database, now),
                 policy=context.policy,
@@ -49,7 +49,7 @@ class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
                 continue
             if (event := self._rejoined(found, moving=part_name(found.database.name) in busy)) is not None:
                 return event
-            for cluster in owed_fences(found):
+            for cluster in pending_fences(found):
                 if not is_still_the_writer(found, cluster) and self.attempts.allows(
                     (found.name, cluster), now.mono
                 ):
@@ -71,7 +71,7 @@ class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
             plan=plan_fence(found, cluster), snapshot=None, reason=reason, cited=(f"{cluster} answers",)
         )
 
-    def _rejoined(self, found: Situation, *, moving: bool) -> MemberRejoined | None:
+    def _rejoined(self, found: DatabaseSituation, *, moving: bool) -> MemberRejoined | None:
         for deposed in found.state.record.deposed if not moving else ():
             member, event = (
                 found.member(deposed.cluster),

@@ -19,7 +19,7 @@ from failover.model.policy import Mode
 from failover.model.reasons import Refusal
 from failover.planner import plan as make_plan
 
-MEND_EVERY_S = 30.0
+REPAIR_EVERY_S = 30.0
 """Least time between two checks of a zone: somebody who edits it by hand must be able to see that a repair undid the edit."""
 SWITCHED_ON_S = 5.0
 """The delay before a re-enabled routing record is repaired: the page goes first, and `terraform apply` changes one record at a
@@ -69,7 +69,7 @@ class DriftRepair(_Repair):
     members_only, reason = False, "the zone's policy has `repair: true`"
 
     def __init__(self, context: Context) -> None:
-        super().__init__(context, Attempts(after_attempt=(MEND_EVERY_S, MEND_EVERY_S)))
+        super().__init__(context, Attempts(after_attempt=(REPAIR_EVERY_S, REPAIR_EVERY_S)))
 
     def due(self) -> ZoneName | None:
         context, now = self.context, self.context.now().mono

@@ -90,7 +90,7 @@ class JobRunner:
     def start(self, due: Sequence[DueWork]) -> None:
         """Run the due work sequentially, in the background task."""
         if due:
-            self._task = start_task(partial(_in_turn, due), self._context.report_defect)
+            self._task = start_task(partial(_run_sequentially, due), self._context.report_defect)
 
     async def finish(self) -> None:
         """Wait for the work under way."""
@@ -124,7 +124,7 @@ class JobRunner:
                 self._on_opened()
 
 
-async def _in_turn(due: Sequence[DueWork]) -> None:
+async def _run_sequentially(due: Sequence[DueWork]) -> None:
     for work in due:
         with suppress(StoreError):  # `status` shows the store's trouble, and the work stays due
             await work()

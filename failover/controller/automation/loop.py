@@ -5,18 +5,18 @@ from dataclasses import replace
 from functools import partial
 from math import inf
 
-from failover.controller.automation.by_hand import with_command
 from failover.controller.automation.deposed_writers import DeposedWriters
 from failover.controller.automation.drift_repair import DriftRepair, RoutingRecordRepair
+from failover.controller.automation.duplicate_cron_jobs import DuplicateCronJobs
 from failover.controller.automation.intermittent import RECONSIDER_S, fails_now
 from failover.controller.automation.jobs import DueWork, JobRunner
+from failover.controller.automation.manual_evacuation import with_evacuate_command
 from failover.controller.automation.outage_planner import OutagePlanner
 from failover.controller.automation.outages import Outage, OutageFinder
 from failover.controller.automation.pending_objects import PendingObjects
-from failover.controller.automation.preparation import Preparation, PreparationEnd
-from failover.controller.automation.second_schedules import SecondSchedules
-from failover.controller.decisions.giving_way import stop_planned_runs
+from failover.controller.automation.prescaling import PreScalingCleanup, PreScalingJob
 from failover.controller.decisions.open_run import open_on_verdicts, outage_times
+from failover.controller.decisions.preemption import stop_planned_runs
 from failover.controller.pace import Pace
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import (
@@ -26,7 +26,7 @@ from failover.execution.guards.admission import (
     select_applications,
 )
 from failover.execution.guards.evidence import source_verdicts, still_failing
-from failover.execution.guards.open_losses import is_rest_of_an_order
+from failover.execution.guards.ongoing_outages import completes_manual_failover
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.errors import Refused, StoreError
@@ -40,7 +40,7 @@ from failover.planner import widen
 
 DNS_FIRST_S = 1.0
 """The longest time after a verdict for which the status, and so the page, waits for the DNS changes."""
-REST_FACTOR, REST_MAX_S = 20.0, 5.0
+REPLAN_DELAY_FACTOR, REPLAN_DELAY_MAX_S = 20.0, 5.0
 """While a run handles an outage, replanning waits this multiple of the last planning time, because planning stalls the run."""
 
 
@@ -57,13 +57,13 @@ class AutomationLoop:
         self._answered: set[str] = set()
         self._on_opened, self._dns_first_until = on_opened, -inf
         self._finder, self._runner = OutageFinder(context), JobRunner(context, on_opened)
-        self._preparation = Preparation(context)
+        self._preparation = PreScalingJob(context)
         self._planner = OutagePlanner(context, self._preparation, pace.tick_s)
-        self._preparation_end = PreparationEnd(context, pace.keeps_prepared_s)
+        self._preparation_end = PreScalingCleanup(context, pace.keeps_prepared_s)
         self._drift, self._routing_records = DriftRepair(context), RoutingRecordRepair(context)
         self._pending_objects = PendingObjects(context)
         self._old_writers, self._fence_runner = DeposedWriters(context), JobRunner(context, on_opened)
-        self._schedules, self._schedule_runner = SecondSchedules(context), JobRunner(context, on_opened)
+        self._schedules, self._schedule_runner = DuplicateCronJobs(context), JobRunner(context, on_opened)
 
     def consider(self) -> None:
         """Start the jobs that are due, and a decision if an outage is new or was tried at least `reconsider_s` ago."""
@@ -81,7 +81,7 @@ class AutomationLoop:
             self.recommendations.pop(key, None)
             self._considered.pop(key, None)
         now = context.now().mono
-        work = self._aborts(partial(withdrawals, context))
+        work = self._aborts(partial(obsolete_run_aborts, context))
         if due := [case for case in cases if self._due(case, now)]:
             work.append(partial(self._decide_all, due))
             if now - self._dns_first_until > DNS_FIRST_S and any(
@@ -133,7 +133,11 @@ class AutomationLoop:
             fleet, judgement = self.context.policy.fleet, self.context.judgement
             rested = last is None or now - last[1] >= RECONSIDER_S
             return rested and fails_now(judgement, fleet, case.sources, now)
-        rest_s = min(REST_MAX_S, REST_FACTOR * self._planner.planning_s) if self._covering(case) else 0.0
+        rest_s = (
+            min(REPLAN_DELAY_MAX_S, REPLAN_DELAY_FACTOR * self._planner.planning_s)
+            if self._covering_runs(case)
+            else 0.0
+        )
         return last is None or last[0] != case or now - last[1] >= max(self.reconsider_s, rest_s)
 
     # -- automation ----------------------------------------------------------------------------------------------------
@@ -159,7 +163,7 @@ class AutomationLoop:
         stopped = await stop_planned_runs(
             context, plan, known_since, confirmed=confirmed, cluster_lost=not case.applications
         )
-        covering = self._covering(case)
+        covering = self._covering_runs(case)
         held = [item for running in covering for item in await self._widen(running, case, plan, snapshot)]
         snapshot = context.snapshot() if covering or stopped else snapshot
         plan = check_applications(plan, context.guard_context(), actor=AUTOMATION, busy=snapshot.busy)
@@ -178,14 +182,14 @@ class AutomationLoop:
             if refusal.code != WORKLOAD_MISSING
         )
         if plan.is_empty:
-            waiting = (*held, *plan.refusals, *left_out, *held_back, *_waiting_for_room(plan))
-            self._record_refusals(case, with_command(waiting, plan))
+            waiting = (*held, *plan.refusals, *left_out, *held_back, *_waiting_for_capacity(plan))
+            self._record_refusals(case, with_evacuate_command(waiting, plan))
             return
         refusals = (*plan.refusals, *check_run(plan, context.guard_context(), actor=AUTOMATION))
-        self._record_refusals(case, with_command((*held, *refusals, *left_out, *held_back), plan))
+        self._record_refusals(case, with_evacuate_command((*held, *refusals, *left_out, *held_back), plan))
         if refusals or not await self._replicas_still_pending(plan):
             return
-        for part, approved in self._by_mode(plan):
+        for part, approved in self._split_by_mode(plan):
             await open_on_verdicts(context, part, approved=approved)
             # A later run may undo a person's edit. It starts with the next tick, after the status has shown that edit.
             if case.key not in self._answered:
@@ -203,14 +207,14 @@ class AutomationLoop:
         await observed.refresh(self.context.policy, {cluster for cluster, _ in given_up}, ())
         return all((observed.ready_at(*key) or 0) <= after for key, after in given_up.items())
 
-    def _by_mode(self, plan: Plan) -> list[tuple[Plan, bool]]:
+    def _split_by_mode(self, plan: Plan) -> list[tuple[Plan, bool]]:
         """The part of the plan that may run now, and the part that needs approval; each with whether it is approved."""
         included = [part for part in plan.applications if part.left_out is None]
         situation = self.context.guard_context()
         at_once = frozenset(
             part.application
             for part in included
-            if part.mode is Mode.AUTO or is_rest_of_an_order(part, plan, situation)
+            if part.mode is Mode.AUTO or completes_manual_failover(part, plan, situation)
         )
         others = frozenset(part.application for part in included) - at_once
         found = []
@@ -250,7 +254,7 @@ class AutomationLoop:
 
     # -- widening ------------------------------------------------------------------------------------------------------
 
-    def _covering(self, case: Outage) -> tuple[Run, ...]:
+    def _covering_runs(self, case: Outage) -> tuple[Run, ...]:
         """Unfinished automatic runs away from the same region, for the same reason.
 
         Applications that are in none of them (refused before, or waiting for approval) are decided separately.
@@ -301,7 +305,7 @@ class AutomationLoop:
         return ()
 
 
-def _waiting_for_room(plan: Plan) -> Iterator[Refusal]:
+def _waiting_for_capacity(plan: Plan) -> Iterator[Refusal]:
     """Applications that were moved and still lack replicas: planned again as soon as there is capacity."""
     for part in plan.applications:
         if part.left_out is None and part.unplaced:
@@ -315,7 +319,7 @@ def _waiting_for_room(plan: Plan) -> Iterator[Refusal]:
             )
 
 
-def withdrawals(context: Context) -> Iterator[tuple[str, Entry]]:
+def obsolete_run_aborts(context: Context) -> Iterator[tuple[str, Entry]]:
     """Yield (run id, abort request) for each automatic run that awaits approval although its clusters serve again.
 
     Such a run could no longer be approved, and would block a failback.

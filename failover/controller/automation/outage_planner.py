@@ -9,7 +9,7 @@ from math import inf
 
 from failover.controller.automation.jobs import DueWork, JobRunner
 from failover.controller.automation.outages import Outage, domain_of, next_outage
-from failover.controller.automation.preparation import Preparation
+from failover.controller.automation.prescaling import PreScalingJob
 from failover.controller.state.context import Context
 from failover.execution.runs.external_changes import with_sent_replicas
 from failover.model.ids import ZoneName
@@ -21,13 +21,13 @@ from failover.planner.fleet_view import published_values
 from failover.planner.moves.early_plan import EarlyPlan
 
 CATCH_UP_S = 2.0
-BUSY_S = 0.1
+PRESCALING_CATCH_UP_S = 0.1
 """How long a plan waits for the inventories of clusters that are being pre-scaled."""
-LEAD_S = 1.3
+EARLY_PLAN_LEAD_S = 1.3
 """The time for planning before the verdict."""
 EARLY_WORKLOADS_MAX = 500
 """Above this many workloads there is no early plan, because planning would not finish before the verdict."""
-LATE_S = 1.5
+VERDICT_DELAY_MAX_S = 1.5
 """If the verdict comes later than expected by more than this, the controller plans again."""
 ZONE_FRESH_S = 0.3
 """A zone read longer than this before the verdict is read again: a DNS change fails if the plan missed an edit of its record."""
@@ -45,12 +45,12 @@ class _HeadStart:
 class OutagePlanner:
     """Plans the response to outages, ahead of the verdict where possible. `planning_s`: how long the last plan took."""
 
-    def __init__(self, context: Context, preparation: Preparation, tick_s: float) -> None:
+    def __init__(self, context: Context, preparation: PreScalingJob, tick_s: float) -> None:
         self._context, self._preparation, self._tick_s, self._lead_s = (
             context,
             preparation,
             tick_s,
-            LEAD_S + 2 * tick_s,
+            EARLY_PLAN_LEAD_S + 2 * tick_s,
         )
         self._zone_reader = JobRunner(context)  # a task of its own: no other outage waits for it
         self._head_start: _HeadStart | None = None
@@ -129,7 +129,10 @@ class OutagePlanner:
 
     def _recent_head_start(self) -> _HeadStart | None:
         start = self._head_start
-        if start is not None and self._context.now().mono - start.began_mono > self._lead_s + LATE_S:
+        if (
+            start is not None
+            and self._context.now().mono - start.began_mono > self._lead_s + VERDICT_DELAY_MAX_S
+        ):
             self._head_start = None
         return self._head_start
 
@@ -167,7 +170,7 @@ class OutagePlanner:
         inventory.
         """
         context = self._context
-        within_s = BUSY_S if context.history.preparations else CATCH_UP_S
+        within_s = PRESCALING_CATCH_UP_S if context.history.preparations else CATCH_UP_S
         await context.observed.catch_up(context.policy, context.changes.latest(), within_s)
         if unread := self._preparation.clusters_with_unread_workloads():
             await context.observed.catch_up(context.policy, dict.fromkeys(unread, inf), CATCH_UP_S)

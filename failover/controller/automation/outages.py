@@ -85,7 +85,7 @@ class OutageFinder:
 
     def find(self, judgement: Judgement) -> list[Outage]:
         """Return the confirmed outages, followed by the flapping regions."""
-        found = self._convicted(judgement)
+        found = self._confirmed_outages(judgement)
         for item in failing_regions(judgement, self._context.policy.fleet, {case.region for case in found}):
             found.append(
                 Outage(
@@ -97,7 +97,7 @@ class OutageFinder:
             )
         return found
 
-    def _convicted(self, judgement: Judgement) -> list[Outage]:
+    def _confirmed_outages(self, judgement: Judgement) -> list[Outage]:
         fleet = self._context.policy.fleet
         found: list[Outage] = []
         failing = {
@@ -113,13 +113,13 @@ class OutageFinder:
                 self._settling.pop(region, None)
                 continue
             entries = [entry for entry in fleet.clusters if entry.region == region]
-            found += self._region_cases(region, entries, judgement)
+            found += self._region_outages(region, entries, judgement)
         taken = {cluster for case in found for cluster in case.sources}
         for verdict in judgement.verdicts:
             subject = verdict.subject
             if subject.application is None or subject.cluster in taken:
                 continue
-            if verdict.kind.no_longer_serves and verdict.confirmed and not self._stands_by(subject):
+            if verdict.kind.no_longer_serves and verdict.confirmed and not self._is_on_standby(subject):
                 region = fleet.cluster(subject.cluster).region
                 found.append(
                     Outage(
@@ -131,7 +131,7 @@ class OutageFinder:
                 )
         return found
 
-    def _stands_by(self, subject: Subject) -> bool:
+    def _is_on_standby(self, subject: Subject) -> bool:
         """Whether the application is on standby in this cluster, so that a failing probe is expected.
 
         That is so if the cluster gets none of its traffic, and runs either no replicas or only replicas next to a standby
@@ -146,7 +146,7 @@ class OutageFinder:
         runs = any((state := seen.workload(ref)) is None or state.wanted for ref in refs)
         if (application.has_zero_replicas and not runs) or stops_or_starts(self._context, application):
             return True
-        if runs and not self._is_beside_a_copy(application, subject.cluster):
+        if runs and not self._is_outside_writer_region(application, subject.cluster):
             return False
         entry = policy.fleet.cluster(subject.cluster)
         for name in application.dns:
@@ -161,7 +161,7 @@ class OutageFinder:
                     return False
         return True
 
-    def _is_beside_a_copy(self, application: Application, cluster: ClusterName) -> bool:
+    def _is_outside_writer_region(self, application: Application, cluster: ClusterName) -> bool:
         context = self._context
         if application.beside is None:
             return False
@@ -169,7 +169,7 @@ class OutageFinder:
         region_of = context.policy.fleet.region_of
         return writer is not None and region_of[writer] != region_of[cluster]
 
-    def _region_cases(
+    def _region_outages(
         self, region: RegionName, entries: list[ClusterEntry], judgement: Judgement
     ) -> Iterator[Outage]:
         """Yield a region's outages: an evacuation for clusters that are DOWN, and a steering for others that no longer serve."""
@@ -182,7 +182,7 @@ class OutageFinder:
         if not gone:
             self._settling.pop(region, None)
             return
-        if self._still_falling(region, [item for _, item in verdicts if item is not None]):
+        if self._awaits_more_verdicts(region, [item for _, item in verdicts if item is not None]):
             return
         lost = sorted(name for name, item in gone if item.kind is VerdictKind.DOWN and item.confirmed)
         rest = sorted(name for name, _ in gone if name not in lost)
@@ -191,10 +191,10 @@ class OutageFinder:
         if rest:
             yield Outage(region=region, run_kind=RunKind.STEERING, sources=tuple(rest), beside=bool(lost))
 
-    def _still_falling(self, region: RegionName, verdicts: Iterable[Verdict]) -> bool:
+    def _awaits_more_verdicts(self, region: RegionName, verdicts: Iterable[Verdict]) -> bool:
         """Whether to wait a little for further verdicts: the data plane usually fails just before the control plane."""
         timing = self._context.policy.fleet.timing
-        falling = [item for item in verdicts if _unsettled(item)]
+        falling = [item for item in verdicts if _is_unsettled(item)]
         if not falling:
             return False
         now = self._context.now().mono
@@ -202,7 +202,7 @@ class OutageFinder:
         return now - since < timing.interval_s + timing.timeout_s
 
 
-def _unsettled(verdict: Verdict) -> bool:
+def _is_unsettled(verdict: Verdict) -> bool:
     """Whether a verdict is about to change: not confirmed yet, or without an agreed control-plane state."""
     if verdict.kind.no_longer_serves:
         if not verdict.confirmed:

@@ -1,4 +1,4 @@
-"""Plans pending object changes (`debts`).
+"""Plans pending object changes (`find_pending_changes`).
 
 These are the creations and deletions that a cluster missed while unreachable, and the versions that standby clusters get once a
 Rollout is promoted. A person ordered them, so they run in every `mode`. A pause stops them.
@@ -13,8 +13,8 @@ from failover.controller.automation.jobs import AutomationJob, Proposal
 from failover.controller.decisions.deploying import snapshot_for_request
 from failover.controller.decisions.removing import Removal, read_owned_objects, staying_uids
 from failover.controller.state.context import Context
-from failover.controller.watches.debts import Debt, debts
 from failover.controller.watches.object_watch import read_objects
+from failover.controller.watches.pending_changes import PendingClusterChanges, find_pending_changes
 from failover.model.deletion import Deletion
 from failover.model.errors import Conflict, StoreError
 from failover.model.ids import ClusterName, Domain, DomainKind
@@ -24,40 +24,43 @@ from failover.model.plan_request import PlanRequest
 from failover.planner import plan as make_plan
 
 
-class PendingObjects(AutomationJob[tuple[Debt, ...]]):
+class PendingObjects(AutomationJob[tuple[PendingClusterChanges, ...]]):
     """Applies pending object changes. One run covers one application, in all clusters that need the same kind of change."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context, Attempts(after_attempt=(30.0, 3600.0)))
 
-    def due(self) -> tuple[Debt, ...] | None:
+    def due(self) -> tuple[PendingClusterChanges, ...] | None:
         context, now = self.context, self.context.now().mono
-        found = tuple(debt for debt in debts(context) if not debt.waits_for)
+        found = tuple(
+            pending_change for pending_change in find_pending_changes(context) if not pending_change.waits_for
+        )
         self.attempts.keep_only(self.keys(found))
         busy = dict(context.busy()) if found else {}
         ready = [
-            debt
-            for debt in found
-            if debt.application not in busy and self.attempts.allows((debt.application, debt.cluster), now)
+            pending_change
+            for pending_change in found
+            if pending_change.application not in busy
+            and self.attempts.allows((pending_change.application, pending_change.cluster), now)
         ]
         if not ready:
             return None
         return tuple(
-            debt
-            for debt in ready
-            if (debt.application, bool(debt.obsolete), debt.promoted)
+            pending_change
+            for pending_change in ready
+            if (pending_change.application, bool(pending_change.obsolete), pending_change.promoted)
             == (ready[0].application, bool(ready[0].obsolete), ready[0].promoted)
         )
 
-    def keys(self, pending: tuple[Debt, ...]) -> Iterable[Hashable]:
-        return [(debt.application, debt.cluster) for debt in pending]
+    def keys(self, pending: tuple[PendingClusterChanges, ...]) -> Iterable[Hashable]:
+        return [(pending_change.application, pending_change.cluster) for pending_change in pending]
 
-    async def plan(self, pending: tuple[Debt, ...]) -> Proposal | None:
+    async def plan(self, pending: tuple[PendingClusterChanges, ...]) -> Proposal | None:
         context = self.context
         if pending[0].obsolete:
-            return await self._removal(pending)
+            return await self._plan_removal(pending)
         deployed = context.releases.deployed[pending[0].application]
-        release = replace(deployed.release, clusters=_lacking(deployed.release, pending))
+        release = replace(deployed.release, clusters=_missing_objects(deployed.release, pending))
         objects = await read_objects(context, [release])
         snapshot = replace(context.snapshot(), releases=(release,), objects=objects)
         request = PlanRequest(
@@ -69,14 +72,14 @@ class PendingObjects(AutomationJob[tuple[Debt, ...]]):
             renews=pending[0].promoted,
         )
         plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
-        clusters = ", ".join(debt.cluster for debt in pending)
+        clusters = ", ".join(pending_change.cluster for pending_change in pending)
         if request.renews:
             reason = f"version {release.version}, which {deployed.by} deployed, is promoted: applying it to {clusters} too"
         else:
             reason = f"{clusters} could not be reached when {deployed.by} deployed version {release.version}"
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
-    async def _removal(self, pending: tuple[Debt, ...]) -> Proposal | None:
+    async def _plan_removal(self, pending: tuple[PendingClusterChanges, ...]) -> Proposal | None:
         """The plan that completes a person's deletion order."""
         context = self.context
         deletion = context.releases.deletions.ordered[pending[0].application]
@@ -87,19 +90,19 @@ class PendingObjects(AutomationJob[tuple[Debt, ...]]):
             applications=(deletion.application,),
             overrides=deletion.overrides,
         )
-        rows = {debt.cluster: debt.obsolete for debt in pending}
+        rows = {pending_change.cluster: pending_change.obsolete for pending_change in pending}
         objects = await read_owned_objects(context, Removal(request=request, rows=rows))
         if context.releases.deletions.ordered.get(deletion.application) is not deletion:
             return None  # a person has deployed, or ordered anew, meanwhile
         snapshot = snapshot_for_request(context.snapshot(), context, request, objects)
         plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
         if deletion.application not in dict(snapshot.busy):
-            await self._note_staying(deletion, plan)
-        clusters = ", ".join(debt.cluster for debt in pending)
+            await self._record_kept_objects(deletion, plan)
+        clusters = ", ".join(pending_change.cluster for pending_change in pending)
         reason = f"{clusters} could not be reached when {deletion.by} requested the {plan.title}"
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
-    async def _note_staying(self, deletion: Deletion, plan: Plan) -> None:
+    async def _record_kept_objects(self, deletion: Deletion, plan: Plan) -> None:
         """Remove the objects that the plan keeps from the pending deletion."""
         context, (part,) = self.context, plan.applications
         deletions, kept = context.releases.deletions, staying_uids(context, part.objects)
@@ -110,14 +113,19 @@ class PendingObjects(AutomationJob[tuple[Debt, ...]]):
             await deletions.order(context.ports.store, settled, context.leadership.epoch)
 
 
-def _lacking(release: Release, pending: tuple[Debt, ...]) -> Mapping[ClusterName, tuple[WantedObject, ...]]:
+def _missing_objects(
+    release: Release, pending: tuple[PendingClusterChanges, ...]
+) -> Mapping[ClusterName, tuple[WantedObject, ...]]:
     """The objects of the release that each cluster lacks, plus the release's namespaces."""
     found = {}
-    for debt in pending:
-        refs = {item.ref for item in (*debt.lacking, *(debt.older if debt.promoted else ()))}
-        found[debt.cluster] = tuple(
+    for pending_change in pending:
+        refs = {
+            item.ref
+            for item in (*pending_change.lacking, *(pending_change.older if pending_change.promoted else ()))
+        }
+        found[pending_change.cluster] = tuple(
             item
-            for item in release.clusters[debt.cluster]
+            for item in release.clusters[pending_change.cluster]
             if item.ref in refs or item.ref.kind == "Namespace"
         )
     return found

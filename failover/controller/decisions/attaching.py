@@ -10,7 +10,7 @@ from failover.model.errors import UsageError
 from failover.model.journal import PersonSaid
 
 
-class WayBack(Protocol):
+class StoreReattachment(Protocol):
     """Reattaches a detached store to etcd.
 
     `store`: etcd's URL. `wanted`: the process attaches the store once this controller has stopped. `failure`: the last
@@ -29,7 +29,7 @@ class WayBack(Protocol):
 class AttachCommand:
     """Handles `store attach`. `way_back`: None unless the store is detached. `ends`: set when the controller must restart."""
 
-    def __init__(self, context: Context, way_back: WayBack | None, ends: asyncio.Event) -> None:
+    def __init__(self, context: Context, way_back: StoreReattachment | None, ends: asyncio.Event) -> None:
         self._context, self._way_back, self._ends = context, way_back, ends
         self._lock = asyncio.Lock()
 

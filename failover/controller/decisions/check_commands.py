@@ -4,9 +4,9 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from failover.controller.decisions.verbs import Verbs, verb
-from failover.controller.diagnostics.live_check import check_live, check_members, check_notifiers
+from failover.controller.diagnostics.live_check import check_etcd_members, check_live, check_notifiers
 from failover.controller.diagnostics.probe_round import probe_round
-from failover.controller.diagnostics.zone_checks import Decided, zone_status, zone_verification
+from failover.controller.diagnostics.zone_checks import JournaledRuns, zone_status, zone_verification
 from failover.controller.diagnostics.zone_discovery import discover
 from failover.controller.diagnostics.zone_preparation import prepare_zone
 from failover.controller.diagnostics.zone_selftest import selftest
@@ -16,7 +16,7 @@ from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.model import api
 from failover.model.errors import UsageError
-from failover.paging.messages import linking
+from failover.paging.messages import with_dashboard_url
 from failover.status.document import Status
 
 HOLD_MAX_S = 240.0
@@ -57,7 +57,9 @@ class CheckCommands:
         name, hold_s = request.name, min(request.hold_s, HOLD_MAX_S)
         holder = ports.identity.holder
         actor = f"{caller.actor}, through controller {holder}," if ports.shared_store else caller.actor
-        policy = replace(context.policy, fleet=linking(context.policy.fleet, context.dashboard_url))
+        policy = replace(
+            context.policy, fleet=with_dashboard_url(context.policy.fleet, context.dashboard_url)
+        )
         results = await send_trials(policy, ports.sender, ports.clock, name=name, actor=actor, hold_s=hold_s)
         for one in results:
             if one["resolved"] and context.leadership.acting(context.now()):
@@ -72,13 +74,16 @@ class CheckCommands:
         if (sender := context.ports.sender) is not None:
             found += await check_notifiers(context.policy, sender)
         if (shared := context.ports.shared_store) is not None:
-            found += check_members(context.policy, await shared.members())
+            found += check_etcd_members(context.policy, await shared.members())
         return {"results": found, "controller": context.ports.identity.holder}
 
     async def _zones(self, check: Callable[..., Awaitable[object]], request: api.Zones) -> api.Data:
         context = self._context
         return {
             "results": await check(
-                context.policy, request.zones, lambda: Decided(runs=context.history.runs), context.document
+                context.policy,
+                request.zones,
+                lambda: JournaledRuns(runs=context.history.runs),
+                context.document,
             )
         }

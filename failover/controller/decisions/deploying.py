@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from failover.controller.state.context import Context
-from failover.controller.state.heirs import for_incidents
-from failover.controller.state.past_deploys import reverted_deploys, sentence_of
+from failover.controller.state.object_transfers import with_shared_ownership
+from failover.controller.state.past_deploys import describe_revert, reverted_deploys
 from failover.controller.state.releases import RELEASE_KEY, deployed_json
 from failover.controller.watches.object_watch import read_objects
 from failover.execution.guards.admission import is_automatic
@@ -19,7 +19,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import (
     ClusterObjects,
     ObjectRef,
-    ObjectStanding,
+    ObjectSyncStatus,
     Release,
     Traits,
     WantedObject,
@@ -27,13 +27,13 @@ from failover.model.objects import (
 )
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.references import needs_of
-from failover.model.snapshot import Needed, Snapshot
+from failover.model.references import referenced_objects
+from failover.model.snapshot import NeededObject, Snapshot
 from failover.planner.objects.holds import is_named
-from failover.policy.fields import closest
+from failover.policy.fields import closest_name
 
 ObjectReadings = tuple[ClusterObjects, ...]
-SEEN_S = 15.0
+OBJECT_CACHE_S = 15.0
 """How long the objects read for a shown plan may be reused, once, to start that plan."""
 
 
@@ -76,21 +76,23 @@ def _releases(context: Context, wanted: PlanRequest) -> tuple[Release, ...]:
     """Return the releases to deploy: the current manifests for a person, but only the last deployed version for a schedule."""
     releases = context.releases
     if wanted.previous:
-        return tuple(_as_meant(context, earlier_version(context, name)) for name in wanted.applications)
+        return tuple(
+            _with_inherited_settings(context, earlier_version(context, name)) for name in wanted.applications
+        )
     if wanted.by_person:
-        return tuple(_as_meant(context, releases.wanted[name]) for name in wanted.applications)
+        return tuple(_with_inherited_settings(context, releases.wanted[name]) for name in wanted.applications)
     return tuple(one for one in releases.in_force() if one.application in wanted.applications)
 
 
-def _as_meant(context: Context, release: Release) -> Release:
+def _with_inherited_settings(context: Context, release: Release) -> Release:
     """Keep the old behaviour in the release if the application predates `together` and its policy does not set that field."""
     predates = any(
         one.name == release.application and one.predates_together for one in context.policy.applications
     )
-    return _with_registered(context, replace(release, knows_together=not predates))
+    return _with_webhook_roles(context, replace(release, knows_together=not predates))
 
 
-def _with_registered(context: Context, release: Release) -> Release:
+def _with_webhook_roles(context: Context, release: Release) -> Release:
     """Keep a workload marked as a webhook server until its registration, already removed from the manifests, is pruned."""
     deployed = context.releases.deployed.get(release.application)
     if deployed is None:
@@ -123,7 +125,7 @@ def _require_named(releases: Iterable[Release], names: Iterable[str]) -> None:
     )
     for name in names:
         if not any(is_named(ref, [name]) for ref in refs):
-            near = closest(name, sorted(f"{ref.kind}/{ref.name}" for ref in refs))
+            near = closest_name(name, sorted(f"{ref.kind}/{ref.name}" for ref in refs))
             hint = f"did you mean {near}?" if near else "write KIND/NAME, as in Deployment/web"
             raise UsageError(f"--replace {name!r} names no object of the manifests: {hint}")
 
@@ -159,19 +161,19 @@ class LiveObjectCache:
                 if one.application in (wanted.applications or [one.application])
             ]
             readings = await read_objects(self.context, asked, wanted.sources or None)
-            return tuple(for_incidents(one, asked) for one in readings)
+            return tuple(with_shared_ownership(one, asked) for one in readings)
         if wanted.run_kind is not RunKind.DEPLOY:
             return ()
         releases, now = _releases(self.context, wanted), self.context.now().mono
         _require_named(releases, wanted.replace)
         if seen and self._latest is not None:
             (before, at, objects), self._latest = self._latest, None
-            if now - at < SEEN_S and before == releases:
+            if now - at < OBJECT_CACHE_S and before == releases:
                 return objects
         found = await read_objects(self.context, releases)
         if keep:
             self._latest = (releases, now, found)
-            asyncio.get_running_loop().call_later(SEEN_S, self._forget, now)
+            asyncio.get_running_loop().call_later(OBJECT_CACHE_S, self._forget, now)
         return found
 
     def _forget(self, at: float) -> None:
@@ -201,13 +203,17 @@ def with_last_deploy(plan: Plan, context: Context, actor: str) -> Plan:
     if plan.run_kind is not RunKind.DEPLOY or is_automatic(actor):
         return plan
     parts = (
-        replace(part, notes=(*_last_deploy(context, part.application, part.release, actor), *part.notes))
+        replace(
+            part, notes=(*_last_deploy_notes(context, part.application, part.release, actor), *part.notes)
+        )
         for part in plan.applications
     )
     return replace(plan, applications=tuple(parts))
 
 
-def _last_deploy(context: Context, application: ApplicationName, version: str, actor: str) -> Iterator[str]:
+def _last_deploy_notes(
+    context: Context, application: ApplicationName, version: str, actor: str
+) -> Iterator[str]:
     last, wanted = context.releases.deployed.get(application), context.releases.wanted.get(application)
     if last is None or wanted is None:
         return
@@ -231,7 +237,7 @@ def _last_deploy(context: Context, application: ApplicationName, version: str, a
     same = "this version" if last.release.version == version else f"version {last.release.version}"
     yield f"last deploy: {last.by} deployed {same} at {last.at:%Y-%m-%d %H:%M} UTC"
     for deploy, undone in reverted_deploys(last.release, wanted, last.past, by=actor):
-        yield sentence_of(deploy, undone)
+        yield describe_revert(deploy, undone)
 
 
 def release_needs_saving(context: Context, plan: Plan) -> bool:
@@ -246,30 +252,30 @@ def release_needs_saving(context: Context, plan: Plan) -> bool:
         or part.application in ordered  # a deploy cancels the deletion order
         or known[part.application].release.version != part.release
         or (part.application, part.release) in context.releases.failed
-        or _means_otherwise(context, known[part.application].release)
-        or any(name not in known[part.application].owed for name in _pending_in(part))
-        for part in _shipped(context, plan)
+        or _settings_changed(context, known[part.application].release)
+        or any(name not in known[part.application].owed for name in _pending_clusters(part))
+        for part in _deployed_parts(context, plan)
     )
 
 
-def _pending_in(part: ApplicationPlan) -> list[ClusterName]:
+def _pending_clusters(part: ApplicationPlan) -> list[ClusterName]:
     """The clusters that get the version later."""
     return [
-        *(row.cluster for row in part.objects if row.standing is ObjectStanding.OWED),
+        *(row.cluster for row in part.objects if row.standing is ObjectSyncStatus.OWED),
         *part.awaits_promotion,
     ]
 
 
-def proves_a_version(context: Context, plan: Plan) -> bool:
+def retries_failed_version(context: Context, plan: Plan) -> bool:
     """Whether the deploy retries a failed version. That needs a run even without steps, since only success clears the failure."""
     if plan.run_kind is not RunKind.DEPLOY:
         return False
     return any(
-        (part.application, part.release) in context.releases.failed for part in _shipped(context, plan)
+        (part.application, part.release) in context.releases.failed for part in _deployed_parts(context, plan)
     )
 
 
-def _shipped(context: Context, plan: Plan) -> list[ApplicationPlan]:
+def _deployed_parts(context: Context, plan: Plan) -> list[ApplicationPlan]:
     """The parts whose version counts as deployed. A version that every cluster refuses must not replace the one that runs."""
     return [
         part
@@ -279,9 +285,9 @@ def _shipped(context: Context, plan: Plan) -> list[ApplicationPlan]:
     ]
 
 
-def _means_otherwise(context: Context, deployed: Release) -> bool:
+def _settings_changed(context: Context, deployed: Release) -> bool:
     """Whether the same objects now have different settings, such as `jobs: once` instead of `each`."""
-    wanted = _version(context, deployed.application, deployed.version)
+    wanted = _find_release(context, deployed.application, deployed.version)
     return wanted is not None and _traits(wanted) != _traits(deployed)
 
 
@@ -289,12 +295,17 @@ def _traits(release: Release) -> tuple[bool, list[Traits]]:
     return release.knows_together, [item.traits for item in next(iter(release.clusters.values()), ())]
 
 
-def _version(context: Context, application: ApplicationName, version: str) -> Release | None:
+def _find_release(context: Context, application: ApplicationName, version: str) -> Release | None:
     """The release of this version: the one of the manifests, or the one before the last."""
     deployed = context.releases.deployed.get(application)
     known = (context.releases.wanted.get(application), deployed.previous if deployed is not None else None)
     return next(
-        (_as_meant(context, one) for one in known if one is not None and one.version == version), None
+        (
+            _with_inherited_settings(context, one)
+            for one in known
+            if one is not None and one.version == version
+        ),
+        None,
     )
 
 
@@ -302,12 +313,12 @@ async def save_release(context: Context, plan: Plan, actor: str) -> None:
     """Save the release before the deploy's first change. Runs that answer an outage create this version from now on."""
     if plan.run_kind is not RunKind.DEPLOY or is_automatic(actor):
         return
-    for part in _shipped(context, plan):
-        release = _version(context, part.application, part.release)
+    for part in _deployed_parts(context, plan):
+        release = _find_release(context, part.application, part.release)
         if release is None:
             continue
-        owed = {name: context.observed.identities.get(name, "") for name in _pending_in(part)}
-        found = context.releases.deploy(release, actor, context.now().wall, owed)
+        pending = {name: context.observed.identities.get(name, "") for name in _pending_clusters(part)}
+        found = context.releases.deploy(release, actor, context.now().wall, pending)
         key = f"{RELEASE_KEY}{part.application}"
         version, stored = await context.ports.store.get(key) or (0, "")
         await context.ports.store.cas(
@@ -322,7 +333,7 @@ async def save_release(context: Context, plan: Plan, actor: str) -> None:
 
 def needed_by_others(
     context: Context, going: Iterable[ApplicationName], objects: Sequence[ClusterObjects]
-) -> tuple[Needed, ...]:
+) -> tuple[NeededObject, ...]:
     """Find the `objects` that an application still needs in the same cluster, so that a removal can refuse to delete them.
 
     Dependencies come from each application's last deploy. For an application in `going`, only the objects that it keeps count,
@@ -332,19 +343,19 @@ def needed_by_others(
     found = []
     for release in context.releases.in_force():
         readings = [reading for reading in objects if reading.cluster in release.clusters]
-        needs = tuple(_needs(context, release)) if readings else ()
+        needs = tuple(_dependencies(context, release)) if readings else ()
         for reading in readings:
             removed = {row.ref for row in reading.owned}
             staying = context.ledger.owned.get(reading.cluster, {}).keys() - removed
             found += [
-                Needed(cluster=reading.cluster, object=ref, by=release.application, user=user)
+                NeededObject(cluster=reading.cluster, object=ref, by=release.application, user=user)
                 for ref, user in needs
                 if ref in removed and (release.application not in going or user in staying)
             ]
     return tuple(found)
 
 
-def _needs(context: Context, release: Release) -> Iterator[tuple[ObjectRef, ObjectRef]]:
+def _dependencies(context: Context, release: Release) -> Iterator[tuple[ObjectRef, ObjectRef]]:
     """Pairs of (needed object, object of the release that needs it). Clusters without an override share one tuple."""
     seen = set()
     for items in {id(items): items for items in release.clusters.values()}.values():
@@ -353,5 +364,5 @@ def _needs(context: Context, release: Release) -> Iterator[tuple[ObjectRef, Obje
                 continue
             seen.add(item.digest)
             body = context.releases.body(item.digest)
-            for needed in needs_of(item.ref, body) if body is not None else ():
+            for needed in referenced_objects(item.ref, body) if body is not None else ():
                 yield needed, item.ref

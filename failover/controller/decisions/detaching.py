@@ -4,14 +4,14 @@ import asyncio
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from failover.controller.leading.fence_sweep import FAR_ABOVE
+from failover.controller.leading.fence_sweep import DETACH_EPOCH_GAP
 from failover.controller.leading.peers import Peers
 from failover.controller.notifications.dispatcher import Dispatcher
 from failover.controller.notifications.stored_outbox import OUTBOX_KEY
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
-from failover.controller.state.operator_state import PEOPLE_KEY, Pause
+from failover.controller.state.operator_state import OPERATOR_STATE_KEY, Pause
 from failover.controller.storage.journal_reader import JournalReader
 from failover.model import api
 from failover.model.errors import Refused, UsageError
@@ -53,11 +53,11 @@ class DetachCommand:
         if refusals := list(self._refusals(context.ports.shared_store.trouble)):
             raise Refused(refusals)
         await self._reader.catch_up()
-        await context.load_people()
+        await context.load_operator_state()
         head, lease = context.journal.head, await context.ports.store.leader()
         epoch = (
             max(context.observed.highest_fence(), context.journal.epoch, lease.epoch if lease else 0)
-            + FAR_ABOVE
+            + DETACH_EPOCH_GAP
         )
         answer = {
             "controller": context.ports.identity.holder,
@@ -75,7 +75,10 @@ class DetachCommand:
         )
         context.leadership.barred = "its store was detached"
         try:
-            documents = {PEOPLE_KEY: people.to_json(), OUTBOX_KEY: await self._notifications.outbox_text()}
+            documents = {
+                OPERATOR_STATE_KEY: people.to_json(),
+                OUTBOX_KEY: await self._notifications.outbox_text(),
+            }
             await asyncio.to_thread(self._make_store, epoch, documents)
             self._answer = answer
         finally:

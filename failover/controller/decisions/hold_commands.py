@@ -19,7 +19,7 @@ from failover.model.ids import Domain, DomainKind, Subject, VantageName
 from failover.model.journal import PersonSaid
 from failover.model.policy import Fleet
 from failover.model.snapshot import VANTAGE, Cordon
-from failover.planner.what_if.witnesses import blind_vantages, lost_by_cordon
+from failover.planner.what_if.witnesses import blind_vantages, cordon_warnings
 
 
 def find_domain(fleet: Fleet, text: str) -> Domain:
@@ -46,7 +46,7 @@ async def complete_release(context: Context, answer: api.Data, at: datetime) -> 
     if any(one.target == answer.get("uncordoned") and one.at <= at for one in state.cordons):
         state = state.without_cordon(answer["uncordoned"])
     if state != before:
-        await context.save_people(state)
+        await context.save_operator_state(state)
 
 
 class HoldCommands:
@@ -62,7 +62,7 @@ class HoldCommands:
             **verb(api.UNCORDON, self.uncordon),
         }
 
-    async def _say(
+    async def _journal_command(
         self, name: str, request: api.Said, caller: Caller, answer: api.Data, target: str = ""
     ) -> api.Data:
         """Journals the command, and returns its answer."""
@@ -74,8 +74,8 @@ class HoldCommands:
         """Stop automation. The pause is durable when this returns (I23)."""
         context = self._context
         pause = Pause(by=caller.actor, reason=request.reason, at=context.now().wall)
-        await context.save_people(replace(context.operator_state, pause=pause))
-        return await self._say("pause", request, caller, {"paused": to_plain(pause)})
+        await context.save_operator_state(replace(context.operator_state, pause=pause))
+        return await self._journal_command("pause", request, caller, {"paused": to_plain(pause)})
 
     async def resume(self, request: api.OnTarget, caller: Caller) -> api.Data:
         """End a pause, a freeze and a required review: a person has reviewed the cause."""
@@ -100,8 +100,8 @@ class HoldCommands:
             else context.operator_state.doubt_resolved_at,
             patience_from=context.now().wall,
         )
-        answer = await self._say("resume", request, caller, {"ended": ended}, ",".join(ended))
-        await context.save_people(people)
+        answer = await self._journal_command("resume", request, caller, {"ended": ended}, ",".join(ended))
+        await context.save_operator_state(people)
         context.health = lift_freeze(context.health, context.now())
         context.doubt = ""
         return answer
@@ -116,8 +116,8 @@ class HoldCommands:
             return await self._accept_identity(request, caller)
         fleet = context.policy.fleet
         entries = fleet.clusters_in(find_domain(fleet, target)) if target else ()
-        answer = await self._say("ack", request, caller, {"released": target or "all"}, target)
-        await context.save_people(replace(context.operator_state, patience_from=context.now().wall))
+        answer = await self._journal_command("ack", request, caller, {"released": target or "all"}, target)
+        await context.save_operator_state(replace(context.operator_state, patience_from=context.now().wall))
         if not target:
             context.health = release_hold_down(context.health, None)
         for entry in entries:
@@ -133,7 +133,7 @@ class HoldCommands:
         uid = context.observed.identity_mismatches.get(entries[0].name, "")
         if not uid:
             raise UsageError(f"{entries[0].name} has the same identity as before; there is nothing to accept")
-        answer = await self._say(
+        answer = await self._journal_command(
             "ack", request, caller, {"accepted": uid, "cluster": entries[0].name}, f"{domain} identity {uid}"
         )
         context.observed.accept_identity(entries[0].name, uid)
@@ -147,7 +147,7 @@ class HoldCommands:
             return f"{VANTAGE}{name}"
         return str(find_domain(self._context.policy.fleet, text))
 
-    def _lost_by_cordon(self, target: str) -> tuple[str, ...]:
+    def _cordon_warnings(self, target: str) -> tuple[str, ...]:
         """Describe the losses that become undetectable without this vantage's vote. Empty if `target` is a domain."""
         context = self._context
         if not target.startswith(VANTAGE):
@@ -156,15 +156,15 @@ class HoldCommands:
         blind = blind_vantages(
             fleet, context.judgement, context.operator_state.cordoned_vantages, context.now()
         )
-        return lost_by_cordon(fleet, blind, VantageName(target.removeprefix(VANTAGE)))
+        return cordon_warnings(fleet, blind, VantageName(target.removeprefix(VANTAGE)))
 
     async def cordon(self, request: api.OnTarget, caller: Caller) -> api.Data:
         """Cordon the target, and warn of losses that can then no longer be detected."""
         context, target = self._context, self._cordon_target(request.target)
-        warnings = self._lost_by_cordon(target)
+        warnings = self._cordon_warnings(target)
         cordon = Cordon(target=target, by=caller.actor, reason=request.reason, at=context.now().wall)
-        await context.save_people(context.operator_state.with_cordon(cordon))
-        return await self._say(
+        await context.save_operator_state(context.operator_state.with_cordon(cordon))
+        return await self._journal_command(
             "cordon", request, caller, {"cordoned": target, "warnings": list(warnings)}, target
         )
 
@@ -172,6 +172,6 @@ class HoldCommands:
         context, target = self._context, self._cordon_target(request.target)
         if all(cordon.target != target for cordon in context.operator_state.cordons):
             raise UsageError(f"{target} is not cordoned")
-        answer = await self._say("uncordon", request, caller, {"uncordoned": target}, target)
-        await context.save_people(context.operator_state.without_cordon(target))
+        answer = await self._journal_command("uncordon", request, caller, {"uncordoned": target}, target)
+        await context.save_operator_state(context.operator_state.without_cordon(target))
         return answer

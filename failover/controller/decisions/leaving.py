@@ -28,15 +28,18 @@ def leave(context: Context, request: api.Leaving) -> api.Data:
         run_kind=RunKind.DRAIN, domain=Domain(kind=DomainKind.CLUSTER, name=cluster), sources=(cluster,)
     )
     fleet = view_fleet(context.snapshot(), context.policy, wanted)
-    runs = [] if request.gone else [*_runs_only_there(fleet, cluster)]
+    runs = [] if request.gone else [*_workload_blockers(fleet, cluster)]
     if (runs or request.cascade) and not context.observed.reads(cluster):
         runs = [
             "the cluster is unreachable; if it is permanently gone, add `--gone` to remove it from the fleet"
         ]
-    return {"needed": [*_published(fleet, cluster), *runs], "left": list(_left(context, cluster))}
+    return {
+        "needed": [*_dns_blockers(fleet, cluster), *runs],
+        "left": list(_remaining_objects(context, cluster)),
+    }
 
 
-def _published(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
+def _dns_blockers(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
     for application in fleet.policy.applications:
         for name in application.dns:
             if name.zone not in fleet.zones:
@@ -46,7 +49,7 @@ def _published(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
                 yield f"{name.label} sends clients to this cluster: `failover drain {cluster}` moves them away"
 
 
-def _runs_only_there(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
+def _workload_blockers(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
     for application in fleet.policy.applications:
         for workload in application.workloads:
             states = {
@@ -58,7 +61,7 @@ def _runs_only_there(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
                 yield f"{workload.ref} of {application.name} runs only in this cluster: `failover drain {cluster}` moves it away"
 
 
-def _left(context: Context, cluster: ClusterName) -> Iterator[str]:
+def _remaining_objects(context: Context, cluster: ClusterName) -> Iterator[str]:
     """One sentence for each application whose objects stay in the cluster."""
     rows = context.ledger.rows(cluster)
     for name in sorted({row.application for row in rows}):

@@ -16,7 +16,7 @@ from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.journal import AbortRequested, Entry, Run, RunOpened
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
-from failover.planner.objects.standing import without_settled
+from failover.planner.objects.comparison import without_unchanged_rows
 
 
 async def open_run(
@@ -43,7 +43,7 @@ async def open_run(
             raise Refused(refusals)
     run_id = _run_id(context, plan)
     event = RunOpened(
-        plan=without_settled(plan),
+        plan=without_unchanged_rows(plan),
         actor=actor,
         reason=reason,
         approved=approved,
@@ -51,11 +51,11 @@ async def open_run(
         verdict_at=at,
         citations=cited,
     )
-    entries = [(run_id, event), *_making_way(context.open_runs(), plan, run_id), *beside(run_id)]
+    entries = [(run_id, event), *_prescaling_aborts(context.open_runs(), plan, run_id), *beside(run_id)]
     wanted = changed_applications(plan) if plan.run_kind is not RunKind.PREPARATION else frozenset()
     for name, other in context.busy():
         if name in wanted and other not in superseded:
-            raise Refused([_just_begun(name, context.runs.get(other), other)])
+            raise Refused([_busy_refusal(name, context.runs.get(other), other)])
     context.claims |= dict.fromkeys(wanted, run_id)
     try:
         await context.append(entries)
@@ -102,7 +102,7 @@ def outage_times(
     return failed, confirmed
 
 
-def _making_way(runs: Sequence[Run], plan: Plan, opened: str) -> Iterator[tuple[str, Entry]]:
+def _prescaling_aborts(runs: Sequence[Run], plan: Plan, opened: str) -> Iterator[tuple[str, Entry]]:
     """Yield abort requests for pre-scaling runs of the new run's applications, because its plan includes their replicas."""
     names = changed_applications(plan)
     for run in runs:
@@ -117,7 +117,7 @@ def _run_id(context: Context, plan: Plan) -> RunId:
     return RunId(f"{plan.run_kind.value[:5]}-{stamp}-{context.last_run_number}")
 
 
-def _just_begun(application: ApplicationName, run: Run | None, run_id: RunId) -> Refusal:
+def _busy_refusal(application: ApplicationName, run: Run | None, run_id: RunId) -> Refusal:
     """The refusal of a run that lost the race for an application."""
     what = f" ({run.plan.title}, by {run.actor})" if run is not None else ""
     sentence = (

@@ -10,63 +10,63 @@ from contextlib import AsyncExitStack
 from dataclasses import dataclass, replace
 from typing import Any
 
+from failover.controller.decisions.conflicting_runs import (
+    describe_intervening_run,
+    with_last_run,
+    with_orphaned_runs,
+    with_runs_under_way,
+)
 from failover.controller.decisions.deploying import (
     LiveObjectCache,
     ObjectReadings,
-    proves_a_version,
     release_needs_saving,
+    retries_failed_version,
     save_release,
     snapshot_for_request,
     with_last_deploy,
 )
 from failover.controller.decisions.hold_commands import find_domain
 from failover.controller.decisions.leaving import leave
-from failover.controller.decisions.missing_rights import DeployRights, check_deploy_rights
+from failover.controller.decisions.missing_permissions import DeployPermissions, check_deploy_permissions
 from failover.controller.decisions.open_run import open_run
 from failover.controller.decisions.override_hints import (
-    Hint,
+    OverrideHint,
     PlanAndRefusals,
-    hint_for,
+    find_overrides,
     notes_on_overrides,
     override_command,
 )
-from failover.controller.decisions.permissions import require_no_adoption, require_own
+from failover.controller.decisions.permissions import require_no_adoption, require_own_applications
 from failover.controller.decisions.plan_requests import plan_request
 from failover.controller.decisions.removing import (
-    is_news,
-    ordered,
+    deletion_needs_saving,
     read_owned_objects,
     rows_to_remove,
+    saving_deletion_order,
 )
-from failover.controller.decisions.runs_in_the_way import (
-    came_between,
-    with_last_run,
-    with_orphaned_runs,
-    with_runs_under_way,
-)
-from failover.controller.decisions.single_probe import Asked, citations, judge_once, probe_once
+from failover.controller.decisions.single_probe import ProbeWithResult, citations, judge_once, probe_once
 from failover.controller.decisions.superseding import (
-    announced,
-    as_after,
     request_of,
     superseding,
     taken_over_by,
+    view_after_superseding,
+    with_superseding_notes,
 )
 from failover.controller.decisions.verbs import Verbs, verb
-from failover.controller.drills.readiness import held_by_a_drill
+from failover.controller.drills.readiness import drill_conflict_refusals
 from failover.controller.runs.runner import Runner
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import require_secrets
 from failover.controller.state.unanswered_objects import read_back_unanswered
-from failover.controller.status.allowances import allowances
+from failover.controller.status.rto_estimates import estimate_rtos
 from failover.controller.status.run_rows import outcome_row
 from failover.controller.status.survivability import survivability_row
 from failover.controller.watches.object_watch import read_target_objects
 from failover.execution.guards.admission import check_applications, check_run, is_automatic, with_overridden
-from failover.execution.guards.rules import refuse, wrong_override
+from failover.execution.guards.rules import override_error, refuse
 from failover.execution.runs.outcome import differs, outcome_of
-from failover.execution.runs.step_gate import gives_way
+from failover.execution.runs.step_gate import is_superseded
 from failover.model import api
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.errors import Refused, UsageError
@@ -91,10 +91,10 @@ class CheckedPlan:
 
     plan: Plan
     refusals: tuple[Refusal, ...]
-    asked: tuple[Asked, ...]
+    asked: tuple[ProbeWithResult, ...]
     command: str
     also_overridden: tuple[str, ...]
-    rights: DeployRights
+    rights: DeployPermissions
 
     def require_allowed(self) -> None:
         """Raise Refused if any rule refuses the plan."""
@@ -102,7 +102,7 @@ class CheckedPlan:
             raise Refused(self.refusals, command=self.command, also_overridden=self.also_overridden)
 
 
-def _without_space(context: Context, plan: Plan) -> tuple[Refusal, ...]:
+def _store_space_refusals(context: Context, plan: Plan) -> tuple[Refusal, ...]:
     return (
         tuple(context.store_space.refusals()) if plan.run_kind is RunKind.DEPLOY and not plan.is_empty else ()
     )
@@ -174,7 +174,7 @@ class Commands:
         found = await self._context.survivability(
             asked, pairs=request.pairs, judgement=judgement, clients=True
         )
-        return survivability_row(found, allowances(self._context))
+        return survivability_row(found, estimate_rtos(self._context))
 
     async def leave(self, request: api.Leaving, caller: Caller) -> api.Data:
         """Whether a cluster may leave the fleet. Changes nothing."""
@@ -192,16 +192,18 @@ class Commands:
             if found.refusals
             else taken_over_by(found.plan, self._context, plan_request(self._context, request, caller.actor))
         )
-        require_own(caller.user, found.plan, taken)
+        require_own_applications(caller.user, found.plan, taken)
         require_no_adoption(caller.user, found.plan, self._context.policy)
         if taken:
-            async with superseding(self._context, found.plan, taken, caller.actor, self._runner.poke):
+            async with superseding(
+                self._context, found.plan, taken, caller.actor, self._runner.start_drivers
+            ):
                 found = await self._prepare(request, caller, taken)
-                require_own(caller.user, found.plan)
+                require_own_applications(caller.user, found.plan)
                 found.require_allowed()
                 return await self._open(found.plan, found.asked, request, caller, taken)
         if request.hash and found.plan.hash != request.hash:
-            sentence = f"the fleet changed since this plan was shown{came_between(self._context, found.plan, request.last_run)}; review the new plan"
+            sentence = f"the fleet changed since this plan was shown{describe_intervening_run(self._context, found.plan, request.last_run)}; review the new plan"
             raise Refused([refuse("stale-plan", sentence, f"now={found.plan.short_hash}")])
         found.require_allowed()
         return await self._open(found.plan, found.asked, request, caller)
@@ -213,14 +215,14 @@ class Commands:
             plan: Plan = from_plain(Plan, request.plan)
         except DecodeError as error:
             raise UsageError(f"this version of failover cannot read the plan: {error}") from None
-        if not caller.means(request.hash, plan.hash):
+        if not caller.confirms_plan(request.hash, plan.hash):
             raise UsageError(
                 "this plan was edited after it was made (its hash does not match); make a new one"
             )
         if plan.hypothetical:
             sentence = "this is a what-if plan (`--assume-down`); it cannot be executed"
             raise Refused([refuse("hypothetical", sentence)])
-        if wrong := wrong_override(plan.overrides):
+        if wrong := override_error(plan.overrides):
             raise UsageError(wrong)
         context = self._context
         inside: set[ClusterName] = set()
@@ -233,9 +235,9 @@ class Commands:
                 "does not match the policy: it was made for another fleet"
             )
         taken = taken_over_by(plan, context, request_of(plan))
-        require_own(caller.user, plan, taken)
+        require_own_applications(caller.user, plan, taken)
         require_no_adoption(caller.user, plan, context.policy)
-        async with superseding(context, plan, taken, caller.actor, self._runner.poke):
+        async with superseding(context, plan, taken, caller.actor, self._runner.start_drivers):
             return await self._apply_now(plan, request, caller, taken)
 
     async def _apply_now(
@@ -245,7 +247,7 @@ class Commands:
         await self._refresh()
         asked = await self._ask(plan.sources)
         judgement, objects = await self._judgement(), await self._read_objects(request_of(plan))
-        snapshot, situation = as_after(taken, context, request_of(plan), judgement)
+        snapshot, situation = view_after_superseding(taken, context, request_of(plan), judgement)
         snapshot = snapshot_for_request(snapshot, context, request_of(plan), objects)
         stale = check_assumptions(plan, snapshot, context.policy)
         if stale is not None:
@@ -257,9 +259,12 @@ class Commands:
             raise Refused(
                 [refuse("stale-plan", sentence, f"plan={plan.short_hash}", f"now={fresh.short_hash}")]
             )
-        if lacking := (await check_deploy_rights(context, request_of(plan))).refusal:
+        if lacking := (await check_deploy_permissions(context, request_of(plan))).refusal:
             raise Refused([lacking])
-        if refusals := (*check_run(fresh, situation, actor=caller.actor), *_without_space(context, fresh)):
+        if refusals := (
+            *check_run(fresh, situation, actor=caller.actor),
+            *_store_space_refusals(context, fresh),
+        ):
             raise Refused(refusals)
         fresh = with_overridden(fresh, situation, actor=caller.actor)
         return await self._open(fresh, asked, request, caller, taken)
@@ -275,7 +280,7 @@ class Commands:
         await require_secrets(self._context, wanted, request.secrets, only_shown=request.looks)
         asked = await self._ask(wanted.sources) if not wanted.assume_down else ()
         judgement = await self._judgement()
-        rights = await check_deploy_rights(self._context, wanted)
+        permissions = await check_deploy_permissions(self._context, wanted)
         starts = isinstance(request, api.Starting)
         if starts:
             await read_back_unanswered(self._context)
@@ -295,13 +300,13 @@ class Commands:
             )
 
         plan, refusals = await plan_with(wanted.overrides)
-        hint = Hint()
-        if rights.refusal is not None:
-            refusals = (rights.refusal, *refusals)
+        hint = OverrideHint()
+        if permissions.refusal is not None:
+            refusals = (permissions.refusal, *refusals)
         elif caller.unled and (orphaned := with_orphaned_runs((plan, refusals), self._context)):
             plan, refusals = orphaned
         elif not plan.hypothetical:
-            hint = await hint_for((plan, refusals), wanted.overrides, plan_with)
+            hint = await find_overrides((plan, refusals), wanted.overrides, plan_with)
         command = override_command(wanted.run_kind, request, hint.rules) if hint.rules else ""
         return CheckedPlan(
             plan=plan,
@@ -309,7 +314,7 @@ class Commands:
             asked=asked,
             command=command,
             also_overridden=hint.reasons,
-            rights=rights,
+            rights=permissions,
         )
 
     async def _check(
@@ -324,7 +329,7 @@ class Commands:
     ) -> PlanAndRefusals:
         """Make a plan and check the guards. `read_only`: ignore runs in progress, for `get` and `diff`."""
         context = self._context
-        snapshot, situation = as_after(taken, context, wanted, judgement)
+        snapshot, situation = view_after_superseding(taken, context, wanted, judgement)
         snapshot = snapshot_for_request(snapshot, context, wanted, objects)
         plan = await context.ports.compute.run(make_plan, snapshot, context.policy, wanted)
         plan = with_runs_under_way(plan, context) if read_only else plan
@@ -333,11 +338,11 @@ class Commands:
         # A what-if asks what would happen, not whether it may start.
         guards = () if plan.hypothetical else check_run(plan, situation, actor=actor)
         plan = with_last_deploy(with_overridden(plan, situation, actor=actor), context, actor)
-        refusals = [*plan.refusals, *guards, *held_by_a_drill(context, plan, actor)]
-        refusals += () if read_only else _without_space(context, plan)
+        refusals = [*plan.refusals, *guards, *drill_conflict_refusals(context, plan, actor)]
+        refusals += () if read_only else _store_space_refusals(context, plan)
         if left_out and len(left_out) == len(plan.applications):
             refusals += left_out
-        return announced(plan, (*taken, *taken_over_by(plan, context, wanted))), tuple(refusals)
+        return with_superseding_notes(plan, (*taken, *taken_over_by(plan, context, wanted))), tuple(refusals)
 
     async def _refresh(self) -> None:
         """Read clusters and zones now. A source that does not answer keeps its last inventory."""
@@ -357,7 +362,7 @@ class Commands:
             await read_target_objects(self._context, wanted.sources)
         return await self._live_objects.read(wanted, seen=seen, keep=keep)
 
-    async def _ask(self, clusters: tuple[ClusterName, ...]) -> tuple[Asked, ...]:
+    async def _ask(self, clusters: tuple[ClusterName, ...]) -> tuple[ProbeWithResult, ...]:
         return await probe_once(self._context.ports, self._definitions(), clusters)
 
     async def _judgement(self) -> Judgement:
@@ -370,7 +375,7 @@ class Commands:
     async def _open(
         self,
         plan: Plan,
-        asked: tuple[Asked, ...],
+        asked: tuple[ProbeWithResult, ...],
         request: api.Said,
         caller: Caller,
         taken: tuple[Run, ...] = (),
@@ -379,11 +384,11 @@ class Commands:
         actor, ids, news = caller.actor, [run.id for run in taken], self._needs_saving(plan)
         async with AsyncExitStack() as saved:
             if (news or not plan.is_empty) and plan.run_kind.removes_objects:
-                await saved.enter_async_context(ordered(self._context, plan, actor))
+                await saved.enter_async_context(saving_deletion_order(self._context, plan, actor))
             elif news or not plan.is_empty:
                 await save_release(self._context, plan, actor)
             # A failback without steps still records that everything has returned.
-            if plan.is_empty and not plan.reverts and not proves_a_version(self._context, plan):
+            if plan.is_empty and not plan.reverts and not retries_failed_version(self._context, plan):
                 return {
                     **self._plan_response(plan, (), request),
                     "run": None,
@@ -391,7 +396,11 @@ class Commands:
                     "owes_more": news,
                 }
             # Before the run opens: a large plan would hold up its first changes. `brief`: who asks has seen it.
-            shown = _expected(plan, (), request) if caller.brief else self._plan_response(plan, (), request)
+            shown = (
+                _expected_outcome(plan, (), request)
+                if caller.brief
+                else self._plan_response(plan, (), request)
+            )
             run_id = await open_run(
                 self._context,
                 plan,
@@ -401,12 +410,12 @@ class Commands:
                 superseded=ids,
                 beside=lambda run: caller.receipt({**shown, "run": run, "took_over": ids}),
             )
-        self._runner.poke()
+        self._runner.start_drivers()
         return {**shown, "run": run_id, "took_over": ids}
 
     def _plan_response(self, plan: Plan, refusals: tuple[Refusal, ...], request: api.Said) -> api.Data:
         return {
-            **_expected(plan, refusals, request),
+            **_expected_outcome(plan, refusals, request),
             "plan": json.loads(plan.to_json()),
             "hash": plan.hash,
             "empty": plan.is_empty,
@@ -419,7 +428,7 @@ class Commands:
     def _needs_saving(self, plan: Plan) -> bool:
         """Whether the plan must be recorded even if it changes nothing now."""
         if plan.run_kind.removes_objects:
-            return is_news(self._context, plan)
+            return deletion_needs_saving(self._context, plan)
         return release_needs_saving(self._context, plan)
 
     # -- runs ----------------------------------------------------------------------------------------------------------
@@ -435,7 +444,7 @@ class Commands:
         run, context = self._run(request), self._context
         if run.state is not RunState.AWAITING_APPROVAL:
             raise UsageError(f"run {run.id} is {run.state}: only a run that awaits approval can be approved")
-        if not caller.means(request.hash, run.plan.hash):
+        if not caller.confirms_plan(request.hash, run.plan.hash):
             raise Refused(
                 [refuse("stale-plan", "the run's plan has changed since it was shown; review it again")]
             )
@@ -457,7 +466,7 @@ class Commands:
         """Journal a person's approval, abort or resumption of a run."""
         answer = {"run": run.id, **said}
         await self._context.append([*((run.id, one) for one in events), *caller.receipt(answer)])
-        self._runner.poke()
+        self._runner.start_drivers()
         return answer
 
     async def abort(self, request: api.OnRun, caller: Caller) -> api.Data:
@@ -465,7 +474,7 @@ class Commands:
         if run.state.final:
             sentence = f"run {run.id} is over ({run.state}), so there is nothing to abort"
             raise Refused([Refusal(code="run-ended", sentence=sentence, evidence=(run.sentence,))])
-        if run.abort is not None and gives_way(run):
+        if run.abort is not None and is_superseded(run):
             note = f"the run is already stopping, at the request of {run.abort.actor}: {run.abort.reason}"
             return {"run": run.id, "state": "aborting", "note": note}
         events: list[Entry] = [AbortRequested(actor=caller.actor, reason=request.reason)]
@@ -492,7 +501,7 @@ class Commands:
         return await self._move(run, caller, [RunResumed(actor=caller.actor)], state="running")
 
 
-def _expected(plan: Plan, refusals: tuple[Refusal, ...], request: api.Said) -> api.Data:
+def _expected_outcome(plan: Plan, refusals: tuple[Refusal, ...], request: api.Said) -> api.Data:
     """The outcome of the plan if every step succeeds."""
     of_run = tuple(one for one in refusals if not one.application)
     refused = replace(plan, refusals=of_run) if of_run else plan

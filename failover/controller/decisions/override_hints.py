@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from failover.execution.guards.rules import RULES, Firmness
+from failover.execution.guards.rules import RULES, RuleStrictness
 from failover.execution.runs.next_command import FLAGS, command_line, connection_options
 from failover.model import api
 from failover.model.plan import Plan, RunKind
@@ -14,11 +14,11 @@ PlanAndRefusals = tuple[Plan, tuple[Refusal, ...]]
 
 ROUNDS_MAX = 6
 """The most plans made to find all refusals, since overriding one refusal can reveal another."""
-NAMED = 3
+REFUSALS_SHOWN_MAX = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Hint:
+class OverrideHint:
     """`rules`: the overrides that let the whole plan go ahead.
 
     `reasons` explains each of their refusals or rules that the first plan does not show, such as `solo: single-writer: ... runs
@@ -29,11 +29,11 @@ class Hint:
     reasons: tuple[str, ...] = ()
 
 
-async def hint_for(
+async def find_overrides(
     planned: PlanAndRefusals,
     overrides: Iterable[str],
     plan_with: Callable[[tuple[str, ...]], Awaitable[PlanAndRefusals]],
-) -> Hint:
+) -> OverrideHint:
     """Plans again with more overrides until nothing is refused. Empty if nothing is refused, or if overrides do not help."""
     before = tuple(overrides)
     named = dict.fromkeys(before)
@@ -47,9 +47,9 @@ async def hint_for(
         named.update(dict.fromkeys(code for one in found for code in one.to_override))
         planned = await plan_with(tuple(named))
     if not met or planned[1]:
-        return Hint()
+        return OverrideHint()
     added = [code for code in named if code not in before]
-    return Hint(rules=tuple(named), reasons=tuple(_reasons(added, met, shown)))
+    return OverrideHint(rules=tuple(named), reasons=tuple(_reasons(added, met, shown)))
 
 
 def _reasons(rules: Iterable[str], met: Sequence[Refusal], shown: Sequence[Refusal]) -> Iterator[str]:
@@ -57,9 +57,12 @@ def _reasons(rules: Iterable[str], met: Sequence[Refusal], shown: Sequence[Refus
     for code in rules:
         own = [one for one in dict.fromkeys(met) if one.code == code]
         hidden = [one for one in own if one not in shown]
-        yield from (f"{one.application}: {one}" if one.application else str(one) for one in hidden[:NAMED])
-        if len(hidden) > NAMED:
-            yield f"{code}: {len(hidden) - NAMED} more like these"
+        yield from (
+            f"{one.application}: {one}" if one.application else str(one)
+            for one in hidden[:REFUSALS_SHOWN_MAX]
+        )
+        if len(hidden) > REFUSALS_SHOWN_MAX:
+            yield f"{code}: {len(hidden) - REFUSALS_SHOWN_MAX} more like these"
         if not own:
             yield f"{code}: {RULES[code].about}"
 
@@ -92,7 +95,7 @@ def notes_on_overrides(plan: Plan) -> list[str]:
     """A sentence for each override that this plan does not need."""
     notes = []
     for code in plan.overrides:
-        if RULES[code].firmness is Firmness.AUTOMATION:
+        if RULES[code].firmness is RuleStrictness.AUTOMATION:
             notes.append(
                 f"`--override {code}` is not needed: this rule applies only to automation, not to manual commands"
             )

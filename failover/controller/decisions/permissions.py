@@ -11,7 +11,7 @@ from failover.model.ids import RunId
 from failover.model.journal import Run
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Policy
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.model.user import Role, User
 
 RESPONDERS_KINDS = frozenset(
@@ -36,7 +36,7 @@ def require_route(user: User, route: api.Route[Any]) -> None:
     _require_role(user, route.role, f"`{route.name}`")
     if route.fleet and user.applications:
         raise NotPermitted(
-            f"{user.name} is limited to {some(user.applications)}, but `{route.name}` affects the whole fleet"
+            f"{user.name} is limited to {join_abbreviated(user.applications)}, but `{route.name}` affects the whole fleet"
         )
 
 
@@ -45,7 +45,9 @@ def _require_role(user: User, role: Role, what: str) -> None:
         raise NotPermitted(f"{user.name} has the role {user.role}, and {what} needs the role {role}")
 
 
-def as_user(context: Context, user: User, route: api.Route[Any], request: api.Request) -> api.Request:
+def authorize_request(
+    context: Context, user: User, route: api.Route[Any], request: api.Request
+) -> api.Request:
     """Authorize the request and narrow it to the user's applications. Raises NotPermitted."""
     if isinstance(request, api.WithSecrets) and request.secrets:
         _require_role(user, Role.ADMIN, "sending Secrets")
@@ -62,7 +64,7 @@ def as_user(context: Context, user: User, route: api.Route[Any], request: api.Re
     if route in (api.START, api.APPLY, api.APPROVE, api.RESUME_RUN) and kind not in RESPONDERS_KINDS:
         _require_role(user, Role.ADMIN, f"a run of the kind {kind}")
     if run is not None:
-        require_own(user, None, [run])
+        require_own_applications(user, None, [run])
     if not user.applications or not isinstance(request, api.Planning):
         return request
     if request.kind in (RunKind.SWITCH, RunKind.REJOIN):
@@ -78,12 +80,12 @@ def as_user(context: Context, user: User, route: api.Route[Any], request: api.Re
     )
     if not (own := [name for name in user.applications if name in known]):
         raise NotPermitted(
-            f"{user.name} is limited to {some(user.applications)}, but this command applies to none of those applications"
+            f"{user.name} is limited to {join_abbreviated(user.applications)}, but this command applies to none of those applications"
         )
     return replace(request, applications=own)
 
 
-def require_own(user: User | None, plan: Plan | None, runs: Iterable[Run] = ()) -> None:
+def require_own_applications(user: User | None, plan: Plan | None, runs: Iterable[Run] = ()) -> None:
     """Raises NotPermitted if a limited user's plan takes replicas from other applications or stops their runs."""
     if user is not None and user.applications:
         for one in (*([plan] if plan else ()), *(run.plan for run in runs)):
@@ -102,12 +104,12 @@ def require_no_adoption(user: User | None, plan: Plan, policy: Policy) -> None:
     if names := [app.name for app in policy.applications if app.name in planned and not app.team_may_adopt]:
         raise NotPermitted(
             f"{user.name} may not take over objects or fields that failover does not manage: a full administrator must "
-            f"run this command, or add `team.allow: [adoption]` to {some(names)}"
+            f"run this command, or add `team.allow: [adoption]` to {join_abbreviated(names)}"
         )
 
 
 def _require_among(user: User, applications: Iterable[str]) -> None:
     if others := sorted(set(applications) - set(user.applications)):
         raise NotPermitted(
-            f"{user.name} is limited to {some(user.applications)}, but this command would also affect {some(others)}"
+            f"{user.name} is limited to {join_abbreviated(user.applications)}, but this command would also affect {join_abbreviated(others)}"
         )

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 
 from failover.controller.decisions.deploying import applications_to_deploy
 from failover.controller.decisions.hold_commands import find_domain
-from failover.controller.decisions.removing import left_behind, removable
+from failover.controller.decisions.removing import applications_to_remove, outside_placement
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import is_automatic, is_drill
-from failover.execution.guards.rules import wrong_override
+from failover.execution.guards.rules import override_error
 from failover.model import api
 from failover.model.databases import Database, part_name
 from failover.model.errors import UsageError
@@ -17,7 +17,7 @@ from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Policy
 from failover.planner.moves.connections import PLANNED_MOVES
-from failover.planner.planning import all_of
+from failover.planner.planning import combined_domain
 from failover.policy.fields import DURATION_MAX_S
 
 
@@ -35,31 +35,31 @@ def plan_request(context: Context, request: api.Planning, actor: str) -> PlanReq
         )
     _check_connection_options(kind, request)
     if kind.about_database:
-        return _of_database(context, kind, request, by_person=not is_automatic(actor))
+        return _database_request(context, kind, request, by_person=not is_automatic(actor))
     fleet = context.policy.fleet
     assumed = [find_domain(fleet, text) for text in request.assume_down]
     sources: tuple[ClusterName, ...] = ()
     if kind.about_names:
-        domain = _zone(context, request.domain)
+        domain = _find_zone(context, request.domain)
     elif kind is RunKind.REBALANCE or (kind.about_applications and not _prunes_whole_cluster(kind, request)):
         domain = Domain(kind=DomainKind.FLEET, name=fleet.name)
     else:
-        domain = all_of(assumed) if assumed else find_domain(fleet, request.domain)
+        domain = combined_domain(assumed) if assumed else find_domain(fleet, request.domain)
         inside = {one.name for item in assumed or [domain] for one in fleet.clusters_in(item)}
         sources = tuple(sorted(inside))
     if kind is RunKind.PRUNE and request.cluster:
         sources = (ClusterName(request.cluster),)
-        names = left_behind(context, sources[0], tuple(request.applications))
+        names = outside_placement(context, sources[0], tuple(request.applications))
     elif kind.removes_objects:
         if sources and domain.kind is not DomainKind.CLUSTER:
             raise UsageError(
                 f"{domain} is not a cluster: all objects can be pruned only from a single cluster, when it leaves the fleet"
             )
-        names = removable(context, kind, tuple(request.applications), sources)
+        names = applications_to_remove(context, kind, tuple(request.applications), sources)
     else:
-        names = _applications(context, request.applications)
+        names = _resolve_applications(context, request.applications)
     overrides = tuple(request.overrides)
-    if wrong := wrong_override(overrides):
+    if wrong := override_error(overrides):
         raise UsageError(wrong)
     by_person = not is_automatic(actor)
     if kind is RunKind.DEPLOY:
@@ -99,7 +99,9 @@ def _check_connection_options(kind: RunKind, request: api.Planning) -> None:
         raise UsageError(f"--connection-drain must be between 0s and a year, not {seconds:g} seconds")
 
 
-def _of_database(context: Context, kind: RunKind, request: api.Planning, *, by_person: bool) -> PlanRequest:
+def _database_request(
+    context: Context, kind: RunKind, request: api.Planning, *, by_person: bool
+) -> PlanRequest:
     policy = context.policy
     name, known = request.domain.removeprefix("database/"), {str(one.name): one for one in policy.databases}
     if kind is RunKind.FENCING:
@@ -119,7 +121,7 @@ def _of_database(context: Context, kind: RunKind, request: api.Planning, *, by_p
     member = deposed[0] if kind is RunKind.REJOIN and not request.cluster else ClusterName(request.cluster)
     if member not in database.clusters:
         raise UsageError(f"{name} has no member at {member!r}; it has {', '.join(database.clusters)}")
-    if wrong := wrong_override(request.overrides):
+    if wrong := override_error(request.overrides):
         raise UsageError(wrong)
     return PlanRequest(
         run_kind=kind,
@@ -141,7 +143,7 @@ def _with_beside(policy: Policy, database: Database) -> tuple[ApplicationName, .
     )
 
 
-def _applications(context: Context, asked: Sequence[str]) -> tuple[ApplicationName, ...]:
+def _resolve_applications(context: Context, asked: Sequence[str]) -> tuple[ApplicationName, ...]:
     """Resolve application names. `database/NAME` expands to the database and the applications `beside` it."""
     databases = {
         str(part_name(one.name)): _with_beside(context.policy, one) for one in context.policy.databases
@@ -155,7 +157,7 @@ def _applications(context: Context, asked: Sequence[str]) -> tuple[ApplicationNa
     return tuple(one for name in asked for one in databases.get(name, (ApplicationName(name),)))
 
 
-def _zone(context: Context, text: str) -> Domain:
+def _find_zone(context: Context, text: str) -> Domain:
     """The zone that a person named. Raises UsageError with the zones that exist."""
     name = text.removeprefix("zone/")
     known = [str(zone.name) for zone in context.policy.zones]

@@ -18,20 +18,20 @@ from failover.controller.policies.stored_policy import (
 from failover.controller.policies.stored_teams import REVISIONS_KEPT, TeamRevision, TeamStore
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
-from failover.controller.state.stakes import stakes_of
+from failover.controller.state.policy_impact import policy_impact_of
 from failover.model import api
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.errors import LocalFault, Refused, StoreUnavailable, UsageError
 from failover.model.journal import PersonSaid
 from failover.model.policy import Policy
 from failover.model.reasons import Refusal
-from failover.model.text import some
-from failover.planner.intended.policy_updates import policy_updates
+from failover.model.text import join_abbreviated
+from failover.planner.desired.policy_updates import policy_updates
 from failover.policy import LoadResult
-from failover.policy.bundle import Bundle, bundle_of, without_secret_marks
+from failover.policy.bundle import Bundle, bundle_of, without_secret_digests
 from failover.policy.confinement import named_files
 from failover.policy.consequences import consequences_of
-from failover.policy.teams.review import shadowed_fields, undone_pushes
+from failover.policy.teams.review import invalidated_pushes, shadowed_fields
 
 CLUSTERS_CHECKED = 20
 RECEIPT_ITEMS_MAX = 20
@@ -69,7 +69,7 @@ class PolicyCommands:
 
     async def stakes(self, request: api.Nothing, caller: Caller) -> api.Data:
         """Return the data from which `policy diff` computes consequences locally, since a viewer cannot send a policy."""
-        found: api.Data = to_plain(stakes_of(self._context))
+        found: api.Data = to_plain(policy_impact_of(self._context))
         return found
 
     async def suggest(self, request: api.OfApplication, caller: Caller) -> api.Data:
@@ -90,7 +90,7 @@ class PolicyCommands:
         return {
             "updates": [to_plain(one) for one in updates if one.application in asked],
             "unknown": [
-                f"{cluster}: the workloads in namespace {some(names)} could not be listed, so some may be overlooked"
+                f"{cluster}: the workloads in namespace {join_abbreviated(names)} could not be listed, so some may be overlooked"
                 for cluster, names in unknown.items()
             ],
         }
@@ -111,11 +111,11 @@ class PolicyCommands:
         if trusted and not releases.key:
             with suppress(StoreUnavailable):  # then nobody can push either
                 await releases.make_key(self._store, self._context.ports.random)
-        bundle = await read_bundle(self._store, number) if number else await self._of_folder()
+        bundle = await read_bundle(self._store, number) if number else await self._bundle_from_folder()
         if bundle is not None and number and not request.revision:
             bundle = replace(bundle, teams=await self._teams.pushes())
         plain = await asyncio.to_thread(
-            lambda: to_plain(bundle if trusted or bundle is None else without_secret_marks(bundle))
+            lambda: to_plain(bundle if trusted or bundle is None else without_secret_digests(bundle))
         )
         answer = {"revision": number, "takes_pushes": isinstance(source, StoredPolicySource), "bundle": plain}
         if (
@@ -124,7 +124,7 @@ class PolicyCommands:
             answer["teams"] = plain.pop("teams")
         return answer | ({"key": releases.key.decode()} if trusted else {})
 
-    async def _of_folder(self) -> Bundle | None:
+    async def _bundle_from_folder(self) -> Bundle | None:
         source, releases = self._source, self._context.releases
         if source.result is None:
             return None
@@ -169,14 +169,14 @@ class PolicyCommands:
                 "no-admin",
                 "this policy has no admin who has a valid token and is not limited by `applications`, so nobody could push again",
             )
-        returning = _digests(result.policy).keys() - _digests(before).keys()
+        returning = _users_by_digest(result.policy).keys() - _users_by_digest(before).keys()
         for revision in () if request.restores_tokens else reversed(known):
             if names := sorted(
-                _digests(result.policy)[one] for one in returning.intersection(revision.revoked)
+                _users_by_digest(result.policy)[one] for one in returning.intersection(revision.revoked)
             ):
                 raise _refused(
                     "revoked-token",
-                    f"{revision.by} has revoked the token of {some(names)} in revision {revision.number}, and this push would "
+                    f"{revision.by} has revoked the token of {join_abbreviated(names)} in revision {revision.number}, and this push would "
                     "restore it: your folder may be out of date. To restore the token, add --restore-tokens",
                 )
         if result.teams or request.undoes or (known and known[-1].has_teams):
@@ -189,12 +189,12 @@ class PolicyCommands:
         """Returns the policy with the teams' pushes that stay. Raises Refused if it undoes one that the request does not name."""
         stored = await self._teams.latest()
         if unknown := [name for name in request.undoes if name not in stored]:
-            raise UsageError(f"--undo-team-push: no team has pushed {some(unknown)}")
+            raise UsageError(f"--undo-team-push: no team has pushed {join_abbreviated(unknown)}")
         kept = tuple(
             entry.push for name, entry in stored.items() if entry.push and name not in request.undoes
         )
         whole = replace(bundle, teams=kept)
-        undone = await asyncio.to_thread(undone_pushes, source.result, whole, source.validate)
+        undone = await asyncio.to_thread(invalidated_pushes, source.result, whole, source.validate)
         refusals = [
             Refusal(
                 code="team-push",
@@ -208,7 +208,7 @@ class PolicyCommands:
             raise Refused(refusals)
         return await asyncio.to_thread(source.validate, whole)
 
-    async def _undone(self, request: api.Pushing) -> dict[str, TeamRevision]:
+    async def _pushes_to_undo(self, request: api.Pushing) -> dict[str, TeamRevision]:
         """Returns the teams' revisions in force that the request undoes."""
         stored = await self._teams.latest() if request.undoes else {}
         return {
@@ -217,7 +217,7 @@ class PolicyCommands:
 
     async def _undo(self, request: api.Pushing, caller: Caller) -> None:
         """Undo the named team pushes. Call this before saving the revision, so that a crash leaves no push outside its boundary."""
-        for name, last in (await self._undone(request)).items():
+        for name, last in (await self._pushes_to_undo(request)).items():
             revision = TeamRevision(
                 number=last.number + 1,
                 by=caller.actor,
@@ -230,18 +230,18 @@ class PolicyCommands:
     async def _warnings(self, result: LoadResult, request: api.Pushing) -> list[str]:
         """Return the push's warnings. Raises Refused if the policy newly names a file that this controller lacks."""
         before, after = self._context.policy, result.policy
-        lacking, warnings = await asyncio.to_thread(_lacking, before, after)
+        lacking, warnings = await asyncio.to_thread(_file_problems, before, after)
         if lacking and before.fleet.name:
             raise Refused([Refusal(code="missing-file", sentence=one) for one in lacking[:10]])
         undone = [
             f"this undoes the team's push of {name}: {last}"
-            for name, last in (await self._undone(request)).items()
+            for name, last in (await self._pushes_to_undo(request)).items()
         ]
         return [*undone, *map(str, result.warnings), *shadowed_fields(result), *(*lacking, *warnings)[:10]]
 
     def _consequences(self, after: Policy) -> list[api.Data]:
         """Return the push's consequences. Raises Refused if it renames a cluster in a move that awaits failback."""
-        stakes = stakes_of(self._context)
+        stakes = policy_impact_of(self._context)
         found = consequences_of(self._context.policy, after, stakes.moves, stakes.owned)
         if refusals := [one.refusal for one in found if one.refusal is not None]:
             raise Refused(refusals)
@@ -273,7 +273,7 @@ class PolicyCommands:
                 bundle, result = await self._validated(request)
                 warnings, known = await self._warnings(result, request), await self._revisions()
                 consequences = self._consequences(result.policy)
-                revoked = _digests(context.policy).keys() - _digests(result.policy).keys()
+                revoked = _users_by_digest(context.policy).keys() - _users_by_digest(result.policy).keys()
                 if len(known) == REVISIONS_KEPT:  # the oldest one goes now
                     revoked |= set(known[0].revoked)
                 revision = PolicyRevision(
@@ -299,12 +299,12 @@ class PolicyCommands:
             return answer | told
 
 
-def _digests(policy: Policy) -> dict[str, str]:
+def _users_by_digest(policy: Policy) -> dict[str, str]:
     """Map each token digest to its user's name."""
     return {digest: one.name for one in policy.users for digest in one.token_sha256}
 
 
-def _lacking(before: Policy, after: Policy) -> tuple[list[str], list[str]]:
+def _file_problems(before: Policy, after: Policy) -> tuple[list[str], list[str]]:
     """Return messages for newly referenced files that are missing, and for changed clusters that cannot be opened. Blocks on I/O."""
     from failover.kube.connection.kubeconfig import read_config
 

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from failover.controller.decisions.hold_commands import complete_release
-from failover.controller.decisions.permissions import as_user
+from failover.controller.decisions.permissions import authorize_request
 from failover.controller.decisions.verbs import read_request
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
@@ -19,9 +19,9 @@ from failover.model.user import User
 
 ExecuteRequest = Callable[[api.Route[Any], api.Request, Caller], Awaitable[api.Data]]
 RequestKey = tuple[str, str]
-REMEMBERED = 1000
+REFUSALS_KEPT = 1000
 """How many refusals are kept in memory, so that a late duplicate is refused too. Refusals are not journaled."""
-UNDECIDED = (StoreError, Conflict, NotLeader)
+RETRYABLE_ERRORS = (StoreError, Conflict, NotLeader)
 
 
 class RemoteCommands:
@@ -44,7 +44,9 @@ class RemoteCommands:
             raise StandsBy(str(error), holder="") from None
         if not route.changes:
             return await self._carry_out(
-                route, as_user(self._context, user, route, request), Caller(actor=user.name, user=user)
+                route,
+                authorize_request(self._context, user, route, request),
+                Caller(actor=user.name, user=user),
             )
         sent = {key: value for key, value in fields.items() if key != "secrets"}
         mark = await asyncio.to_thread(digest, {**sent, "verb": route.name, "actor": user.name})
@@ -53,13 +55,13 @@ class RemoteCommands:
             blank = RequestAnswered(
                 request=request_id, actor=user.name, verb=route.name, digest=mark, answer=""
             )
-            self._tasks[key] = (mark, asyncio.ensure_future(self._once(user, route, request, blank)))
+            self._tasks[key] = (mark, asyncio.ensure_future(self._execute_once(user, route, request, blank)))
             self._tasks[key][1].add_done_callback(lambda task: self._forget(key, task))
         first, task = self._tasks[key]
         _require_same(first, mark)
         return await asyncio.shield(task)  # it goes on if the connection is cut
 
-    async def _once(
+    async def _execute_once(
         self, user: User, route: api.Route[Any], request: api.Request, blank: RequestAnswered
     ) -> api.Data:
         context, key = self._context, (user.name, blank.request)
@@ -71,7 +73,7 @@ class RemoteCommands:
             await complete_release(context, answer, known[1])
             return answer
         try:
-            answer = await self._carry_out(route, as_user(context, user, route, request), caller)
+            answer = await self._carry_out(route, authorize_request(context, user, route, request), caller)
         except Refused:
             require_leader(self._context)  # without the lease, its refusal is not the last word
             raise
@@ -82,9 +84,9 @@ class RemoteCommands:
         return answer
 
     def _forget(self, key: RequestKey, task: asyncio.Task[api.Data]) -> None:
-        if task.cancelled() or task.exception() is None or isinstance(task.exception(), UNDECIDED):
+        if task.cancelled() or task.exception() is None or isinstance(task.exception(), RETRYABLE_ERRORS):
             del self._tasks[key]
-        for old in [name for name, (_, one) in self._tasks.items() if one.done()][:-REMEMBERED]:
+        for old in [name for name, (_, one) in self._tasks.items() if one.done()][:-REFUSALS_KEPT]:
             del self._tasks[old]
 
     async def stop(self) -> None:
@@ -96,13 +98,13 @@ def require_leader(context: Context) -> None:
     """Raise NotLeader unless this controller is the leader."""
     if not context.leadership.acting(context.now()):
         why = (
-            without_store(context)
+            store_outage_text(context)
             or f"is on standby: {context.leadership.standby or 'it is taking the lease'}"
         )
         raise NotLeader(f"controller {context.ports.identity.holder} {why}", holder="")
 
 
-def without_store(context: Context) -> str:
+def store_outage_text(context: Context) -> str:
     """The reason and the remedy while this controller cannot use etcd; "" while it can."""
     if context.ports.shared_store is None or not (trouble := context.ports.shared_store.trouble):
         return ""

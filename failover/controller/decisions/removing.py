@@ -10,16 +10,16 @@ from dataclasses import dataclass, field, replace
 
 from failover.controller.decisions.deploying import ObjectReadings
 from failover.controller.state.context import Context
-from failover.controller.state.heirs import heirs_of, tenants_of, unread_manifests
+from failover.controller.state.object_transfers import heirs_of, tenants_of, unread_manifests
 from failover.controller.state.unanswered_objects import row_without_uid, unanswered_in
-from failover.controller.watches.object_watch import READ_S
+from failover.controller.watches.object_watch import READ_TIMEOUT_S
 from failover.execution.guards.admission import is_automatic
 from failover.model.deletion import (
     CLAIM,
-    ORDER_MAY_STAND,
+    ORDER_MAY_BE_STORED,
     Deletion,
-    may_own_claims_in,
-    outlasts_others,
+    claim_namespaces,
+    is_namespace_or_crd,
     runs_pods,
 )
 from failover.model.errors import Refused, StoreUnavailable, TargetError, UsageError
@@ -28,15 +28,15 @@ from failover.model.objects import (
     ClusterObjects,
     Listing,
     ObjectRef,
-    ObjectStanding,
     ObjectState,
+    ObjectSyncStatus,
     OwnedObject,
     RemovalFacts,
 )
 from failover.model.plan import ApplicationPlan, ObjectRow, Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.ports import Cluster
-from failover.planner.failback.failback import placed_in
+from failover.planner.failback.failback import placement_clusters
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -51,7 +51,7 @@ class Removal:
     unanswered: Mapping[ClusterName, tuple[OwnedObject, ...]] = field(default_factory=dict)
 
 
-def removable(
+def applications_to_remove(
     context: Context, kind: RunKind, asked: tuple[str, ...], leaving: tuple[ClusterName, ...] = ()
 ) -> tuple[ApplicationName, ...]:
     """The applications that a removal covers. Raises UsageError.
@@ -78,7 +78,7 @@ def removable(
     return tuple(map(ApplicationName, asked))
 
 
-def left_behind(
+def outside_placement(
     context: Context, cluster: ClusterName, asked: tuple[str, ...]
 ) -> tuple[ApplicationName, ...]:
     """The applications that have objects in a cluster outside their placement; of these, the `asked` ones. Raises UsageError."""
@@ -86,7 +86,7 @@ def left_behind(
         raise UsageError(
             f"there is no cluster {cluster!r}; there are {', '.join(context.policy.fleet.region_of)}"
         )
-    outside = {one.name for one in context.policy.applications if cluster not in placed_in(one)}
+    outside = {one.name for one in context.policy.applications if cluster not in placement_clusters(one)}
     if wrong := [name for name in asked if name not in outside]:
         raise UsageError(
             f"cannot prune {wrong[0]} from {cluster}: the application is not in the "
@@ -115,15 +115,15 @@ def rows_to_remove(context: Context, wanted: PlanRequest) -> Removal:
     """The ledger rows of the objects to remove, by cluster."""
     found, unanswered = {}, {}
     for cluster in wanted.sources or sorted({*context.ledger.owned, *context.policy.fleet.region_of}):
-        rows = _chosen(context, wanted, cluster, context.ledger.rows(cluster))
+        rows = _select_rows(context, wanted, cluster, context.ledger.rows(cluster))
         sent = (row_without_uid(change) for _, change in unanswered_in(context, cluster))
-        unanswered[cluster] = _chosen(context, wanted, cluster, dict.fromkeys(sent))
+        unanswered[cluster] = _select_rows(context, wanted, cluster, dict.fromkeys(sent))
         if rows or unanswered[cluster]:
             found[cluster] = rows
     return Removal(request=wanted, rows=found, unanswered=unanswered)
 
 
-def _chosen(
+def _select_rows(
     context: Context, wanted: PlanRequest, cluster: ClusterName, rows: Iterable[OwnedObject]
 ) -> tuple[OwnedObject, ...]:
     only_extra = wanted.run_kind is RunKind.PRUNE and not wanted.sources
@@ -151,7 +151,7 @@ async def read_owned_objects(context: Context, removal: Removal) -> ObjectReadin
 async def _read_cluster_objects(context: Context, removal: Removal, cluster: ClusterName) -> ClusterObjects:
     request, owned = removal.request, removal.rows[cluster]
     port, began = context.ports.clusters.get(cluster), context.now().mono
-    facts = _of_other_applications(context, request, cluster, owned)
+    facts = _claims_of_others(context, request, cluster, owned)
     facts = replace(facts, unanswered=removal.unanswered.get(cluster, ()))
     silent = ClusterObjects(cluster=cluster, taken_mono=None, owned=owned, removal=facts)
     if port is None or not context.observed.may_answer(cluster):
@@ -164,14 +164,16 @@ async def _read_cluster_objects(context: Context, removal: Removal, cluster: Clu
         if row.application in names and runs_pods(row.ref) and row not in owned
     ]
     try:
-        async with asyncio.timeout(READ_S):
+        async with asyncio.timeout(READ_TIMEOUT_S):
             found = await port.find_objects([*owned, *staying])
     except (TargetError, TimeoutError) as error:
         sentence = f"{cluster}: its objects cannot be read: {error or type(error).__name__}"
         context.emit_event("target.trouble", sentence, target=cluster)
         return silent
     states = found[: len(owned)]
-    behind = (pair for name in names for pair in _behind(context, name, cluster, found[len(owned) :]))
+    behind = (
+        pair for name in names for pair in _outdated_workloads(context, name, cluster, found[len(owned) :])
+    )
     facts = replace(facts, behind=tuple(behind))
     if request.run_kind is not RunKind.HANDOVER:
         going = [
@@ -179,15 +181,15 @@ async def _read_cluster_objects(context: Context, removal: Removal, cluster: Clu
             for row, state in zip(owned, states, strict=True)
             if state.uid == row.uid and not row.adopted and row.ref not in facts.heirs
         ]
-        containers = [ref for ref in going if outlasts_others(ref)]
+        containers = [ref for ref in going if is_namespace_or_crd(ref)]
         contents, claims = await asyncio.gather(
-            _listings(port, containers), _listings(port, may_own_claims_in(going), CLAIM)
+            _listings(port, containers), _listings(port, claim_namespaces(going), CLAIM)
         )
         facts = replace(facts, contents=dict(zip(containers, contents, strict=True)), claims=claims)
     return replace(silent, taken_mono=began, states=states, removal=facts)
 
 
-def _behind(
+def _outdated_workloads(
     context: Context, name: ApplicationName, cluster: ClusterName, states: Sequence[ObjectState]
 ) -> Iterator[tuple[ApplicationName, str]]:
     """The workloads whose pods may still be those of an earlier version."""
@@ -200,7 +202,7 @@ def _behind(
             yield name, f"{cluster} lacks the deployed version of {item.ref}"
         elif (
             (found := state.readiness) is not None
-            and (found.holds_up or found.keeps_old_pods)
+            and (found.blocks_deploy or found.keeps_old_pods)
             and not _has_only_new_pods(context, cluster, item.ref)
         ):
             yield name, f"{item.ref} is not rolled out in {cluster} ({found.detail})"
@@ -213,7 +215,7 @@ def _has_only_new_pods(context: Context, cluster: ClusterName, ref: ObjectRef) -
     return state is not None and state.settled and (state.updated is None or state.updated >= state.pods)
 
 
-def _of_other_applications(
+def _claims_of_others(
     context: Context, request: PlanRequest, cluster: ClusterName, owned: tuple[OwnedObject, ...]
 ) -> RemovalFacts:
     """Find other applications' claims on these objects. Claims are ignored for a cluster that leaves the fleet."""
@@ -230,27 +232,27 @@ def _of_other_applications(
 async def _listings(port: Cluster, refs: Sequence[ObjectRef], only: str = "") -> tuple[Listing, ...]:
     """List the contents of these objects. After an error, the contents are marked as unknown."""
     try:
-        async with asyncio.timeout(READ_S):
+        async with asyncio.timeout(READ_TIMEOUT_S):
             return await port.contents_of(refs, only) if refs else ()
     except (TargetError, TimeoutError) as error:
         return (Listing(unknown=(str(error) or "the cluster did not list the objects in time",)),) * len(refs)
 
 
-def is_news(context: Context, plan: Plan) -> bool:
+def deletion_needs_saving(context: Context, plan: Plan) -> bool:
     """Whether the deletion order must be saved, even if the plan changes nothing now."""
     deletions = context.releases.deletions
     return any(
         part.left_out is None
         and (
             (plan.run_kind is not RunKind.PRUNE and not deletions.is_deleted(part.application))
-            or any(row.standing is ObjectStanding.OWED for row in part.objects)
-            or _settles_a_debt(context, part)
+            or any(row.standing is ObjectSyncStatus.OWED for row in part.objects)
+            or _cancels_pending_deletion(context, part)
         )
         for part in plan.applications
     )
 
 
-def _settles_a_debt(context: Context, part: ApplicationPlan) -> bool:
+def _cancels_pending_deletion(context: Context, part: ApplicationPlan) -> bool:
     """Whether the plan keeps an object whose deletion is still pending in a cluster."""
     deletion = context.releases.deletions.ordered.get(part.application)
     if deletion is None or not deletion.whole:
@@ -261,11 +263,11 @@ def _settles_a_debt(context: Context, part: ApplicationPlan) -> bool:
 
 def staying_uids(context: Context, rows: Iterable[ObjectRow]) -> tuple[str, ...]:
     """The UIDs of the objects that a plan shows as staying."""
-    return _uids(context, (row for row in rows if not row.applied and row.standing is ObjectStanding.SAME))
+    return _uids(context, (row for row in rows if not row.applied and row.standing is ObjectSyncStatus.SAME))
 
 
 @asynccontextmanager
-async def ordered(context: Context, plan: Plan, actor: str) -> AsyncIterator[None]:
+async def saving_deletion_order(context: Context, plan: Plan, actor: str) -> AsyncIterator[None]:
     """Save a person's deletion order before the first removal, so that unreachable clusters can catch up later.
 
     A refusal restores the previous orders. After a failed write the order may still have been saved, and the error says so.
@@ -283,23 +285,23 @@ async def ordered(context: Context, plan: Plan, actor: str) -> AsyncIterator[Non
     except StoreUnavailable as error:
         if not new:
             raise
-        raise type(error)(f"{error}; {ORDER_MAY_STAND}") from None
+        raise type(error)(f"{error}; {ORDER_MAY_BE_STORED}") from None
 
 
 def _orders(context: Context, plan: Plan, actor: str) -> Iterator[Deletion]:
     deletions, pruned = context.releases.deletions, plan.run_kind is RunKind.PRUNE
     for part in plan.applications if not is_automatic(actor) else ():
-        rows = [row for row in part.objects if row.applied or row.standing is ObjectStanding.OWED]
+        rows = [row for row in part.objects if row.applied or row.standing is ObjectSyncStatus.OWED]
         if part.left_out is not None or (pruned and (not rows or deletions.is_deleted(part.application))):
             continue
-        owed = {row.cluster for row in rows if row.standing is ObjectStanding.OWED}
+        pending = {row.cluster for row in rows if row.standing is ObjectSyncStatus.OWED}
         yield Deletion(
             application=part.application,
             kind=plan.run_kind,
             by=actor,
             at=context.now().wall,
             overrides=plan.overrides,
-            owed={cluster: context.observed.identities.get(cluster, "") for cluster in sorted(owed)},
+            owed={cluster: context.observed.identities.get(cluster, "") for cluster in sorted(pending)},
             uids=_uids(context, rows) if pruned else (),
             kept=staying_uids(context, part.objects),
         )

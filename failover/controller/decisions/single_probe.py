@@ -15,12 +15,12 @@ from failover.model.policy import Policy
 from failover.model.time import Now
 from failover.model.verdict import Judgement
 
-Asked = tuple[ProbeDefinition, ProbeResult]
+ProbeWithResult = tuple[ProbeDefinition, ProbeResult]
 
 
 async def probe_once(
     ports: Ports, definitions: Iterable[ProbeDefinition], clusters: Iterable[ClusterName] | None = None
-) -> tuple[Asked, ...]:
+) -> tuple[ProbeWithResult, ...]:
     """Run every probe once, for these clusters or for all, at the same time."""
     wanted = None if clusters is None else set(clusters)
     chosen = [item for item in definitions if wanted is None or item.subject.cluster in wanted]
@@ -28,7 +28,7 @@ async def probe_once(
     return tuple(zip(chosen, results, strict=True))
 
 
-def citations(actor: str, asked: Iterable[Asked]) -> tuple[str, ...]:
+def citations(actor: str, asked: Iterable[ProbeWithResult]) -> tuple[str, ...]:
     """The person and the results of their probe, as evidence of a run."""
     seen = tuple(f"{item.subject} {item.signal} {result.outcome} (own probe)" for item, result in asked)
     return (f"person={actor}", *seen)
@@ -39,18 +39,18 @@ async def probe_and_judge(context: Context, definitions: Iterable[ProbeDefinitio
     asked, _ = await asyncio.gather(
         probe_once(context.ports, definitions), context.observed.refresh_all(context.policy)
     )
-    return await _judged(context, asked)
+    return await _judge_results(context, asked)
 
 
 async def judge_once(context: Context, definitions: Iterable[ProbeDefinition]) -> Judgement:
     """Probe every cluster once from this machine, and derive verdicts from the probes and the inventories."""
-    return await _judged(context, await probe_once(context.ports, definitions))
+    return await _judge_results(context, await probe_once(context.ports, definitions))
 
 
-async def _judged(context: Context, asked: tuple[Asked, ...]) -> Judgement:
+async def _judge_results(context: Context, asked: tuple[ProbeWithResult, ...]) -> Judgement:
     observed, policy = context.observed, context.policy
     oldest = context.now().mono - policy.fleet.timing.inventory_interval_s
-    silent = _silent_on_readiness(policy, asked)
+    silent = _readiness_unknown(policy, asked)
     old = [
         name
         for name, at in observed.read_at.items()
@@ -61,7 +61,7 @@ async def _judged(context: Context, asked: tuple[Asked, ...]) -> Judgement:
     return single_probe_judgement(policy, asked, context.health, context.now(), readings)
 
 
-def _silent_on_readiness(policy: Policy, asked: Iterable[Asked]) -> frozenset[ClusterName]:
+def _readiness_unknown(policy: Policy, asked: Iterable[ProbeWithResult]) -> frozenset[ClusterName]:
     """Return the clusters whose API server readiness is unknown: it rejects anonymous probes, or was not probed."""
     told = {
         item.subject.cluster
@@ -73,7 +73,7 @@ def _silent_on_readiness(policy: Policy, asked: Iterable[Asked]) -> frozenset[Cl
 
 def single_probe_judgement(
     policy: Policy,
-    asked: tuple[Asked, ...],
+    asked: tuple[ProbeWithResult, ...],
     known: HealthState,
     now: Now,
     readings: Mapping[ClusterName, float],
@@ -98,14 +98,14 @@ def single_probe_judgement(
         for number, pair in enumerate(asked)
     )
     definitions = {item.key: item.definition_hash for item, _ in asked}
-    hidden = dict.fromkeys(_silent_on_readiness(policy, asked), frozenset({outside.name}))
+    hidden = dict.fromkeys(_readiness_unknown(policy, asked), frozenset({outside.name}))
     state = structs.replace(initial_state(now), warm_cause=None, histories=known.histories, hidden=hidden)
     inputs = Inputs(policy=lone, definitions=definitions, received=received, readings=readings)
     _, judgement = judge(state, inputs, now)
     return replace(judgement, freeze=None, alerts=())
 
 
-def _observation(vantage: str, number: int, pair: Asked) -> Observation:
+def _observation(vantage: str, number: int, pair: ProbeWithResult) -> Observation:
     definition, result = pair
     return Observation(
         vantage=vantage,  # type: ignore[arg-type]

@@ -8,12 +8,12 @@ from collections.abc import AsyncIterator, Callable, Collection, Iterable
 from contextlib import asynccontextmanager
 from dataclasses import replace
 
-from failover.controller.decisions.giving_way import PLANNED, lost_clusters
+from failover.controller.decisions.preemption import PREEMPTIBLE_KINDS, lost_clusters
 from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.reservations import busy_applications, changed_applications
-from failover.execution.runs.step_gate import gives_way
+from failover.execution.runs.step_gate import is_superseded
 from failover.model.errors import Refused
 from failover.model.ids import ApplicationName, RunId
 from failover.model.journal import AbortRequested, Run, RunState
@@ -45,10 +45,10 @@ def yields_to(run: Run, wanted: PlanRequest) -> bool:
     idle = run.state in (RunState.HALTED, RunState.AWAITING_APPROVAL)
     if wanted.run_kind is RunKind.SWITCH:
         return idle or (wanted.accepts_loss and run.plan.run_kind is not RunKind.FENCING)
-    return wanted.run_kind is RunKind.EVACUATION and (run.plan.run_kind in PLANNED or idle)
+    return wanted.run_kind is RunKind.EVACUATION and (run.plan.run_kind in PREEMPTIBLE_KINDS or idle)
 
 
-def as_after(
+def view_after_superseding(
     taken: Iterable[Run], context: Context, wanted: PlanRequest, judgement: Judgement
 ) -> tuple[Snapshot, GuardContext]:
     """Return the planner's and guards' view of the fleet, assuming that all runs superseded by this request have stopped.
@@ -74,7 +74,7 @@ def taken_over_by(plan: Plan, context: Context, wanted: PlanRequest) -> tuple[Ru
     return tuple(run for run in _yielding(context, wanted) if changed & set(busy_applications(run)))
 
 
-def announced(plan: Plan, taken: Collection[Run]) -> Plan:
+def with_superseding_notes(plan: Plan, taken: Collection[Run]) -> Plan:
     """The plan, with a note for each run that it supersedes."""
     runs = {run.id: run for run in taken}.values()
     reasons = tuple(
@@ -145,7 +145,7 @@ async def _stop(
         gives_way_to=what,
         lost=lost_clusters(context.judgement),
     )
-    running = [run for run in taken if not gives_way(run)]
+    running = [run for run in taken if not is_superseded(run)]
     if running:
         await context.append([(run.id, abort) for run in running])
     for run in running:
@@ -154,7 +154,7 @@ async def _stop(
     poke()
     until = context.now().mono + TAKE_OVER_S
     wanted = changed_applications(plan)
-    while held := [(run, names) for run in taken if (names := wanted & _held(context, run.id))]:
+    while held := [(run, names) for run in taken if (names := wanted & _held_applications(context, run.id))]:
         if context.now().mono >= until:
             run, names = held[0]
             sentence = (
@@ -164,15 +164,15 @@ async def _stop(
             raise Refused([refuse("busy", sentence, run.id)])
         await context.ports.clock.sleep(POLL_S)
     until = context.now().mono + CLOSING_S
-    while context.now().mono < until and any(_closes(context, run.id) for run in taken):
+    while context.now().mono < until and any(_is_closing(context, run.id) for run in taken):
         await context.ports.clock.sleep(POLL_S)
 
 
-def _closes(context: Context, run: RunId) -> bool:
+def _is_closing(context: Context, run: RunId) -> bool:
     current = context.runs.get(run)
     return current is not None and not current.state.final and not busy_applications(current)
 
 
-def _held(context: Context, run: RunId) -> set[ApplicationName]:
+def _held_applications(context: Context, run: RunId) -> set[ApplicationName]:
     current = context.runs.get(run)
     return set() if current is None or current.state.final else set(busy_applications(current))

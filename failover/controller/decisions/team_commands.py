@@ -10,8 +10,8 @@ from failover.controller.policies.stored_policy import StoredPolicySource
 from failover.controller.policies.stored_teams import StoredPush, TeamRevision, TeamStore
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
+from failover.controller.state.policy_impact import policy_impact_of
 from failover.controller.state.secret_bodies import body_of
-from failover.controller.state.stakes import stakes_of
 from failover.model import api
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.errors import Refused, UsageError
@@ -19,10 +19,10 @@ from failover.model.ids import ApplicationName
 from failover.model.journal import PersonSaid
 from failover.model.reasons import Refusal
 from failover.policy import LoadResult
-from failover.policy.bundle import without_secret_marks
+from failover.policy.bundle import without_secret_digests
 from failover.policy.consequences import consequences_of
 from failover.policy.teams.push import TeamPush
-from failover.policy.teams.review import Accepted, accept, accept_again, part_of, team_named
+from failover.policy.teams.review import AcceptedPush, accept, application_bundle, revalidate_push, team_named
 from failover.policy.withheld import digest_in
 
 
@@ -45,10 +45,10 @@ class TeamCommands:
         name, last = request.application, await self._last(request.application)
         if not last.history and all(known.name != name for known in self._context.policy.applications):
             raise UsageError(f"the policy has no application {name!r}")
-        states = self._states(ApplicationName(name), last)
+        states = self._revision_states(ApplicationName(name), last)
         return {"results": [to_plain(row) | {"status": states.get(row.number, "")} for row in last.history]}
 
-    def _states(self, name: ApplicationName, last: StoredPush) -> dict[int, str]:
+    def _revision_states(self, name: ApplicationName, last: StoredPush) -> dict[int, str]:
         """Returns the status of the revision that was deployed last, and of all later ones."""
         releases, states = self._context.releases, dict[int, str]()
         deployed, wanted = releases.not_deleted().get(name), releases.wanted.get(name)
@@ -63,11 +63,11 @@ class TeamCommands:
     async def check(self, request: api.PushingApplication, caller: Caller) -> api.Data:
         name, last = request.application, await self._last(request.application)
         before, accepted = await self._review(request, last)
-        stakes, old = stakes_of(self._context), part_of(before, name)
+        stakes, old = policy_impact_of(self._context), application_bundle(before, name)
         return {
             "base": last.number,
-            "before": to_plain(old if last.push else without_secret_marks(old)),
-            "after": to_plain(part_of(accepted.result, name)),
+            "before": to_plain(old if last.push else without_secret_digests(old)),
+            "after": to_plain(application_bundle(accepted.result, name)),
             "warnings": list(map(str, accepted.warnings)),
             "consequences": [
                 to_plain(found)
@@ -128,7 +128,9 @@ class TeamCommands:
             )
         return accepted.secrets
 
-    async def _review(self, request: api.PushingApplication, last: StoredPush) -> tuple[LoadResult, Accepted]:
+    async def _review(
+        self, request: api.PushingApplication, last: StoredPush
+    ) -> tuple[LoadResult, AcceptedPush]:
         """Returns the policy in force, and the accepted push. Raises UsageError, PolicyError, Refused."""
         context, source = self._context, self._source
         await context.releases.read_files()
@@ -142,8 +144,8 @@ class TeamCommands:
         before, bundle = source.result, source.bundle
         team = team_named(before, request.application)
         if request.push is None:
-            earlier = await self._earlier(request, last)
-            accepted = await asyncio.to_thread(accept_again, bundle, earlier, load=source.validate)
+            earlier = await self._earlier_push(request, last)
+            accepted = await asyncio.to_thread(revalidate_push, bundle, earlier, load=source.validate)
             await self._require_secrets(accepted, request.revision)
             return before, accepted
         try:
@@ -163,7 +165,7 @@ class TeamCommands:
         await asyncio.to_thread(with_requests, {team.name: accepted.result.manifests[team.name]})
         return before, accepted
 
-    async def _earlier(self, request: api.PushingApplication, last: StoredPush) -> TeamPush:
+    async def _earlier_push(self, request: api.PushingApplication, last: StoredPush) -> TeamPush:
         kept = any(revision.number == request.revision for revision in last.history)
         push = (await self._teams.read(request.application, request.revision)).push if kept else None
         if push is None:
@@ -172,7 +174,7 @@ class TeamCommands:
             )
         return push
 
-    async def _require_secrets(self, accepted: Accepted, number: int) -> None:
+    async def _require_secrets(self, accepted: AcceptedPush, number: int) -> None:
         """Raises Refused if neither this controller's memory nor a cluster has the earlier values of a Secret."""
         for item in accepted.result.manifests[ApplicationName(accepted.push.application)].objects:
             if (

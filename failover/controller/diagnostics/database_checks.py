@@ -9,23 +9,23 @@ import json
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
-from failover.controller.state.databases import PROOF_LOOKS, PROOF_PAUSE_S
+from failover.controller.state.databases import PROOF_PAUSE_S, PROOF_POLLS
 from failover.databases import OpenDrivers
 from failover.health.replication import after_answer, after_failure
 from failover.kube.cluster import KubeCluster
-from failover.kube.database_roles import is_copy, ref_of
-from failover.kube.permissions.database_rights import restart_rights
+from failover.kube.database_roles import is_standby_database, ref_of
+from failover.kube.permissions.database_permissions import restart_permissions
 from failover.model.databases import Database, Driver, Promote
 from failover.model.errors import LocalFault, TargetError
 from failover.model.ids import ClusterName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.objects import Manifests
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.ports import Clock, DatabaseDriver
 from failover.model.replication import ARCHIVING_S, MemberRole, MemberState, Replication
 from failover.model.text import without_name
 
-PATIENCE_S = 10.0
+QUERY_TIMEOUT_S = 10.0
 CheckSentence = tuple[str, bool]
 """A sentence, and whether it is only a warning."""
 
@@ -35,7 +35,7 @@ async def check_databases(
     clusters: Mapping[ClusterName, KubeCluster],
     manifests: Collection[Manifests],
     clock: Clock,
-) -> list[RightProblem]:
+) -> list[PermissionProblem]:
     opened = OpenDrivers(clock)
     try:
         await opened.follow(policy, clusters)
@@ -44,15 +44,17 @@ async def check_databases(
                 check_database(policy.database(name), one, manifests, clock)
                 for name, one in opened.drivers.items()
             ),
-            *(_restarts(policy, one) for one in clusters.values()),
+            *(_check_restart_access(policy, one) for one in clusters.values()),
         )
     finally:
         await opened.close()
-    closed = (RightProblem(target=f"database {name}", sentence=why) for name, why in opened.closed.items())
+    closed = (
+        PermissionProblem(target=f"database {name}", sentence=why) for name, why in opened.closed.items()
+    )
     return [*closed, *scaled_members(policy), *(one for some in found for one in some)]
 
 
-def scaled_members(policy: Policy) -> Iterator[RightProblem]:
+def scaled_members(policy: Policy) -> Iterator[PermissionProblem]:
     """Reports database members that are also an application's workload.
 
     Patroni is fenced by scaling to 0 replicas, which conflicts with the planner setting a workload's replica count.
@@ -63,25 +65,25 @@ def scaled_members(policy: Policy) -> Iterator[RightProblem]:
             for application in (
                 one for one in policy.applications if ref in one.workloads_at(member.cluster)
             ):
-                yield RightProblem(
+                yield PermissionProblem(
                     target=f"database {database.name} at {member.cluster}",
                     sentence=f"{ref} is also a workload of {application.name}, so scaling that application could stop the database or "
                     "restart a fenced primary: remove the StatefulSet from the application's workloads",
                 )
 
 
-async def _restarts(policy: Policy, cluster: KubeCluster) -> list[RightProblem]:
+async def _check_restart_access(policy: Policy, cluster: KubeCluster) -> list[PermissionProblem]:
     try:
-        return await cluster.direct.missing(restart_rights(policy, cluster.name))
+        return await cluster.direct.missing(restart_permissions(policy, cluster.name))
     except TargetError:
         return []  # the check of the cluster names the cause
 
 
 async def check_database(
     database: Database, driver: DatabaseDriver, manifests: Collection[Manifests], clock: Clock
-) -> list[RightProblem]:
+) -> list[PermissionProblem]:
     """Returns one database's problems. A database member that failed the driver's check is not also reported as silent."""
-    checked, seen = await asyncio.gather(driver.check(), _watch(database, driver, clock))
+    checked, seen = await asyncio.gather(driver.check(), _poll_members(database, driver, clock))
     faulted = {one.target for one in checked if not one.warning}
     head = f"database {database.name}"
     found = [
@@ -90,19 +92,19 @@ async def check_database(
     ]
     for member in (one for one in seen.members if one.cluster not in faulted):
         said = (
-            *_of_member(member, seen),
-            *_of_archive(database, member, seen),
-            *_of_manifests(database, member, manifests),
+            *_member_problems(member, seen),
+            *_archive_problems(database, member, seen),
+            *_manifest_problems(database, member, manifests),
         )
         target = f"{head} at {member.cluster}"
-        found += [RightProblem(target=target, sentence=text, warning=warning) for text, warning in said]
+        found += [PermissionProblem(target=target, sentence=text, warning=warning) for text, warning in said]
     return found + [
-        RightProblem(target=head, sentence=text, warning=warning)
-        for text, warning in _of_roles(database, seen)
+        PermissionProblem(target=head, sentence=text, warning=warning)
+        for text, warning in _role_problems(database, seen)
     ]
 
 
-async def _watch(database: Database, driver: DatabaseDriver, clock: Clock) -> Replication:
+async def _poll_members(database: Database, driver: DatabaseDriver, clock: Clock) -> Replication:
     """Polls the database members. Several answers are needed to see that a standby database replicates."""
     seen = Replication()
 
@@ -110,16 +112,16 @@ async def _watch(database: Database, driver: DatabaseDriver, clock: Clock) -> Re
         nonlocal seen
         before, asked = seen, clock.now().mono
         try:
-            async with asyncio.timeout(PATIENCE_S):
+            async with asyncio.timeout(QUERY_TIMEOUT_S):
                 answer = await driver.look(cluster)
         except (TargetError, TimeoutError) as error:
-            why = str(error) or f"no answer within {PATIENCE_S:g} s"
+            why = str(error) or f"no answer within {QUERY_TIMEOUT_S:g} s"
             seen = after_failure(seen, cluster, why, our_fault=isinstance(error, LocalFault))
         else:
             seen = after_answer(seen, cluster, answer, asked_mono=asked, when_asked=before, deposed=())
 
     await asyncio.gather(*map(look, database.clusters))
-    for _ in range(PROOF_LOOKS):
+    for _ in range(PROOF_POLLS):
         answering = [one for one in seen.members if not one.error]
         if seen.writer is None or all(
             one.follows or one.look.from_archive for one in answering if one.look.role is MemberRole.COPY
@@ -130,14 +132,16 @@ async def _watch(database: Database, driver: DatabaseDriver, clock: Clock) -> Re
     return seen
 
 
-def _of_member(member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
+def _member_problems(member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
     look = member.look
     if look.obstacle:
         yield f"cannot change its role: {look.obstacle}", False
     if look.commit_obstacle:
         yield (
-            f"{'cannot commit writes' if look.role is MemberRole.WRITER else 'could not commit writes if it became the writer'}: "
-            f"{look.commit_obstacle}",
+            (
+                f"{'cannot commit writes' if look.role is MemberRole.WRITER else 'could not commit writes if it became the writer'}: "
+                f"{look.commit_obstacle}"
+            ),
             False,
         )
     if member.error or look.role is MemberRole.UNKNOWN:
@@ -162,14 +166,16 @@ def _of_member(member: MemberState, seen: Replication) -> Iterator[CheckSentence
         )
 
 
-def _of_archive(database: Database, member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
+def _archive_problems(database: Database, member: MemberState, seen: Replication) -> Iterator[CheckSentence]:
     """Reports the policy's limits that a standby database cannot meet because the primary archives too seldom."""
     if member.look.role is not MemberRole.COPY or not member.look.from_archive or seen.writer is None:
         return
     if (timeout_s := seen.member(seen.writer).look.archive_timeout_s) is None:
         yield (
-            f"this standby database replicates from a WAL archive, and {seen.writer} has no "
-            "archive_timeout, so an outage can lose writes of any age. Set archive_timeout",
+            (
+                f"this standby database replicates from a WAL archive, and {seen.writer} has no "
+                "archive_timeout, so an outage can lose writes of any age. Set archive_timeout"
+            ),
             True,
         )
         return
@@ -186,7 +192,7 @@ def _of_archive(database: Database, member: MemberState, seen: Replication) -> I
         yield f"cannot meet {limit}, {database.max_lag_s:g} s: {cause}. {remedy}", False
 
 
-def _of_roles(database: Database, seen: Replication) -> Iterator[CheckSentence]:
+def _role_problems(database: Database, seen: Replication) -> Iterator[CheckSentence]:
     answering = [one for one in seen.members if not one.error and one.look.role is not MemberRole.UNKNOWN]
     writers = [one.cluster for one in answering if one.look.role is MemberRole.WRITER]
     systems = {one.look.system for one in answering if one.look.system}
@@ -209,7 +215,7 @@ def _of_roles(database: Database, seen: Replication) -> Iterator[CheckSentence]:
         )
 
 
-def _of_manifests(
+def _manifest_problems(
     database: Database, member: MemberState, manifests: Collection[Manifests]
 ) -> Iterator[CheckSentence]:
     """Warns if the manifests declare a standby or stopped database member as the primary.
@@ -226,7 +232,7 @@ def _of_manifests(
         for item in (one for one in each.objects if one.ref == ref):
             spec = json.loads(item.body_at(member.cluster)).get("spec")
             replica = spec.get("replica") if isinstance(spec, dict) else None
-            if not is_copy(ref.name, replica if isinstance(replica, dict) else None):
+            if not is_standby_database(ref.name, replica if isinstance(replica, dict) else None):
                 yield (
                     (
                         f"the manifests of {each.application} declare this database member as the writer, but it is not the "

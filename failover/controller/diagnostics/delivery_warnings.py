@@ -8,14 +8,14 @@ from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.delivery import REPLICAS_IGNORED, Certainty, Delivery, Tool
 from failover.model.inventory import WorkloadState
 
-SOURCES = {
+TOOL_TERMS = {
     Tool.ARGO_CD: ("Argo CD", "Application", "at its next sync"),
     Tool.FLUX_KUSTOMIZE: ("Flux", "Kustomization", "at its next reconciliation"),
     Tool.FLUX_HELM: ("Flux", "HelmRelease", "at its next upgrade or drift correction"),
     Tool.HELM: ("Helm", "release", "at its next upgrade, or fail that upgrade with a conflict"),
 }
 """For each tool: its name, its word for a source, and when it writes."""
-DOUBTS = {
+UNCERTAINTY_REASONS = {
     Certainty.DEFAULT: "1 is also the default",
     Certainty.HIDDEN: "failover was the last to write the field",
 }
@@ -23,7 +23,7 @@ DOUBTS = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Number:
+class ScaledResource:
     """A workload or autoscaler that a failover scales. `fields`: the `spec` fields that may change; the first always does."""
 
     group: str
@@ -40,24 +40,26 @@ class Number:
         return f"target: {{kind: {self.kind}, name: {self.name}}}"
 
 
-def put_back(state: WorkloadState) -> Iterator[str]:
+def revert_warnings(state: WorkloadState) -> Iterator[str]:
     """Yields one warning if a tool would revert the workload's replicas, and one if a tool would revert its autoscaler."""
     ref, scaler = state.ref, state.autoscaler
     # A chart with an autoscaler usually leaves the replicas out.
     if state.delivery is not None and (scaler is None or state.delivery.evidence is Certainty.NAMED):
-        number = Number(group=ref.api.group, kind=ref.object_kind, name=ref.name, fields=(ref.api.field,))
-        yield _sentence(state.delivery, f"the replicas of {ref}", number)
+        number = ScaledResource(
+            group=ref.api.group, kind=ref.object_kind, name=ref.name, fields=(ref.api.field,)
+        )
+        yield _describe_revert(state.delivery, f"the replicas of {ref}", number)
     if scaler is not None and scaler.delivery is not None:
         fields, name = limit_fields(scaler.name), scaler.name.removeprefix(SCALED_OBJECT)
         group, kind = ("autoscaling", "HorizontalPodAutoscaler") if name == scaler.name else (GROUP, KIND)
-        number = Number(group=group, kind=kind, name=name, fields=fields)
-        yield _sentence(scaler.delivery, f"{fields[0]} of the autoscaler {name} of {ref}", number)
+        number = ScaledResource(group=group, kind=kind, name=name, fields=fields)
+        yield _describe_revert(scaler.delivery, f"{fields[0]} of the autoscaler {name} of {ref}", number)
 
 
-def _sentence(delivery: Delivery, what: str, number: Number) -> str:
-    tool, word, when = SOURCES[delivery.tool]
+def _describe_revert(delivery: Delivery, what: str, number: ScaledResource) -> str:
+    tool, word, when = TOOL_TERMS[delivery.tool]
     source = f"the {word} {delivery.source}" if delivery.source else f"its {word}"
-    doubt = DOUBTS.get(delivery.evidence)
+    doubt = UNCERTAINTY_REASONS.get(delivery.evidence)
     unsure = (
         f", if the manifest sets `{number.fields[0]}` (the live object does not show this, because {doubt})"
         if doubt
@@ -71,7 +73,7 @@ def _sentence(delivery: Delivery, what: str, number: Number) -> str:
     )
 
 
-def _remedy(tool: Tool, source: str, number: Number) -> str:
+def _remedy(tool: Tool, source: str, number: ScaledResource) -> str:
     """An autoscaler needs its limits, so these cannot be left out of a manifest as replicas can."""
     ignore = f"ignore: [{{paths: {number.paths}, {number.target}}}]"
     of_workload = number.fields == ("replicas",)

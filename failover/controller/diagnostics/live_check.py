@@ -10,14 +10,14 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from failover.controller.clock import SystemClock
-from failover.controller.diagnostics.delivery_warnings import put_back
+from failover.controller.diagnostics.delivery_warnings import revert_warnings
 from failover.controller.diagnostics.name_checks import name_problems
 from failover.controller.state.observed import workloads_at, zone_names
 from failover.health.votes import HIDDEN
 from failover.model.codec import to_plain
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
-from failover.model.inventory import ClusterInventory, RightProblem
+from failover.model.inventory import ClusterInventory, PermissionProblem
 from failover.model.objects import Manifests
 from failover.model.observation import Outcome, ProbeResult, Signal
 from failover.model.policy import FenceMode, Policy
@@ -26,18 +26,18 @@ from failover.model.records import CAPABILITIES, RecordType
 from failover.model.store_member import StoreMember
 from failover.planner.placement.eligibility import no_capacity
 from failover.status.document import ClusterRow, Status, VantageRow
-from failover.status.of_members import layout_warnings, member_warnings
+from failover.status.of_etcd import layout_warnings, member_warnings
 
 if TYPE_CHECKING:
-    from failover.dnszones.switches.memory import Documents
+    from failover.dnszones.switches.baselines import Documents
     from failover.kube.cluster import KubeCluster
     from failover.kube.connection.config import ClusterConfig
 
 Row = dict[str, Any]
-PATIENCE_S = 10.0
+PROBE_TIMEOUT_S = 10.0
 """The probe timeout. As long as that of an inventory read, so that a busy machine does not fail the single probe."""
 NAMED_MAX = 5
-COST = (
+UNPROBED_API_CONSEQUENCE = (
     "an outage of the cluster would be reported as `DATA_PLANE_DOWN`, never "
     "`DOWN` (see docs/concepts.md for the consequences)"
 )
@@ -54,14 +54,14 @@ async def check_live(
     clock = SystemClock()
     clusters, closed = open_clusters(policy, clock)
     zones = open_zones(policy, clock, documents=documents)
-    found = [RightProblem(target=name, sentence=sentence) for name, sentence in closed.items()]
+    found = [PermissionProblem(target=name, sentence=sentence) for name, sentence in closed.items()]
     found += [
-        RightProblem(target=item.cluster, sentence=f"{item.sentence}. {item.remedy}", warning=True)
+        PermissionProblem(target=item.cluster, sentence=f"{item.sentence}. {item.remedy}", warning=True)
         for item in access_warnings(clusters, closed, clock.now().wall)
     ]
     try:
         told = await asyncio.gather(
-            _clusters(policy, clusters, manifests, alone=seen is None),
+            _check_clusters(policy, clusters, manifests, alone=seen is None),
             *(check_zone(policy, item) for item in zones.values()),
             check_databases(policy, clusters, manifests, clock),
         )
@@ -72,7 +72,7 @@ async def check_live(
     found += [item for items in told for item in items]
     if seen is not None:
         named = {item.target for item in found if not item.warning}
-        found += [item for item in seen_by_vantages(seen) if item.target not in named]
+        found += [item for item in problems_from_vantages(seen) if item.target not in named]
     return [to_plain(item) for item in found]
 
 
@@ -91,19 +91,19 @@ def passed_sentence(policy: Policy) -> str:
 # -- from here ---------------------------------------------------------------------------------------------------------
 
 
-async def _clusters(
+async def _check_clusters(
     policy: Policy,
     clusters: "dict[ClusterName, KubeCluster]",
     manifests: Collection[Manifests],
     *,
     alone: bool,
-) -> list[RightProblem]:
+) -> list[PermissionProblem]:
     """Checks permissions, and whether each cluster could receive replicas. `alone`: no vantage results are available."""
     from failover.probes import ProberSet, build_definitions
 
     servers = {name: cluster.api_server for name, cluster in clusters.items()}
     asked = {
-        item.subject.cluster: replace(item, timeout_s=PATIENCE_S)
+        item.subject.cluster: replace(item, timeout_s=PROBE_TIMEOUT_S)
         for item in build_definitions(policy, servers, lambda path: "")
         if item.signal is Signal.CONTROL_PLANE
     }
@@ -112,7 +112,7 @@ async def _clusters(
         answers, checked = await asyncio.gather(
             asyncio.gather(*(prober.probe(item) for item in asked.values())),
             asyncio.gather(
-                *(_cluster(policy, name, cluster, manifests) for name, cluster in clusters.items())
+                *(_cluster_problems(policy, name, cluster, manifests) for name, cluster in clusters.items())
             ),
         )
     finally:
@@ -121,12 +121,12 @@ async def _clusters(
     found = [item for items in checked for item in items]
     broken = {item.target for item in found if not item.warning}
     readable = {name: item for name, item in ready.items() if name not in broken}
-    return [*found, *_not_ready(readable), *(_hidden_from_here(readable) if alone else ())]
+    return [*found, *_unready_api_servers(readable), *(_local_readyz_warnings(readable) if alone else ())]
 
 
-async def _cluster(
+async def _cluster_problems(
     policy: Policy, name: ClusterName, cluster: "KubeCluster", manifests: Collection[Manifests]
-) -> list[RightProblem]:
+) -> list[PermissionProblem]:
 
     async def read() -> ClusterInventory | str:
         try:
@@ -144,29 +144,31 @@ async def _cluster(
         warnings = [*workload_warnings(policy, seen), *await growth_warnings(policy, name, cluster.config)]
     if any(not item.warning for item in found):
         problems = []  # the check of the rights has named the cause
-    return [*found, *(RightProblem(target=name, sentence=one) for one in problems), *warnings]
+    return [*found, *(PermissionProblem(target=name, sentence=one) for one in problems), *warnings]
 
 
-async def growth_warnings(policy: Policy, name: ClusterName, config: "ClusterConfig") -> list[RightProblem]:
+async def growth_warnings(
+    policy: Policy, name: ClusterName, config: "ClusterConfig"
+) -> list[PermissionProblem]:
     """Compares a cluster's `assumedFree` with the present limits of its node autoscaler."""
-    from failover.kube.capacity.growth import find_growth, overestimate
+    from failover.kube.capacity.growth import describe_overestimate, find_growth
     from failover.kube.joining.owner import OwnedCluster
 
     if not (assumed := policy.fleet.cluster(name).assumed_free):
         return []
     cluster = OwnedCluster(config, SystemClock())
     try:
-        sentence = overestimate(assumed.by_name(), await find_growth(cluster))
+        sentence = describe_overestimate(assumed.by_name(), await find_growth(cluster))
     except TargetError as error:
         sentence = f"its `assumedFree` cannot be confirmed: {error}"
     finally:
         await cluster.close()
-    return [RightProblem(target=name, sentence=sentence, warning=True)] if sentence else []
+    return [PermissionProblem(target=name, sentence=sentence, warning=True)] if sentence else []
 
 
 async def check_cluster(
     policy: Policy, name: ClusterName, cluster: Cluster, manifests: Iterable[Manifests] = ()
-) -> tuple[RightProblem, ...]:
+) -> tuple[PermissionProblem, ...]:
     """Returns the missing permissions and the changes that the cluster refuses."""
     return await cluster.check_rights(
         workloads_at(policy, name),
@@ -175,13 +177,13 @@ async def check_cluster(
     )
 
 
-def workload_warnings(policy: Policy, seen: ClusterInventory) -> list[RightProblem]:
+def workload_warnings(policy: Policy, seen: ClusterInventory) -> list[PermissionProblem]:
     """Workloads that automation does not move because of their volumes, and those whose replicas a tool would put back."""
     sentences = [
         *_single_writers(policy, seen),
-        *(one for state in seen.workloads for one in put_back(state)),
+        *(one for state in seen.workloads for one in revert_warnings(state)),
     ]
-    return [RightProblem(target=seen.cluster, sentence=one, warning=True) for one in sentences]
+    return [PermissionProblem(target=seen.cluster, sentence=one, warning=True) for one in sentences]
 
 
 def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[str]:
@@ -198,29 +200,29 @@ def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[str]:
                 )
 
 
-def _not_ready(answers: dict[ClusterName, ProbeResult]) -> Iterator[RightProblem]:
+def _unready_api_servers(answers: dict[ClusterName, ProbeResult]) -> Iterator[PermissionProblem]:
     for name, result in answers.items():
         if result.outcome is Outcome.SERVER_ERROR:
             sentence = f"can be no target: its API server says that it is not ready ({result.detail})"
-            yield RightProblem(target=name, sentence=sentence)
+            yield PermissionProblem(target=name, sentence=sentence)
 
 
-def _hidden_from_here(answers: dict[ClusterName, ProbeResult]) -> Iterator[RightProblem]:
+def _local_readyz_warnings(answers: dict[ClusterName, ProbeResult]) -> Iterator[PermissionProblem]:
     """Warns of readable clusters whose `/readyz` this machine cannot probe anonymously. Vantages probably cannot either."""
     hidden: dict[str, list[str]] = {}
     for name, result in answers.items():
         if result.outcome not in (Outcome.OK, Outcome.SERVER_ERROR):
             hidden.setdefault(result.detail, []).append(name)
     for detail, names in hidden.items():
-        yield _hidden(names, f"`/readyz` cannot be probed without credentials ({detail})")
+        yield _unprobed_api_warning(names, f"`/readyz` cannot be probed without credentials ({detail})")
 
 
-def _hidden(names: Iterable[str], why: str) -> RightProblem:
-    sentence = f"{why}, so only the controller's own requests show that the control plane is up; {COST}"
-    return RightProblem(target=", ".join(names), sentence=sentence, warning=True)
+def _unprobed_api_warning(names: Iterable[str], why: str) -> PermissionProblem:
+    sentence = f"{why}, so only the controller's own requests show that the control plane is up; {UNPROBED_API_CONSEQUENCE}"
+    return PermissionProblem(target=", ".join(names), sentence=sentence, warning=True)
 
 
-async def check_zone(policy: Policy, zone: DNSZone) -> list[RightProblem]:
+async def check_zone(policy: Policy, zone: DNSZone) -> list[PermissionProblem]:
     """Problems that would hinder a failover in this zone, and names that no client can use yet, perhaps because the policy misspells them."""
     name, (names, _) = zone.name, zone_names(policy.publishers, zone.name)
     found = list(await zone.check(names))
@@ -228,7 +230,7 @@ async def check_zone(policy: Policy, zone: DNSZone) -> list[RightProblem]:
     try:
         state = await zone.read(names, ())
     except TargetError as error:
-        return found if failed else [*found, RightProblem(target=name, sentence=str(error))]
+        return found if failed else [*found, PermissionProblem(target=name, sentence=str(error))]
     found += name_problems(policy, state, private=zone.private)
     there = {item.key for item in state.record_sets}
     absent = [
@@ -239,7 +241,7 @@ async def check_zone(policy: Policy, zone: DNSZone) -> list[RightProblem]:
     if absent and not failed:
         listed = ", ".join(absent[:NAMED_MAX]) + (" …" if len(absent) > NAMED_MAX else "")
         sentence = f"has no record {listed} yet: create it, or correct the name in the policy"
-        found.append(RightProblem(target=name, sentence=sentence, warning=True))
+        found.append(PermissionProblem(target=name, sentence=sentence, warning=True))
     return found
 
 
@@ -250,30 +252,36 @@ async def check_notifiers(policy: Policy, sender: Sender) -> list[Row]:
         try:
             await sender.check(notifier)
         except TargetError as error:
-            found.append(to_plain(RightProblem(target=f"notifier {notifier.name}", sentence=str(error))))
+            found.append(to_plain(PermissionProblem(target=f"notifier {notifier.name}", sentence=str(error))))
     return found
 
 
 # -- from the vantages -------------------------------------------------------------------------------------------------
 
 
-def seen_by_vantages(status: Status) -> Iterator[RightProblem]:
+def problems_from_vantages(status: Status) -> Iterator[PermissionProblem]:
     """Reports vantages that cannot vote, and clusters whose verdict keeps them from receiving replicas."""
     if status["warm_up"]:
-        yield RightProblem(target="vantages", sentence="are still warming up", warning=True)
+        yield PermissionProblem(target="vantages", sentence="are still warming up", warning=True)
         return
     away = [item for item in status["vantages"] if item["state"] != "ok" and not item["cordoned"]]
     for item in away:
-        yield RightProblem(target=f"vantage {item['name']}", sentence=f"cannot vote: {_why_away(item)}")
+        yield PermissionProblem(
+            target=f"vantage {item['name']}", sentence=f"cannot vote: {_why_no_vote(item)}"
+        )
     for cluster in status["clusters"]:
         if cluster["verdict"] != "HEALTHY" and not cluster.get("witness"):
-            yield RightProblem(target=cluster["name"], sentence=f"can be no target: {cluster['sentence']}")
-    yield from _unreached(status["clusters"], {item["name"] for item in away})
-    if hidden := [item["name"] for item in status["clusters"] if _hides(item)]:
-        yield _hidden(hidden, "too few vantages can reach the API server and are allowed to probe it")
+            yield PermissionProblem(
+                target=cluster["name"], sentence=f"can be no target: {cluster['sentence']}"
+            )
+    yield from _unreachable_endpoints(status["clusters"], {item["name"] for item in away})
+    if hidden := [item["name"] for item in status["clusters"] if _lacks_api_quorum(item)]:
+        yield _unprobed_api_warning(
+            hidden, "too few vantages can reach the API server and are allowed to probe it"
+        )
 
 
-def _hides(cluster: ClusterRow) -> bool:
+def _lacks_api_quorum(cluster: ClusterRow) -> bool:
     """Whether too few vantages can probe the cluster's API server for a quorum ever to vote it down."""
     for signal in cluster["signals"]:
         if signal["signal"] == Signal.CONTROL_PLANE.value:
@@ -282,7 +290,7 @@ def _hides(cluster: ClusterRow) -> bool:
     return False
 
 
-def _why_away(vantage: VantageRow) -> str:
+def _why_no_vote(vantage: VantageRow) -> str:
     if vantage["state"] == "suspects itself":
         return (
             "fewer than two of its reference addresses answer, so the vantage is cut off; check its network"
@@ -294,7 +302,9 @@ def _why_away(vantage: VantageRow) -> str:
     )
 
 
-def _unreached(clusters: Sequence[ClusterRow], away: Iterable[str]) -> Iterator[RightProblem]:
+def _unreachable_endpoints(
+    clusters: Sequence[ClusterRow], away: Iterable[str]
+) -> Iterator[PermissionProblem]:
     """Endpoints that single vantages do not reach, although the cluster is healthy."""
     known = set(away)
     for cluster in clusters:
@@ -304,10 +314,12 @@ def _unreached(clusters: Sequence[ClusterRow], away: Iterable[str]) -> Iterator[
             for vote in signal["votes"]:
                 if vote["vote"] == "down" and vote["vantage"] not in known:
                     sentence = f"does not reach the endpoint of {cluster['name']} ({vote['outcome']})"
-                    yield RightProblem(target=f"vantage {vote['vantage']}", sentence=sentence, warning=True)
+                    yield PermissionProblem(
+                        target=f"vantage {vote['vantage']}", sentence=sentence, warning=True
+                    )
 
 
-def check_members(policy: Policy, members: Sequence[StoreMember]) -> list[Row]:
+def check_etcd_members(policy: Policy, members: Sequence[StoreMember]) -> list[Row]:
     """Warnings about a store on etcd."""
     rows = to_plain(members)
     found = [
@@ -316,4 +328,6 @@ def check_members(policy: Policy, members: Sequence[StoreMember]) -> list[Row]:
     ]
     if all(one.trouble for one in members):
         found.append("this machine cannot reach an etcd quorum, so nothing can be changed")
-    return [to_plain(RightProblem(target="store", sentence=sentence, warning=True)) for sentence in found]
+    return [
+        to_plain(PermissionProblem(target="store", sentence=sentence, warning=True)) for sentence in found
+    ]

@@ -5,43 +5,43 @@ import re
 from collections.abc import Iterator
 
 from failover.model.dns_names import absolute_name, canonical_value
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.members import Member
 from failover.model.observation import ProbeKind
 from failover.model.owned_names import why_unwritable
 from failover.model.policy import Application, Policy
 from failover.model.records import CAPABILITIES, RecordSet, RecordType, ZoneState
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import published_values
 
 _CHECK_TYPES = {ProbeKind.HTTPS: "HTTPS", ProbeKind.HTTP: "HTTP"}
 
 
-def name_problems(policy: Policy, state: ZoneState, *, private: bool) -> Iterator[RightProblem]:
+def name_problems(policy: Policy, state: ZoneState, *, private: bool) -> Iterator[PermissionProblem]:
     """Reports DNS names that no run could move, and routing records whose failure only failover would notice."""
     known = {value for values in published_values(policy.fleet.clusters).values() for value in values}
     for application in policy.applications:
         for name in (one for one in application.dns if one.zone == state.zone):
             held = state.find(absolute_name(name.name), name.record_type)
             if why := why_unwritable(name, held, state.find(absolute_name(name.name), RecordType.CNAME)):
-                yield RightProblem(target=state.zone, sentence=why)
+                yield PermissionProblem(target=state.zone, sentence=why)
             elif held is not None and held.steered:
-                yield from _unwatched(policy, application, name, held, private=private)
+                yield from _missing_health_checks(policy, application, name, held, private=private)
             elif held is not None and known.isdisjoint(
                 canonical_value(held.record_type, one) for one in held.values
             ):
                 sentence = (
-                    f"{name.label} points to {some(held.values)} and not to any cluster, so a failover "
+                    f"{name.label} points to {join_abbreviated(held.values)} and not to any cluster, so a failover "
                     "cannot move its clients: correct the clusters' endpoints, or remove the DNS name from "
                     "the policy if a global load balancer moves its clients"
                 )
-                yield RightProblem(target=state.zone, sentence=sentence)
+                yield PermissionProblem(target=state.zone, sentence=sentence)
 
 
-def _unwatched(
+def _missing_health_checks(
     policy: Policy, application: Application, name: DNSName, held: RecordSet, *, private: bool
-) -> Iterator[RightProblem]:
+) -> Iterator[PermissionProblem]:
     if not CAPABILITIES[policy.zone(name.zone).provider].health_checked:
         return
     for member in held.members:
@@ -56,11 +56,11 @@ def _unwatched(
                 "health check nor EvaluateTargetHealth, so its traffic cannot fail over while Route 53's API is "
                 f"unreachable. {remedy if private else 'Give it a health check:'}"
             )
-            snippet = "" if private else _terraform(policy, application, name, member)
-            yield RightProblem(target=name.zone, sentence=sentence, warning=True, snippet=snippet)
+            snippet = "" if private else _health_check_terraform(policy, application, name, member)
+            yield PermissionProblem(target=name.zone, sentence=sentence, warning=True, snippet=snippet)
 
 
-def _terraform(policy: Policy, application: Application, name: DNSName, member: Member) -> str:
+def _health_check_terraform(policy: Policy, application: Application, name: DNSName, member: Member) -> str:
     """Returns Terraform for a health check that tests the routing record's target as the probe does."""
     entry = next(one for one in policy.fleet.clusters if one.name == member.value)
     probe, record = application.data_probe or entry.data_probe, member.records[0]

@@ -16,7 +16,7 @@ from failover.model.records import ZoneState
 from failover.model.text import without_name
 from failover.policy.certificates import read_certificates
 from failover.probes import ProberSet, build_definitions
-from failover.probes.cluster_state import nodes_result, result_of
+from failover.probes.cluster_state import nodes_result, read_error_result
 
 
 def _row(subject: Subject, signal: Signal, result: ProbeResult, address: str = "") -> dict[str, object]:
@@ -42,7 +42,7 @@ async def probe_round(policy: Policy) -> dict[str, Any]:
         try:
             seen = await clusters[name].inventory(refs)
         except TargetError as error:
-            return [_row(Subject(cluster=name), Signal.WORKLOADS, result_of(error))]
+            return [_row(Subject(cluster=name), Signal.WORKLOADS, read_error_result(error))]
         rows = [_row(Subject(cluster=name), Signal.WORKLOADS, nodes_result(seen))]
         for application in policy.applications:
             if name in application.clusters:

@@ -12,10 +12,10 @@ from functools import partial
 from typing import Any, TypeVar
 
 from failover.controller.clock import SystemClock
-from failover.controller.diagnostics.zone_discovery import with_only
+from failover.controller.diagnostics.zone_discovery import policy_with_only_names
 from failover.dnszones import open_zone
 from failover.dnszones.adapter import ZoneAdapter
-from failover.dnszones.steering.memory import memory_key
+from failover.dnszones.steering.baseline_txt import baseline_txt_key
 from failover.execution.guards.permits import grant_scratch
 from failover.model.errors import Conflict, FencedOff, OutcomeUnknown, Refused, Throttled
 from failover.model.ids import ClusterName, Epoch
@@ -38,11 +38,11 @@ REMOVALS_MAX = 5
 THROTTLED_MAX = 5
 
 
-class Displaced(FencedOff):
+class SelftestSuperseded(FencedOff):
     """Another selftest has begun. The newer one takes the scratch names, because it cannot tell an older one from a crash."""
 
 
-async def _patiently(request: Callable[[], Awaitable[T]]) -> T:
+async def _retry_if_throttled(request: Callable[[], Awaitable[T]]) -> T:
     """Repeats a throttled request, which has changed nothing. The adapter's budget makes the pause."""
     for _ in range(THROTTLED_MAX):
         with suppress(Throttled):
@@ -81,7 +81,7 @@ class ScratchZone:
         # A cluster of the fleet may have one of the scratch addresses, but no member here is a cluster's.
         no_clusters = replace(policy, fleet=replace(policy.fleet, clusters=()))
         for adapter in (self.zone, self.other):
-            adapter.follow(with_only(no_clusters, names))
+            adapter.follow(policy_with_only_names(no_clusters, names))
 
     def _record_set(self, label: str, **routing: Any) -> RecordSet:
         name = f"{label}.{scratch_root(self.entry.apex)}"
@@ -99,20 +99,26 @@ class ScratchZone:
             (one.name, RecordType.STEERED if one.name in self._steered else RecordType.A)
             for one in record_sets
         ]
-        return self._ours(await _patiently(lambda: (by or self.zone).read(keys, [SCRATCH])), keys)
+        return self._require_own_records(
+            await _retry_if_throttled(lambda: (by or self.zone).read(keys, [SCRATCH])), keys
+        )
 
     async def read_as_owner(self) -> tuple[RecordSet, FenceRecord]:
         """Reads `members` as plain addresses, so that changing them stores no baseline weight. Raises Displaced, TargetError."""
         keys = [(self.members.name, RecordType.A)]
-        (held,), fence = self._ours(await _patiently(lambda: self.zone.read(keys, [SCRATCH])), keys)
+        (held,), fence = self._require_own_records(
+            await _retry_if_throttled(lambda: self.zone.read(keys, [SCRATCH])), keys
+        )
         return held, fence
 
-    def _ours(
+    def _require_own_records(
         self, state: ZoneState, keys: Sequence[tuple[str, RecordType]]
     ) -> tuple[list[RecordSet], FenceRecord]:
         fence, found = state.fence(SCRATCH), [held for key in keys if (held := state.find(*key))]
         if fence is not None and fence.holder != self._holder:
-            raise Displaced("another selftest has taken over the temporary test records; run one at a time")
+            raise SelftestSuperseded(
+                "another selftest has taken over the temporary test records; run one at a time"
+            )
         if fence is None or len(found) < len(keys):
             raise Conflict(
                 "the temporary test records are gone: another selftest has removed them, or the provider has lost them"
@@ -147,19 +153,19 @@ class ScratchZone:
             fence_after=after or self.next_fence(),
         )
         permit = partial(self._permit, [new.name for _, new in moves], change.fence_after.epoch)
-        await _patiently(lambda: self._send((by or self.zone).change(permit(), change)))
+        await _retry_if_throttled(lambda: self._send((by or self.zone).change(permit(), change)))
 
     async def remove(self, *, of_others: bool) -> int:
         """Delete the scratch records, and read that none is left. Returns their number. Raises Displaced, TargetError."""
         if self._sending is not None:
             await asyncio.gather(self._sending, return_exceptions=True)
         keys = [one.key for one in (self.plain, self.members, self.latency)]
-        keys += [memory_key(name, RecordType.STEERED) for name in self._steered]
+        keys += [baseline_txt_key(name, RecordType.STEERED) for name in self._steered]
         removed = 0
         for _ in range(REMOVALS_MAX):
-            fence = (await _patiently(lambda: self.zone.read([], [SCRATCH]))).fence(SCRATCH)
+            fence = (await _retry_if_throttled(lambda: self.zone.read([], [SCRATCH]))).fence(SCRATCH)
             if fence is not None and fence.holder != self._holder and not of_others:
-                raise Displaced(
+                raise SelftestSuperseded(
                     "another selftest has taken over the temporary test records, and will remove them"
                 )
             permit = self._permit([name for name, _ in keys], self.epoch)

@@ -9,13 +9,13 @@ from typing import Any
 
 from failover.controller.diagnostics.name_checks import name_problems
 from failover.controller.state.observed import zone_names
-from failover.dnszones.switches.memory import Documents
+from failover.dnszones.switches.baselines import Documents
 from failover.dnszones.switches.port import ANY_NAME
 from failover.dnszones.switches.zone import Boards, SwitchZone
 from failover.model.errors import LocalFault, NotFound, Rejected, TargetError
 from failover.model.policy import Policy
 from failover.model.ports import DNSZone
-from failover.model.records import WHOLE, RecordSet
+from failover.model.records import FULL_WEIGHT, RecordSet
 from failover.model.text import counted, without_name
 from failover.model.zones import Zone
 
@@ -32,7 +32,9 @@ async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
     }
     names = {*written, *boards} - {ANY_NAME} or ({entry.apex} if boards else set())
     rows = [
-        _row(policy, zone, name, zone.record_set(name, boards, memory), written.get(name, ""), boards)
+        _discovery_row(
+            policy, zone, name, zone.record_set(name, boards, memory), written.get(name, ""), boards
+        )
         for name in sorted(names)
     ]
     notes = [zone.memory.unknown] if zone.memory.unknown else []
@@ -51,7 +53,7 @@ async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
     return {"zone": zone.name, "provider": entry.provider, "names": rows, "others": [], "notes": notes}
 
 
-def _row(
+def _discovery_row(
     policy: Policy, zone: SwitchZone, name: str, held: RecordSet | None, application: str, boards: Boards
 ) -> Row:
     why = (
@@ -84,7 +86,7 @@ def _row(
                 "targets": list(one.records[0].targets),
                 "weight": None,
                 "share": None,
-                "role": _role(held, one.value, known=one.foreign or not zone.memory.unknown),
+                "role": _describe_state(held, one.value, known=one.foreign or not zone.memory.unknown),
             }
             for one in members
             if held is not None
@@ -98,28 +100,28 @@ def _row(
     }
 
 
-def _role(held: RecordSet, value: str, *, known: bool) -> str:
+def _describe_state(held: RecordSet, value: str, *, known: bool) -> str:
     """Describes a pool's or control's state. `known`: the store's record of failover's changes is available."""
     now = "on" if held.weight_of(value) else "off"
-    if held.has_dials and 0 < held.weight_of(value) < WHOLE:
+    if held.has_dials and 0 < held.weight_of(value) < FULL_WEIGHT:
         now = f"on at {held.weight_of(value):g} %"
     if not known:
         return f"{now}, unknown by whom"
-    if resting := next((one for one in held.resting if one.value == value), None):
-        return f"switched back {now} by somebody" if resting.overwritten else f"switched {now} by failover"
+    if baseline := next((one for one in held.resting if one.value == value), None):
+        return f"switched back {now} by somebody" if baseline.overwritten else f"switched {now} by failover"
     return now if now != "on" else "standby" if held.is_standby(value) else ""
 
 
 async def selftest_switch(policy: Policy, entry: Zone, acting: DNSZone | None, documents: Documents) -> Row:
     """As `zone_selftest.selftest`. Raises TargetError if the members cannot be listed."""
     if isinstance(acting, SwitchZone):
-        results = await _results(policy, acting)
+        results = await _test_assumptions(policy, acting)
     else:
         zone = SwitchZone(entry, mono=time.monotonic)
         zone.follow(policy)
         zone.memory.documents = documents
         try:
-            results = await _results(policy, zone)
+            results = await _test_assumptions(policy, zone)
         finally:
             await zone.close()
     return {
@@ -134,10 +136,10 @@ async def selftest_switch(policy: Policy, entry: Zone, acting: DNSZone | None, d
     }
 
 
-async def _results(policy: Policy, zone: SwitchZone) -> list[tuple[str, str, str]]:
+async def _test_assumptions(policy: Policy, zone: SwitchZone) -> list[tuple[str, str, str]]:
     """Each assumption with its result and detail."""
     state = await zone.read(zone_names(policy.applications, zone.name)[0], ())
-    members, ways = sum(len(one.values) for one in state.record_sets), await zone.spare_ways()
+    members, ways = sum(len(one.values) for one in state.record_sets), await zone.check_api_endpoints()
     problems = "; ".join(
         one.sentence for one in name_problems(policy, state, private=True) if not one.warning
     )
@@ -145,12 +147,12 @@ async def _results(policy: Policy, zone: SwitchZone) -> list[tuple[str, str, str
         ("the traffic targets can be listed", "holds", counted(members, "member")),
         ("each DNS name can be steered", "fails" if problems else "holds", problems),
         *((f"endpoint {way} answers", "fails" if why else "holds", why) for way, why in ways.items()),
-        ("a write is accepted", *await _write(zone, [one.name for one in state.record_sets])),
+        ("a write is accepted", *await _test_write(zone, [one.name for one in state.record_sets])),
         ("a traffic target can be disabled and enabled", "skipped", UNTRIED),
     ]
 
 
-async def _write(zone: SwitchZone, names: Sequence[str]) -> tuple[str, str]:
+async def _test_write(zone: SwitchZone, names: Sequence[str]) -> tuple[str, str]:
     try:
         touched = sum([await zone.touch(name) for name in names])
     except (LocalFault, Rejected, NotFound) as error:

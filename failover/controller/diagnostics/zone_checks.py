@@ -9,10 +9,10 @@ from failover.controller.clock import SystemClock
 from failover.controller.diagnostics.name_checks import name_problems
 from failover.controller.state.observed import zone_names
 from failover.controller.state.quotas import quota_row
-from failover.controller.watches.drift import drifted
+from failover.controller.watches.drift import find_dns_drift
 from failover.dnszones import open_zones
 from failover.dnszones.readback.delegation import Delegation, servers_of
-from failover.dnszones.switches.memory import Documents
+from failover.dnszones.switches.baselines import Documents
 from failover.dnszones.switches.zone import SwitchZone
 from failover.model.codec import to_plain
 from failover.model.errors import TargetError, UsageError
@@ -27,7 +27,7 @@ Drift = dict[ZoneName, tuple[str, ...]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Decided:
+class JournaledRuns:
     """Every run in the journal. `unknown`: why the journal could not be read, "" if it was; drift is then unknown, not absent."""
 
     runs: tuple[Run, ...] = ()
@@ -35,12 +35,15 @@ class Decided:
 
 
 async def zone_status(
-    policy: Policy, zones: Sequence[str], read_runs: Callable[[], Decided], documents: Documents
+    policy: Policy, zones: Sequence[str], read_runs: Callable[[], JournaledRuns], documents: Documents
 ) -> list[dict[str, Any]]:
     """One row for each zone."""
     decided = read_runs()
-    found = await _each(policy, chosen_zones(policy, zones), _status, documents)
-    differing, drift = _differences(policy, found), drift_since(policy, _states(found), decided, read_runs)
+    found = await _query_zones(policy, chosen_zones(policy, zones), _status, documents)
+    differing, drift = (
+        _provider_mismatches(policy, found),
+        drift_since(policy, _zone_states(found), decided, read_runs),
+    )
     for row in found:
         row.pop("state")
         row |= {
@@ -52,12 +55,12 @@ async def zone_status(
 
 
 async def zone_verification(
-    policy: Policy, zones: Sequence[str], read_runs: Callable[[], Decided], documents: Documents
+    policy: Policy, zones: Sequence[str], read_runs: Callable[[], JournaledRuns], documents: Documents
 ) -> list[dict[str, Any]]:
     """One row for each zone, with the answers of its servers."""
     decided = read_runs()
-    found = await _each(policy, chosen_zones(policy, zones), _verify, documents)
-    drift, lags = drift_since(policy, _states(found), decided, read_runs), lags_of(decided.runs)
+    found = await _query_zones(policy, chosen_zones(policy, zones), _verify, documents)
+    drift, lags = drift_since(policy, _zone_states(found), decided, read_runs), lags_of(decided.runs)
     for row in found:
         row.pop("state")
         row |= {"drift": list(drift.get(row["zone"], ())), "drift_unknown": decided.unknown}
@@ -66,7 +69,7 @@ async def zone_verification(
     return found
 
 
-def _states(found: Sequence[dict[str, Any]]) -> dict[ZoneName, ZoneState]:
+def _zone_states(found: Sequence[dict[str, Any]]) -> dict[ZoneName, ZoneState]:
     return {ZoneName(row["zone"]): row["state"] for row in found if row["state"] is not None}
 
 
@@ -109,7 +112,7 @@ def _row(
         "applications": len(applications),
         "names": [to_plain(item) for item in state.record_sets] if state else [],
         "fences": [item.text for item in state.fences] if state else [],
-        "switched": _switched(state) if state and able.switch else [],
+        "switched": _describe_switched(state) if state and able.switch else [],
         "resting_unknown": zone.memory.unknown if isinstance(zone, SwitchZone) else "",
         "problems": [to_plain(item) for item in problems],
         "credentials_expire": entry.credentials_expire or None,
@@ -119,7 +122,7 @@ def _row(
     }
 
 
-def _switched(state: ZoneState) -> list[str]:
+def _describe_switched(state: ZoneState) -> list[str]:
     """Returns a sentence for each pool or routing control that failover has switched on or off."""
     return [
         f"{held.name}: failover has switched {one.value} {'off' if one.weight else 'on'}"
@@ -129,9 +132,9 @@ def _switched(state: ZoneState) -> list[str]:
     ]
 
 
-def _differences(policy: Policy, found: Sequence[dict[str, Any]]) -> dict[str, list[str]]:
+def _provider_mismatches(policy: Policy, found: Sequence[dict[str, Any]]) -> dict[str, list[str]]:
     """By zone, a sentence for each name whose values differ from those at another provider of the same domain."""
-    states = _states(found)
+    states = _zone_states(found)
     differing: dict[str, list[str]] = {}
     for application in policy.applications:
         for name in application.dns:
@@ -146,9 +149,9 @@ def _differences(policy: Policy, found: Sequence[dict[str, Any]]) -> dict[str, l
                 if other.zone not in states or state is None:
                     continue
                 theirs = states[other.zone].find(other.name, other.record_type)
-                if _answers(theirs) != _answers(held):
+                if _format_answers(theirs) != _format_answers(held):
                     sentence = (
-                        f"{name.label} points to {_answers(held)} in this zone, but to {_answers(theirs)} at "
+                        f"{name.label} points to {_format_answers(held)} in this zone, but to {_format_answers(theirs)} at "
                         f"{other.zone}; `failover dns plan {name.zone}` and `failover dns plan {other.zone}` "
                         "show which zone matches the desired state"
                     )
@@ -156,7 +159,7 @@ def _differences(policy: Policy, found: Sequence[dict[str, Any]]) -> dict[str, l
     return differing
 
 
-def _answers(held: RecordSet | None) -> str:
+def _format_answers(held: RecordSet | None) -> str:
     return ", ".join(held.answered) if held is not None else "nothing"
 
 
@@ -206,7 +209,7 @@ def chosen_zones(policy: Policy, zones: Sequence[str]) -> list[Zone]:
     return [known[name] for name in zones] or list(known.values())
 
 
-async def _each(
+async def _query_zones(
     policy: Policy, entries: Sequence[Zone], ask: Any, documents: Documents
 ) -> list[dict[str, Any]]:
     """Ask every zone at once, and close them. One that hangs holds up no other for longer than its timeouts."""
@@ -234,16 +237,19 @@ def lags_of(runs: Iterable[Run]) -> dict[tuple[ZoneName, str], float]:
 
 
 def drift_since(
-    policy: Policy, zones: Mapping[ZoneName, ZoneState], decided: Decided, again: Callable[[], Decided]
+    policy: Policy,
+    zones: Mapping[ZoneName, ZoneState],
+    decided: JournaledRuns,
+    again: Callable[[], JournaledRuns],
 ) -> Drift:
     """By zone, the records that differ from the runs' changes or from the policy's TTLs. `decided`: read before the zones were.
 
     Each difference is compared again with the current journal: a run that ended meanwhile may explain it.
     """
-    found = drifted(policy, decided.runs, zones)
+    found = find_dns_drift(policy, decided.runs, zones)
     if not found or decided.unknown:
         return found
-    now = drifted(policy, again().runs, zones)
+    now = find_dns_drift(policy, again().runs, zones)
     both = {
         zone: tuple(sentence for sentence in sentences if sentence in now.get(zone, ()))
         for zone, sentences in found.items()

@@ -14,13 +14,19 @@ from failover.controller.diagnostics.zone_checks import chosen_zones
 from failover.controller.state.observed import zone_names
 from failover.dnszones import open_zone
 from failover.dnszones.adapter import ZoneAdapter
-from failover.dnszones.http.listing import Listed, ListedNames, obstacles_of, routing_records, with_names_of
+from failover.dnszones.http.listing import (
+    Listed,
+    ListedNames,
+    obstacles_of,
+    routing_records,
+    with_indirect_endpoints,
+)
 from failover.dnszones.http.provider_records import ProviderRecords
 from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.neighbours import delegation_of, owner_sentences
-from failover.dnszones.steering.members import Steering, clusters_by_identifier, endpoints_of
 from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord, endpoint_key
-from failover.dnszones.switches.memory import Documents, no_documents
+from failover.dnszones.steering.steered_sets import Steering, clusters_by_identifier, endpoints_of
+from failover.dnszones.switches.baselines import Documents, no_documents
 from failover.dnszones.switches.zone import SwitchZone
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName
@@ -29,12 +35,12 @@ from failover.model.owned_names import why_unwritable
 from failover.model.policy import Application, OnShortage, Policy
 from failover.model.records import CAPABILITIES, SWITCHES, TTL_MAX_S, WIRE_TYPES, RecordSet, RecordType
 from failover.model.scratch_names import is_scratch
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.model.zones import DNSName, Publish, Zone
 
 Row = dict[str, Any]
 
-IGNORED: dict[tuple[str, Routing | RecordType | None], tuple[str, str]] = {
+TERRAFORM_IGNORE_CHANGES: dict[tuple[str, Routing | RecordType | None], tuple[str, str]] = {
     ("route53", None): ("aws_route53_record", "records"),
     ("route53", Routing.WEIGHTED): ("aws_route53_record", "weighted_routing_policy"),
     ("route53", Routing.LATENCY): ("aws_route53_record", "health_check_id"),
@@ -50,7 +56,7 @@ IGNORED: dict[tuple[str, Routing | RecordType | None], tuple[str, str]] = {
 CREATE_ONLY = "externalDns: create-only"
 
 
-def with_only(policy: Policy, names: Sequence[DNSName]) -> Policy:
+def policy_with_only_names(policy: Policy, names: Sequence[DNSName]) -> Policy:
     """Returns a copy of the policy with a single application, which publishes only these DNS names."""
     application = Application(name=ApplicationName("-"), on_shortage=OnShortage.HOLD, dns=tuple(names))
     return replace(policy, applications=(application,))
@@ -72,14 +78,14 @@ async def discover(policy: Policy, zone: str, documents: Documents = no_document
             listed, notes = await opened.list_all(), list[str]()
             checks = await opened.checks_of([one for item in listed.values() for one in item.routed])
         else:
-            (listed, notes), checks = await _of_the_policy(policy, opened), HealthCheckIds()
+            (listed, notes), checks = await _read_policy_names(policy, opened), HealthCheckIds()
     finally:
         await opened.close()
     names, others = await asyncio.to_thread(lambda: _Survey(policy, entry, listed, checks).rows())
     return {"zone": zone, "provider": entry.provider, "names": names, "others": others, "notes": notes}
 
 
-async def _of_the_policy(policy: Policy, zone: ZoneAdapter) -> tuple[Listed, list[str]]:
+async def _read_policy_names(policy: Policy, zone: ZoneAdapter) -> tuple[Listed, list[str]]:
     """Reads only the policy's DNS names, for a server that cannot list its zone. Also returns notes for the user."""
     names, _ = zone_names(policy.applications, zone.name)
     listed = {}
@@ -101,7 +107,10 @@ class _Survey:
 
     def __init__(self, policy: Policy, entry: Zone, listed: Listed, checks: HealthCheckIds) -> None:
         self._policy, self._entry, self._listed, self._checks = policy, entry, listed, checks
-        self._apex, self._endpoints = absolute_name(entry.apex), with_names_of(listed, endpoints_of(policy))
+        self._apex, self._endpoints = (
+            absolute_name(entry.apex),
+            with_indirect_endpoints(listed, endpoints_of(policy)),
+        )
         self._values = {key: item.values for key, item in listed.items()}
         self._written = [
             (one, item.name) for item in policy.applications for one in item.dns if one.zone == entry.name
@@ -171,18 +180,22 @@ class _Survey:
             yield replace(
                 proposal,
                 record_type=kind,
-                ttl=self._allowed(one.ttl),
+                ttl=self._nearest_allowed_ttl(one.ttl),
                 publish=publish,
                 clusters=self._clusters([one]),
             )
 
-    def _allowed(self, ttl: int) -> int:
+    def _nearest_allowed_ttl(self, ttl: int) -> int:
         """The nearest TTL that a policy may have."""
         return min(max(ttl, CAPABILITIES[self._entry.provider].minimum_ttl), TTL_MAX_S)
 
-    def _judge(self, name: DNSName, checks: HealthCheckIds, *, written: bool) -> tuple[RecordSet | None, str]:
+    def _check_writable(
+        self, name: DNSName, checks: HealthCheckIds, *, written: bool
+    ) -> tuple[RecordSet | None, str]:
         """The record set as a run reads it, and why no run can change it."""
-        listing = ListedNames.of(with_only(self._policy, [name]), name.zone).through(self._listed)
+        listing = ListedNames.of(policy_with_only_names(self._policy, [name]), name.zone).through(
+            self._listed
+        )
         obstacle = self._obstacles[written].get(name.name, "")
         held = listing.record_set((name.name, name.record_type.value), self._listed, checks, obstacle)
         cname = self._listed.get((name.name, RecordType.CNAME.value))
@@ -199,10 +212,14 @@ class _Survey:
 
     def _row(self, name: DNSName, application: str) -> Row:
         """Returns the row of one DNS name. `application`: its owner, or "" for a proposed entry."""
-        held, why = self._judge(name, self._checks, written=bool(application))
+        held, why = self._check_writable(name, self._checks, written=bool(application))
         steps = []
         prepared = replace(self._checks, off="prepared")
-        if why and not self._checks.unknown and not self._judge(name, prepared, written=bool(application))[1]:
+        if (
+            why
+            and not self._checks.unknown
+            and not self._check_writable(name, prepared, written=bool(application))[1]
+        ):
             steps.append(
                 f"{'' if application else 'with this line in the policy, '}`failover dns prepare {name.zone}` "
                 "creates the health check that failover uses to disable these routing records"
@@ -213,17 +230,17 @@ class _Survey:
             for one in routing_records(name.name, self._listed)
             if name.steered or one.record_type == name.record_type
         ]
-        members = self._members(records, held if name.steered else None)
+        members = self._record_rows(records, held if name.steered else None)
         clusters = {one["cluster"] for one in members if one["cluster"]}
         if application and not why and held is not None and not clusters:
             why = (
-                f"{name.label} points to {some(held.values)} and not to any cluster: correct the clusters' endpoints, or "
+                f"{name.label} points to {join_abbreviated(held.values)} and not to any cluster: correct the clusters' endpoints, or "
                 "remove the DNS name from the policy if a global load balancer moves its clients"
             )
         if not why:
-            steps += self._steps(name, held, application)
+            steps += self._next_steps(name, held, application)
         routing = records[0].routing if records else None
-        hint = IGNORED.get((self._entry.provider, routing)) or IGNORED.get(
+        hint = TERRAFORM_IGNORE_CHANGES.get((self._entry.provider, routing)) or TERRAFORM_IGNORE_CHANGES.get(
             (self._entry.provider, name.record_type)
         )
         resource, attribute = hint if hint and not why else ("", "")
@@ -231,7 +248,7 @@ class _Survey:
             "name": name.name,
             "type": name.record_type.value,
             "application": application,
-            "routing": _routing(records),
+            "routing": _describe_routing(records),
             "members": members,
             "policy": None if why or application else self._line(name),
             "reason": why,
@@ -241,14 +258,14 @@ class _Survey:
             else None,
         }
 
-    def _steps(self, name: DNSName, held: RecordSet | None, application: str) -> Iterator[str]:
+    def _next_steps(self, name: DNSName, held: RecordSet | None, application: str) -> Iterator[str]:
         """Yields the steps that the user must take besides adding the policy entry."""
         if held is None:
             yield f"this DNS name has no records yet: `failover sync {application}` creates them"
         elif not name.steered and held.ttl != name.ttl:
             keep = (
                 f": set `ttl: {held.ttl}s` to keep the current TTL"
-                if held.ttl == self._allowed(held.ttl)
+                if held.ttl == self._nearest_allowed_ttl(held.ttl)
                 else ""
             )
             yield f"the record's TTL is {held.ttl} s, but the next change will set it to the policy's {name.ttl} s{keep}"
@@ -275,22 +292,24 @@ class _Survey:
         if not name.steered and not self._entry.adopt:
             yield f"with this line in the policy, `failover dns adopt {name.zone}` lets failover manage the record"
 
-    def _members(self, records: Sequence[RoutingRecord], held: RecordSet | None) -> list[Row]:
+    def _record_rows(self, records: Sequence[RoutingRecord], held: RecordSet | None) -> list[Row]:
         """Returns a row per routing record or target. `share`: its fraction of clients; None if that depends on the client."""
         if held is None or not any(one.identifier for one in records):
             targets = [target for one in records for target in one.targets]
             clusters = (", ".join(self._endpoints.get(endpoint_key(target), ())) for target in targets)
-            return [_member(cluster, "", [target]) for cluster, target in zip(clusters, targets, strict=True)]
+            return [
+                _record_row(cluster, "", [target]) for cluster, target in zip(clusters, targets, strict=True)
+            ]
         shares = held.shares() if held.routing in (Routing.WEIGHTED, Routing.FAILOVER) else None
         return [
-            _member(
+            _record_row(
                 "" if one.foreign else one.value,
                 one.records[0].identifier,
                 [t for r in one.records for t in r.targets],
             )
             | {"weight": held.weight_of(one.value) if held.routing is Routing.WEIGHTED else None}
             | {"share": None if shares is None else float(shares.get(one.value, 0))}
-            | {"role": _role(held, one.value, one.records[0].region)}
+            | {"role": _describe_role(held, one.value, one.records[0].region)}
             for one in held.members
         ]
 
@@ -317,15 +336,15 @@ def _overlap(one: DNSName, other: DNSName) -> bool:
     return {one.record_type, other.record_type} != {RecordType.A, RecordType.AAAA}
 
 
-def _member(cluster: str, identifier: str, targets: Sequence[str]) -> Row:
+def _record_row(cluster: str, identifier: str, targets: Sequence[str]) -> Row:
     row = {"cluster": str(cluster), "identifier": identifier, "targets": list(dict.fromkeys(targets))}
     return row | {"weight": None, "share": None, "role": ""}
 
 
-def _role(held: RecordSet, value: str, region: str) -> str:
-    if held.weight_of(value) != held.resting_weight(value):
+def _describe_role(held: RecordSet, value: str, region: str) -> str:
+    if held.weight_of(value) != held.baseline_weight(value):
         return (
-            f"switched; baseline weight {held.resting_weight(value):g}"
+            f"switched; baseline weight {held.baseline_weight(value):g}"
             if held.routing is Routing.WEIGHTED
             else "switched off"
         )
@@ -334,7 +353,7 @@ def _role(held: RecordSet, value: str, region: str) -> str:
     return "standby" if held.is_standby(value) else region
 
 
-def _routing(records: Sequence[RoutingRecord]) -> str:
+def _describe_routing(records: Sequence[RoutingRecord]) -> str:
     """Describes the records, for example `weighted A and AAAA aliases`."""
     if not records:
         return "no records"

@@ -11,13 +11,13 @@ from enum import StrEnum
 from functools import partial
 from typing import Any
 
-from failover.controller.diagnostics.scratch_zone import ADDRESSES, Displaced, ScratchZone
+from failover.controller.diagnostics.scratch_zone import ADDRESSES, ScratchZone, SelftestSuperseded
 from failover.controller.diagnostics.switch_checks import selftest_switch
 from failover.controller.diagnostics.zone_checks import chosen_zones
 from failover.dnszones.http.rereading import RereadingZone
 from failover.dnszones.http.zone import ProviderZone
 from failover.dnszones.steering.routing_records import RoutingRecord
-from failover.dnszones.switches.memory import Documents, no_documents
+from failover.dnszones.switches.baselines import Documents, no_documents
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -34,9 +34,9 @@ from failover.model.ports import DNSZone
 from failover.model.records import CAPABILITIES, FenceRecord, RecordSet
 from failover.model.scratch_names import scratch_root
 from failover.model.text import counted, without_name
-from failover.planner.records.switching import with_weights
+from failover.planner.records.record_weights import with_weights
 
-PATIENCE_S = 210.0
+PROPAGATION_TIMEOUT_S = 210.0
 """How long to wait until one change is served. A run waits equally long."""
 PAUSE_SHARE, PAUSE_MIN_S, PAUSE_MAX_S = 0.1, 0.05, 2.0
 ROUNDS = 5
@@ -65,15 +65,15 @@ class SelftestResult(StrEnum):
 
 
 SelftestAnswer = tuple[SelftestResult, str]
-Tell = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 
 
 async def selftest(
     policy: Policy,
     zone: str,
     *,
-    tell: Tell = lambda _: None,
-    patience_s: float = PATIENCE_S,
+    tell: ProgressCallback = lambda _: None,
+    patience_s: float = PROPAGATION_TIMEOUT_S,
     acting: Mapping[ZoneName, DNSZone] | None = None,
     documents: Documents = no_documents,
 ) -> dict[str, Any]:
@@ -94,7 +94,7 @@ async def selftest(
         try:
             await test.run(policy)
         finally:
-            await _to_its_end(test.remove())
+            await _finish_despite_cancel(test.remove())
     finally:
         await scratch.close()
     return {
@@ -108,7 +108,7 @@ async def selftest(
     }
 
 
-async def _to_its_end(work: Awaitable[None]) -> None:
+async def _finish_despite_cancel(work: Awaitable[None]) -> None:
     """A first Ctrl-C waits for this work."""
     task = asyncio.ensure_future(work)
     try:
@@ -118,7 +118,7 @@ async def _to_its_end(work: Awaitable[None]) -> None:
 
 
 class _Selftest:
-    def __init__(self, scratch: ScratchZone, tell: Tell, patience_s: float) -> None:
+    def __init__(self, scratch: ScratchZone, tell: ProgressCallback, patience_s: float) -> None:
         self._scratch, self._zone, self._tell, self._patience_s = scratch, scratch.zone, tell, patience_s
         able = self._zone.capabilities
         self._switched = {scratch.members: BY_WEIGHT if able.steers else BY_ADDRESS}
@@ -128,22 +128,24 @@ class _Selftest:
         self.rows: dict[str, dict[str, Any]] = {}
         by_check = BY_CHECK if able.health_checked else ()
         for one in (CREATED, *self._switched[scratch.members], *by_check, STALE_CHANGE, STALE_FENCE, REMOVED):
-            self._note(one, (SelftestResult.UNKNOWN, "not tried, because an earlier step did not pass"))
+            self._record_result(
+                one, (SelftestResult.UNKNOWN, "not tried, because an earlier step did not pass")
+            )
 
     async def run(self, policy: Policy) -> None:
         if BY_CHECK[0] in self.rows:
             await self._find_failing_check(policy)
         self._tell("creating the test records")
-        if await self._try(CREATED, self._create):
+        if await self._test_assumption(CREATED, self._create):
             for on in (False, True):
                 self._tell(f"{'enabling' if on else 'disabling'} a test record")
                 await self._switch(on=on)
         if not self._created:
             return
         self._tell("sending a stale change")
-        await self._try(STALE_CHANGE, self._stale_change)
+        await self._test_assumption(STALE_CHANGE, self._stale_change)
         self._tell("sending a stale fence")
-        await self._try(STALE_FENCE, self._stale_fence)
+        await self._test_assumption(STALE_FENCE, self._stale_fence)
 
     async def remove(self) -> None:
         self._tell("removing the test records")
@@ -153,17 +155,17 @@ class _Selftest:
                 SelftestResult.HOLDS,
                 f"{counted(await self._scratch.remove(of_others=False), 'record set')} deleted",
             )
-        except Displaced as error:
+        except SelftestSuperseded as error:
             verdict = SelftestResult.UNKNOWN, str(error)
         except TargetError as error:
             verdict = (
                 SelftestResult.UNKNOWN,
                 f"{error}. The next selftest removes the remaining test records under {scratch_root(entry.apex)}",
             )
-        self._note(REMOVED, verdict, began)
+        self._record_result(REMOVED, verdict, began)
         self._tell(verdict[1])
 
-    def _note(self, assumption: str, verdict: SelftestAnswer, began: float | None = None) -> None:
+    def _record_result(self, assumption: str, verdict: SelftestAnswer, began: float | None = None) -> None:
         self.rows[assumption] = {
             "assumption": assumption,
             "result": verdict[0].value,
@@ -171,24 +173,28 @@ class _Selftest:
             "detail": without_name(verdict[1], self._zone.name),
         }
 
-    async def _try(self, assumption: str, attempt: Callable[[], Awaitable[SelftestAnswer]]) -> bool:
+    async def _test_assumption(
+        self, assumption: str, attempt: Callable[[], Awaitable[SelftestAnswer]]
+    ) -> bool:
         """Tests an assumption and returns whether it holds. The result counts only if this selftest still owns the scratch
         records.
         """
         began = self._scratch.mono()
         try:
-            self._note(assumption, await attempt(), began)
+            self._record_result(assumption, await attempt(), began)
             if self._created:
                 await self._scratch.read([], self._scratch.other)
         except TargetError as error:
-            self._note(assumption, (SelftestResult.UNKNOWN, await self._displaced() or str(error)))
+            self._record_result(
+                assumption, (SelftestResult.UNKNOWN, await self._why_superseded() or str(error))
+            )
         return bool(self.rows[assumption]["result"] == SelftestResult.HOLDS)
 
-    async def _displaced(self) -> str:
+    async def _why_superseded(self) -> str:
         with suppress(TargetError):
             try:
                 await self._scratch.read([], self._scratch.other)
-            except Displaced as error:
+            except SelftestSuperseded as error:
                 return str(error)
         return ""
 
@@ -209,7 +215,7 @@ class _Selftest:
             missing = f"the always-failing health check does not exist yet: `failover dns prepare {self._zone.name}` creates it"
             verdict = SelftestResult.UNKNOWN, checks.unknown or missing
         for one in BY_CHECK:
-            self._note(one, verdict)
+            self._record_result(one, verdict)
 
     # -- as the name servers see it ------------------------------------------------------------------------------------
 
@@ -231,7 +237,7 @@ class _Selftest:
             return await self._wait_for([(await asyncio.shield(sending))[name]])
 
         watched = [
-            self._try(rows[on], partial(watch, one.name))
+            self._test_assumption(rows[on], partial(watch, one.name))
             for one, rows in self._switched.items()
             if not on or self.rows[rows[0]]["result"] == SelftestResult.HOLDS
         ]
@@ -244,16 +250,18 @@ class _Selftest:
 
     async def _send_switch(self, *, on: bool) -> dict[str, RecordSet]:
         held, fence = await self._scratch.read(list(self._switched))
-        moves = [(one, _switched(one, self._victims.get(one.name, ADDRESSES[0]), on=on)) for one in held]
+        moves = [
+            (one, _with_record_toggled(one, self._victims.get(one.name, ADDRESSES[0]), on=on)) for one in held
+        ]
         await self._scratch.change(moves, fence)
         return {after.name: after for _, after in moves}
 
     async def _wait_for(self, wanted: Sequence[RecordSet]) -> SelftestAnswer:
         began = self._scratch.mono()
         while True:
-            verdict = await self._look(wanted)
+            verdict = await self._check_served(wanted)
             waited_s = self._scratch.mono() - began
-            if verdict[0] is SelftestResult.HOLDS or not self._servers():
+            if verdict[0] is SelftestResult.HOLDS or not self._server_count():
                 return verdict
             if waited_s >= self._patience_s:
                 return verdict[0], f"after {waited_s:.0f} s: {verdict[1]}"
@@ -261,16 +269,16 @@ class _Selftest:
             with suppress(Throttled, Unavailable):
                 await self._scratch.read([], self._scratch.other)
 
-    def _servers(self) -> int:
+    def _server_count(self) -> int:
         entry = self._scratch.entry
         return len(entry.resolvers if self._zone.private else entry.authoritative)
 
-    async def _look(self, wanted: Sequence[RecordSet]) -> SelftestAnswer:
+    async def _check_served(self, wanted: Sequence[RecordSet]) -> SelftestAnswer:
         """Checks once whether `wanted` is served. Queries resolvers only after the API shows the change, since they cache
         NXDOMAIN.
         """
         answers, private = await self._zone.verify(wanted), self._zone.private
-        if not self._servers():
+        if not self._server_count():
             return (
                 SelftestResult.UNKNOWN,
                 f"the zone has no DNS server to query: list one under `{'resolvers' if private else 'authoritative'}`",
@@ -282,15 +290,15 @@ class _Selftest:
         if silent := next((one for one in answers if not one.answered and not one.delegated), None):
             return SelftestResult.UNKNOWN, f"{silent.server} does not answer: {silent.detail}"
         for held in (one for one in wanted if one.steered):
-            if trouble := await self._look_at_members(held):
+            if trouble := await self._check_routing_records(held):
                 return trouble
         unseen = "".join(f"; not at {one.server}" for one in answers if not one.answered)
         return (
             SelftestResult.HOLDS,
-            f"seen at {counted(self._servers(), 'resolver' if private else 'name server')}{unseen}",
+            f"seen at {counted(self._server_count(), 'resolver' if private else 'name server')}{unseen}",
         )
 
-    async def _look_at_members(self, held: RecordSet) -> SelftestAnswer | None:
+    async def _check_routing_records(self, held: RecordSet) -> SelftestAnswer | None:
         """Returns None if DNS answers contain exactly the enabled routing records, else the problem."""
         for _ in range(ROUNDS if held.resting else 1):
             each_off = [replace(held, weights=weights) for weights in ((0, 1), (1, 0))]
@@ -320,8 +328,8 @@ class _Selftest:
             else replace(held, values=(*held.values, "192.0.2.3"))
         )
         await scratch.change([(held, edited)], fence, fence)
-        moves = [(one, _switched(one, ADDRESSES[0], on=False)) for one in (plain, members)]
-        verdict = await self._refused(moves, fence)
+        moves = [(one, _with_record_toggled(one, ADDRESSES[0], on=False)) for one in (plain, members)]
+        verdict = await self._expect_refusal(moves, fence)
         if verdict[0] is SelftestResult.HOLDS and not self._zone.capabilities.compares:
             return (
                 SelftestResult.HOLDS,
@@ -336,9 +344,9 @@ class _Selftest:
         await scratch.change([(plain, plain)], fence, scratch.next_fence(Epoch(scratch.epoch + 1)))
         if isinstance(scratch.other, RereadingZone):
             scratch.other.rereads = False
-        return await self._refused([(plain, replace(plain, values=("192.0.2.4",)))], fence)
+        return await self._expect_refusal([(plain, replace(plain, values=("192.0.2.4",)))], fence)
 
-    async def _refused(
+    async def _expect_refusal(
         self, moves: Sequence[tuple[RecordSet, RecordSet]], fence: FenceRecord
     ) -> SelftestAnswer:
         """Sends the change by the adapter that has not seen the edit, so that only the provider can refuse it."""
@@ -362,8 +370,8 @@ class _Selftest:
         return verdict
 
 
-def _switched(held: RecordSet, value: str, *, on: bool) -> RecordSet:
+def _with_record_toggled(held: RecordSet, value: str, *, on: bool) -> RecordSet:
     """Returns the record set with one routing record or address enabled or disabled, as a run would change it."""
     if held.steered:
-        return with_weights(held, {value: held.resting_weight(value) if on else 0})
+        return with_weights(held, {value: held.baseline_weight(value) if on else 0})
     return replace(held, values=tuple(one for one in ADDRESSES if on or one != value))

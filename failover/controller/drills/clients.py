@@ -17,7 +17,7 @@ from failover.model.policy import Application, Policy
 from failover.model.steps import ChangeRecordsStep
 
 
-def fresh_s(policy: Policy) -> float:
+def sample_max_age_s(policy: Policy) -> float:
     """Returns the seconds without a request after which a vantage counts as silent."""
     timing = policy.fleet.timing
     return 3 * max(timing.interval_s, timing.timeout_s) + 2.0
@@ -58,7 +58,7 @@ def recoveries_of(
             began_mono=began_mono,
             named_mono=named,
             proxied_mono=named if run.plan.answers_loss else mono_of(context, run.closed_at),
-            fresh_mono=context.now().mono - fresh_s(context.policy),
+            fresh_mono=context.now().mono - sample_max_age_s(context.policy),
         )
         samples = context.name_samples.since(application.name, began_mono)
         found.append(recovery_of(application, (one for one in samples if one.vantage not in ignored), move))
@@ -71,13 +71,17 @@ class Switchovers:
     def __init__(self, context: Context, runs: Iterable[Run]) -> None:
         self._windows: list[tuple[Collection[ApplicationName], float, float]] = []
         for run in runs:
-            end = mono_of(context, run.closed_at) + fresh_s(context.policy) if run.closed_at else float("inf")
+            end = (
+                mono_of(context, run.closed_at) + sample_max_age_s(context.policy)
+                if run.closed_at
+                else float("inf")
+            )
             for step in (one for one in run.plan.steps if isinstance(one, DatabaseStep)):
                 if (sent := run.steps[step.id].intended_at) is not None:
                     users = {one.name for one in context.policy.applications_of(step.database)}
                     self._windows.append((users, mono_of(context, sent), end))
 
-    def excuse(self, sample: NameSample) -> bool:
+    def covers_sample(self, sample: NameSample) -> bool:
         return any(
             sample.application in users and begin <= sample.at_mono <= end
             for users, begin, end in self._windows

@@ -8,11 +8,11 @@ from typing import Any
 from failover.controller.decisions.hold_commands import find_domain
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.drills import readiness, service
-from failover.controller.drills.kept import announcing, open_connections
+from failover.controller.drills.kept_connections import announcing, open_connections
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.execution.drills.ending import not_proven_clause
-from failover.execution.drills.turns import began_for, next_domain, taking_part
+from failover.execution.drills.selection import drill_participants, first_entry_for, next_domain
 from failover.execution.runs.outcome import outcome_of
 from failover.model import api
 from failover.model.codec import from_plain, to_plain
@@ -22,9 +22,9 @@ from failover.model.drills import (
     Drill,
     DrillBegan,
     DrillEnded,
+    DrillMethod,
     DrillOutcome,
     DrillTurned,
-    How,
     Lag,
 )
 from failover.model.errors import Refused, UsageError
@@ -32,7 +32,7 @@ from failover.model.ids import VantageName
 from failover.model.journal import Entry, RunState
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
-from failover.model.text import one_line, some
+from failover.model.text import join_abbreviated, one_line
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.of_controllers import standby_problems
@@ -74,7 +74,7 @@ class DrillCommands:
         }
 
     async def plan(self, request: api.Drilling, caller: Caller) -> api.Data:
-        found = await self._prepare(request, caller)
+        found = await self._preflight(request, caller)
         began = found.began
         return {
             "name": began.drill.name,
@@ -89,20 +89,20 @@ class DrillCommands:
 
     async def run(self, request: api.Drilling, caller: Caller) -> api.Data:
         async with self.lock, announcing(self.context):
-            found = await self._prepare(request, caller)
+            found = await self._preflight(request, caller)
             if not found.refusals and await open_connections(self.context, found.began, self.seen):
-                found = await self._prepare(request, caller)  # the fleet may have changed meanwhile
-            ended = await self._without_runs(found)
+                found = await self._preflight(request, caller)  # the fleet may have changed meanwhile
+            ended = await self._immediate_result(found)
             began = replace(found.began, not_proven=()) if found.refusals else found.began
             answer = _answer(began, ended)
             await self._journal([began, *filter(None, [ended])], caller, answer)
             if ended is not None:
                 return answer
-            drain = api.Starting(**_away_request(began), hash=found.answer["hash"])
+            drain = api.Starting(**_drain_request(began), hash=found.answer["hash"])
             try:
                 await self.execute(api.START, drain, Caller(actor=f"{DRILL_PREFIX}{began.id}", brief=True))
             except Refused as error:
-                ended = _refused(began, error.refusals)
+                ended = _refused_result(began, error.refusals)
                 await self.context.append([(DRILLS, ended)])
             return _answer(began, ended)
 
@@ -127,16 +127,17 @@ class DrillCommands:
     async def _journal(self, events: list[Entry], caller: Caller, answer: api.Data) -> None:
         await self.context.append([*((DRILLS, one) for one in events), *caller.receipt(answer)])
 
-    async def _without_runs(self, found: CheckedDrill) -> DrillEnded | None:
+    async def _immediate_result(self, found: CheckedDrill) -> DrillEnded | None:
         """Returns the result of a drill that is refused or only plans. None if the drill needs a run."""
         began = found.began
         if found.refusals:
-            return _refused(began, found.refusals)
-        if began.drill.how is not How.PLAN:
+            return _refused_result(began, found.refusals)
+        if began.drill.how is not DrillMethod.PLAN:
             return None
         faults = "; ".join(filter(None, (*found.faults, await self.validate())))
         waits = any(
-            one.code in FOR_A_PERSON for one in outcome_of(from_plain(Plan, found.answer["plan"])).missing
+            one.code in MANUAL_MOVE_CODES
+            for one in outcome_of(from_plain(Plan, found.answer["plan"])).missing
         )
         plan = (
             "a failover plan that needs a person to move a database writer or single-writer workload"
@@ -148,52 +149,54 @@ class DrillCommands:
         sentence = one_line(faults or passed, SENTENCE_MAX) + not_proven_clause(began)
         return DrillEnded(id=began.id, outcome=outcome, sentence=sentence)
 
-    async def _prepare(self, request: api.Drilling, caller: Caller) -> CheckedDrill:
+    async def _preflight(self, request: api.Drilling, caller: Caller) -> CheckedDrill:
         context = self.context
         if self.alone:
             raise UsageError("a drill needs a running controller to measure it and to fail back")
-        drill, history = _find(context, request.name), context.journal.drills
+        drill, history = _find_drill(context, request.name), context.journal.drills
         domain = find_domain(context.policy.fleet, request.domain or next_domain(drill, history))
         if str(domain) not in drill.domains:
             raise UsageError(
-                f"{domain} is not a domain of drill {drill.name}; its domains are {some(drill.domains)}"
+                f"{domain} is not a domain of drill {drill.name}; its domains are {join_abbreviated(drill.domains)}"
             )
-        moves, stays = taking_part(drill, domain, context.policy, context.databases.states(context.now()))
-        began = began_for(drill, str(domain), context.policy, context.now().wall, context.journal.head)
+        moves, stays = drill_participants(
+            drill, domain, context.policy, context.databases.states(context.now())
+        )
+        began = first_entry_for(drill, str(domain), context.policy, context.now().wall, context.journal.head)
         began = replace(began, actor=caller.actor, reason=request.reason, moves=moves, stays=stays)
-        plans, planner = drill.how is How.PLAN, Caller(actor=f"{DRILL_PREFIX}{began.id}")
+        plans, planner = drill.how is DrillMethod.PLAN, Caller(actor=f"{DRILL_PREFIX}{began.id}")
         # A person's what-if, since a loss is answered in every mode by somebody.
         loss = api.Planning(assume_down=[began.domain], applications=drill.applications, looks=True)
         answer = await (
             self.execute(api.PLAN, loss, Caller(actor="drill"))
             if plans
-            else self.execute(api.PLAN, api.Planning(**_away_request(began)), planner)
+            else self.execute(api.PLAN, api.Planning(**_drain_request(began)), planner)
         )
         plan: Plan = from_plain(Plan, answer["plan"])
         (outcome,) = (await context.survivability([domain])).outcomes
-        unsurvived, refusals = list(readiness.of_the_loss(outcome, moves)), list[Refusal]()
+        unsurvived, refusals = list(readiness.survivability_refusals(outcome, moves)), list[Refusal]()
         if (other := context.journal.drills.under_way) is not None:
             refusals.append(Refusal(code="drill", sentence=f"drill {other.id} is under way"))
         status, moved = self.status(), moves if plans else [one.application for one in plan.applications]
         not_proven = tuple(service.not_proven(context, status, began, moved))
         began = replace(began, lags=tuple(self._lags(plan)), not_proven=not_proven)
-        failing = list(service.of_failing_clusters(status, plan, moved))
-        unmeasured = list(readiness.of_the_requests(context, began, moved, self.seen))
+        failing = list(service.failing_cluster_refusals(status, plan, moved))
+        unmeasured = list(readiness.measurement_refusals(context, began, moved, self.seen))
         conditions = conditions_of(status, context.now().wall.timestamp())
         if plans:
-            missing = (one.sentence for one in outcome_of(plan).missing if one.code not in FOR_A_PERSON)
+            missing = (one.sentence for one in outcome_of(plan).missing if one.code not in MANUAL_MOVE_CODES)
             objectives = (one.name for one in context.policy.applications if one.rto_s)
             unkept = (
                 f"the rto of {one} cannot be measured, because no test request can show that the application serves"
                 for one in objectives
                 if not began.can_prove(one)
             )
-            found = (*failing, *unsurvived, *readiness.of_the_pages(conditions), *unmeasured)
+            found = (*failing, *unsurvived, *readiness.paging_refusals(conditions), *unmeasured)
             faults = (*(one.sentence for one in found), *missing, *standby_problems(status), *unkept)
             return CheckedDrill(began=began, answer=answer, refusals=tuple(refusals), faults=faults)
         if not refusals:
-            refusals += (*failing, *readiness.of_the_moment(context, drill, plan, conditions))
-            refusals += (*_of_the_plan(began, plan, answer), *unsurvived, *unmeasured)
+            refusals += (*failing, *readiness.fleet_state_refusals(context, drill, plan, conditions))
+            refusals += (*_plan_refusals(began, plan, answer), *unsurvived, *unmeasured)
         return CheckedDrill(
             began=began,
             answer=answer,
@@ -209,11 +212,11 @@ class DrillCommands:
                 yield Lag(database=database.name, rpo_s=database.rpo_s, seconds=seconds and round(seconds, 1))
 
 
-FOR_A_PERSON = ("no-writer", "single-writer", "manual")
+MANUAL_MOVE_CODES = ("no-writer", "single-writer", "manual")
 """Codes for primaries and single writers that only a person moves after a loss. They do not fail a `how: plan` drill."""
 
 
-def drain_of(began: DrillBegan) -> api.Data:
+def drill_request_fields(began: DrillBegan) -> api.Data:
     """Returns the request fields that a drill's drain and failback share."""
     reason = f"drill {began.drill.name}" + f": {began.reason}" * bool(began.reason)
     return {
@@ -224,11 +227,11 @@ def drain_of(began: DrillBegan) -> api.Data:
     }
 
 
-def _away_request(began: DrillBegan) -> api.Data:
-    return {**drain_of(began), "keep_running": began.drill.how is How.TRAFFIC}
+def _drain_request(began: DrillBegan) -> api.Data:
+    return {**drill_request_fields(began), "keep_running": began.drill.how is DrillMethod.TRAFFIC}
 
 
-def _of_the_plan(began: DrillBegan, plan: Plan, answer: api.Data) -> Iterator[Refusal]:
+def _plan_refusals(began: DrillBegan, plan: Plan, answer: api.Data) -> Iterator[Refusal]:
     if not began.moves or (
         plan.is_empty and outcome_of(plan).state is RunState.DONE and not answer["refusals"]
     ):
@@ -243,23 +246,23 @@ def _of_the_plan(began: DrillBegan, plan: Plan, answer: api.Data) -> Iterator[Re
         )
 
 
-def _find(context: Context, name: str) -> Drill:
+def _find_drill(context: Context, name: str) -> Drill:
     drills = {one.name: one for one in context.policy.drills}
     if name in drills or (not name and len(drills) == 1):
         return drills[name] if name else next(iter(drills.values()))
-    there = f"available drills: {some(drills)}" if drills else "the policy defines no drills"
+    there = f"available drills: {join_abbreviated(drills)}" if drills else "the policy defines no drills"
     raise UsageError(
         f"there is no drill {name!r}; {there}" if name or not drills else f"name a drill; {there}"
     )
 
 
-def _refused(began: DrillBegan, refusals: tuple[Refusal, ...]) -> DrillEnded:
+def _refused_result(began: DrillBegan, refusals: tuple[Refusal, ...]) -> DrillEnded:
     sentence = one_line("; ".join(one.sentence for one in refusals), SENTENCE_MAX)
     return DrillEnded(id=began.id, outcome=DrillOutcome.REFUSED, sentence=sentence)
 
 
 def _answer(began: DrillBegan, ended: DrillEnded | None) -> api.Data:
     if ended is None:
-        does = "moves the clients away from" if began.drill.how is How.TRAFFIC else "drains"
+        does = "moves the clients away from" if began.drill.how is DrillMethod.TRAFFIC else "drains"
         return {"drill": began.id, "outcome": None, "sentence": f"the drill {does} {began.domain}"}
     return {"drill": began.id, "outcome": ended.outcome.value, "sentence": ended.sentence}

@@ -1,4 +1,4 @@
-"""Advances the current drill from the controller loop: collects the state, lets `next_move` decide, and carries out the decision."""
+"""Advances the current drill from the controller loop: collects the state, lets `next_drill_action` decide, and carries out the decision."""
 
 import asyncio
 from collections.abc import Sequence
@@ -6,19 +6,33 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import assert_never
 
-from failover.controller.drills.clients import Switchovers, affected_by, fresh_s, mono_of, recoveries_of
-from failover.controller.drills.commands import Execute, drain_of
+from failover.controller.drills.clients import (
+    Switchovers,
+    affected_by,
+    mono_of,
+    recoveries_of,
+    sample_max_age_s,
+)
+from failover.controller.drills.commands import Execute, drill_request_fields
 from failover.controller.drills.incidents import measure_incidents
-from failover.controller.drills.kept import failures_so_far, measure_kept
-from failover.controller.drills.leftovers import Leftover, leftovers, unread_names
-from failover.controller.drills.readiness import unhealthy
+from failover.controller.drills.kept_connections import failures_so_far, measure_kept
+from failover.controller.drills.leftovers import Leftover, leftovers, unreadable_zones
+from failover.controller.drills.readiness import describe_unhealthy
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
-from failover.execution.drills.conduct import Abort, DrillMoment, End, GoHome, KeepWaiting, Measure, next_move
-from failover.execution.drills.ending import ending
+from failover.execution.drills.ending import final_entry
 from failover.execution.drills.fold import DrillRecord
-from failover.execution.drills.measuring import counted_in, provable, too_many_failures
-from failover.health.expectation import predicted_detection_s
+from failover.execution.drills.measuring import add_samples, reportable_recoveries, too_many_failures
+from failover.execution.drills.next_action import (
+    AbortDrillRun,
+    DrillSituation,
+    EndDrill,
+    KeepWaiting,
+    MeasureDrill,
+    StartDrillFailback,
+    next_drill_action,
+)
+from failover.health.detection_model import predicted_detection_s
 from failover.model import api
 from failover.model.databases import part_name
 from failover.model.drills import (
@@ -33,11 +47,11 @@ from failover.model.drills import (
 from failover.model.errors import Conflict, Refused, StoreError, UsageError
 from failover.model.journal import AbortRequested, Run
 from failover.model.plan import RunKind
-from failover.model.text import one_line, some
+from failover.model.text import join_abbreviated, one_line
 from failover.supervision import cancel_and_wait, start_task
 
-LOOK_EVERY_S, RETRY_S, WINDOW_S = 1.0, 5.0, 60.0
-PATIENCE_S = 120.0
+POLL_EVERY_S, RETRY_S, WINDOW_S = 1.0, 5.0, 60.0
+FAILBACK_REFUSED_MAX_S = 120.0
 """How long a drill's failback may be refused before the drill gives up and pages."""
 
 
@@ -58,13 +72,13 @@ class Conductor:
         wanted = context.journal.drills.under_way is not None or context.policy.measures_clients
         idle = (self._task is None or self._task.done()) and not self._lock.locked()
         if wanted and idle and now >= self._next_mono and not context.doubt:
-            self._next_mono = now + LOOK_EVERY_S
-            self._task = start_task(self._turn, context.report_defect)
+            self._next_mono = now + POLL_EVERY_S
+            self._task = start_task(self._tick, context.report_defect)
 
     async def stop(self) -> None:
         await cancel_and_wait(self._task)
 
-    async def _turn(self) -> None:
+    async def _tick(self) -> None:
         with suppress(StoreError, Conflict):  # told where it began, and tried again
             async with self._lock:
                 if (record := self._context.journal.drills.under_way) is not None:
@@ -74,12 +88,12 @@ class Conductor:
     async def _advance(self, record: DrillRecord) -> None:
         context = self._context
         runs = tuple(run for run in context.runs.values() if run.actor == record.actor_of_runs)
-        requests = self._count(record, runs)
-        move = next_move(record, sight := self._look(record, runs))
-        if move == End() and runs:  # the failback's own changes may not have been read yet
+        requests = self._count_requests(record, runs)
+        move = next_drill_action(record, sight := self._collect_state(record, runs))
+        if move == EndDrill() and runs:  # the failback's own changes may not have been read yet
             await context.observed.refresh(context.policy, (), context.ports.zones)
-            move = next_move(record, sight := self._look(record, runs))
-        self._refused = self._refused if isinstance(move, GoHome | End) else None
+            move = next_drill_action(record, sight := self._collect_state(record, runs))
+        self._refused = self._refused if isinstance(move, StartDrillFailback | EndDrill) else None
         match move:
             case KeepWaiting():
                 context.drill_doing = move.doing
@@ -89,20 +103,22 @@ class Conductor:
             case DrillTurned():
                 await context.append([(DRILLS, move)])
                 self._next_mono = 0.0
-            case Abort():
+            case AbortDrillRun():
                 reason = record.turned.reason if record.turned else ""
                 await context.append(
                     [(move.run.id, AbortRequested(actor=record.actor_of_runs, reason=reason))]
                 )
-            case Measure():
+            case MeasureDrill():
                 recoveries = tuple(self._recoveries(record, runs[0]))
                 kept = failures_so_far(context, record, runs)
                 measured = DrillMeasured(id=record.id, recoveries=recoveries, requests=requests, kept=kept)
                 await context.append([(DRILLS, measured)])
-            case GoHome():
-                await self._go_home(record, self._left(runs[0]) if sight.left else [])
-            case End():
-                ended = ending(record, runs, requests, move.stranded, measure_kept(context, record, runs))
+            case StartDrillFailback():
+                await self._fail_back(record, self._remaining_changes(runs[0]) if sight.left else [])
+            case EndDrill():
+                ended = final_entry(
+                    record, runs, requests, move.stranded, measure_kept(context, record, runs)
+                )
                 ended = with_losses(context, record, ended)
                 await context.append([(DRILLS, ended)])
                 context.drill_doing, self._refused = "", None
@@ -110,7 +126,7 @@ class Conductor:
             case _:
                 assert_never(move)
 
-    def _look(self, record: DrillRecord, runs: tuple[Run, ...]) -> DrillMoment:
+    def _collect_state(self, record: DrillRecord, runs: tuple[Run, ...]) -> DrillSituation:
         context, own = self._context, {run.id for run in runs}
         measures = bool(runs) and runs[0].state.final and record.measured is None and record.turned is None
         losses = [
@@ -120,26 +136,26 @@ class Conductor:
         ]
         warms_up = context.judgement.warm_up is not None
         away = any(one.run in own for one in context.history.displacements)
-        left = self._left(runs[0]) if runs and runs[-1].state.final and not away else []
-        return DrillMoment(
+        left = self._remaining_changes(runs[0]) if runs and runs[-1].state.final and not away else []
+        return DrillSituation(
             now=context.now().wall,
             runs=runs,
             away=away,
-            left=some((sentence for _, sentence in left), 3),
+            left=join_abbreviated((sentence for _, sentence in left), 3),
             paused=context.operator_state.pause is not None,
             measurable=measures and self._is_measurable(record, runs[0]),
-            failing=self._failing(record, runs) if record.turned is None else "",
-            unhealthy="" if warms_up else unhealthy(context, "became"),
-            barred=self._barred(runs) if runs else "",
+            failing=self._describe_failures(record, runs) if record.turned is None else "",
+            unhealthy="" if warms_up else describe_unhealthy(context, "became"),
+            barred=self._failback_blocker(runs) if runs else "",
             first=next(
                 iter(losses), "waiting for the response to an outage, which has priority" * context.deciding
             ),
         )
 
-    def _left(self, drain: Run) -> list[Leftover]:
-        return [*leftovers(self._context, drain), *unread_names(self._context, drain)]
+    def _remaining_changes(self, drain: Run) -> list[Leftover]:
+        return [*leftovers(self._context, drain), *unreadable_zones(self._context, drain)]
 
-    def _barred(self, runs: Sequence[Run]) -> str:
+    def _failback_blocker(self, runs: Sequence[Run]) -> str:
         """Returns why the drill cannot fail back, or "". For example, the failback would also undo another run's evacuation."""
         context, sources = self._context, set(runs[0].plan.sources)
         for one in context.history.displacements:
@@ -148,11 +164,11 @@ class Conductor:
         for verdict in filter(None, map(context.judgement.of_cluster, sorted(sources))):
             if verdict.kind.no_longer_serves and (verdict.confirmed or verdict.data_confirmed):
                 return f"{verdict.subject.cluster} became {verdict.kind}"
-        if self._refused is not None and context.now().mono - self._refused[0] > PATIENCE_S:
+        if self._refused is not None and context.now().mono - self._refused[0] > FAILBACK_REFUSED_MAX_S:
             return f"the failback is refused: {self._refused[1]}"
         return ""
 
-    async def _go_home(self, record: DrillRecord, left: Sequence[Leftover]) -> None:
+    async def _fail_back(self, record: DrillRecord, left: Sequence[Leftover]) -> None:
         """Starts the failback, or a `sync` of the applications in which changes of the drain remain."""
         context = self._context
         known = {
@@ -160,7 +176,7 @@ class Conductor:
             *(part_name(one.name) for one in context.policy.databases),
         }
         named = [one for one in record.began.moves if one in known]
-        fields = {**drain_of(record.began), "kind": RunKind.FAILBACK.value, "applications": named}
+        fields = {**drill_request_fields(record.began), "kind": RunKind.FAILBACK.value, "applications": named}
         if left:
             names = sorted({name for name, _ in left})
             fields = {"kind": RunKind.SYNC.value, "applications": names, "reason": fields["reason"]}
@@ -177,38 +193,40 @@ class Conductor:
             f"the failback is not complete yet: {left[0][1]}" if left else f"the failback is refused: {why}"
         )
         context.drill_doing = waits if why else "the drill is failing back"
-        self._next_mono = context.now().mono + (RETRY_S if why else LOOK_EVERY_S)
+        self._next_mono = context.now().mono + (RETRY_S if why else POLL_EVERY_S)
 
     # -- requests by name ----------------------------------------------------------------------------------------------
 
-    def _failing(self, record: DrillRecord, runs: Sequence[Run]) -> str:
+    def _describe_failures(self, record: DrillRecord, runs: Sequence[Run]) -> str:
         context, switches = self._context, Switchovers(self._context, runs)
         since = max(mono_of(context, record.began_at), context.now().mono - WINDOW_S)
         for name in affected_by(record.began, context.policy):
-            samples = [one for one in context.name_samples.since(name, since) if not switches.excuse(one)]
+            samples = [
+                one for one in context.name_samples.since(name, since) if not switches.covers_sample(one)
+            ]
             if sentence := too_many_failures(samples, record.began.drill.stop_at):
                 return sentence
         return ""
 
-    def _count(self, record: DrillRecord, runs: Sequence[Run]) -> Requests:
+    def _count_requests(self, record: DrillRecord, runs: Sequence[Run]) -> Requests:
         """Counts the drill's requests. For an application that is not proven, only failures count.
 
         The latest seconds are recounted each time, since reports arrive late. A new leader counts the reports that it has
         received.
         """
-        context, excuse = self._context, Switchovers(self._context, runs).excuse
+        context, excuse = self._context, Switchovers(self._context, runs).covers_sample
         if self._counted[0] != record.id:
             self._counted = (record.id, mono_of(context, record.began_at), Requests())
         _, since, settled = self._counted
-        until = max(since, context.now().mono - fresh_s(context.policy))
+        until = max(since, context.now().mono - sample_max_age_s(context.policy))
         affected = affected_by(record.began, context.policy)
         samples = [one for name in affected for one in context.name_samples.since(name, since)]
         samples = [
             one for one in samples if one.succeeded is False or record.began.can_prove(one.application)
         ]
-        settled = counted_in(settled, [one for one in samples if one.at_mono <= until], excuse)
+        settled = add_samples(settled, [one for one in samples if one.at_mono <= until], excuse)
         self._counted = (record.id, until, settled)
-        found = counted_in(settled, [one for one in samples if one.at_mono > until], excuse)
+        found = add_samples(settled, [one for one in samples if one.at_mono > until], excuse)
         journaled = record.measured.requests if record.measured is not None else found
         return found if found.asked >= journaled.asked and found.failed >= journaled.failed else journaled
 
@@ -226,7 +244,7 @@ class Conductor:
             ),
             default=0.0,
         )
-        found = provable(recoveries_of(self._context, drain, record.began_at), record.began)
+        found = reportable_recoveries(recoveries_of(self._context, drain, record.began_at), record.began)
         return [replace(one, predicted_s=round(predicted, 1)) for one in found]
 
 
@@ -238,7 +256,7 @@ def with_losses(context: Context, record: DrillRecord, ended: DrillEnded) -> Dri
     regions = _lost_regions(context, record)
     if not regions or ended.outcome is DrillOutcome.PASSED:
         return ended
-    lost = f"region {regions[0]} was" if len(regions) == 1 else f"regions {some(regions)} were"
+    lost = f"region {regions[0]} was" if len(regions) == 1 else f"regions {join_abbreviated(regions)} were"
     return replace(ended, sentence=f"{lost} lost during the drill; {ended.sentence}")
 
 

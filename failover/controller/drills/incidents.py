@@ -6,12 +6,12 @@ from datetime import datetime, timedelta
 
 from failover.controller.drills.clients import mono_of, recoveries_of
 from failover.controller.state.context import Context
-from failover.execution.drills.conduct import MEASURES_S
+from failover.execution.drills.next_action import MEASUREMENT_WAIT_S
 from failover.model.checks import ServiceState
 from failover.model.drills import DRILLS, IncidentMeasured, Lag, Recovery
 from failover.model.journal import Run
 
-PATIENCE_S, TOO_OLD_S = 600.0, 900.0
+RESOLVER_WAIT_S, TOO_OLD_S = 600.0, 900.0
 """Seconds after a run's end: how long to wait for resolvers, and the age at which the run is no longer measured."""
 
 
@@ -29,8 +29,8 @@ async def measure_incidents(context: Context) -> None:
         regions = {fleet.region_of.get(name) for name in run.plan.sources}
         lost = {one.name for one in fleet.vantages if one.region in regions}
         found = tuple(recoveries_of(context, run, began, ignored=lost))
-        if not any(_is_awaited(context, one, age_s) for one in found):
-            found = tuple(_unless_failing(context, run, one) for one in found)
+        if not any(_should_keep_waiting(context, one, age_s) for one in found):
+            found = tuple(_discard_if_failing(context, run, one) for one in found)
             lags = tuple(_lags(context, run, seen))
             event = IncidentMeasured(
                 run=run.id, domain=str(run.plan.domain), began_at=began, recoveries=found, lags=lags
@@ -38,15 +38,15 @@ async def measure_incidents(context: Context) -> None:
             await context.append([(DRILLS, event)])
 
 
-def _is_awaited(context: Context, recovery: Recovery, age_s: float) -> bool:
+def _should_keep_waiting(context: Context, recovery: Recovery, age_s: float) -> bool:
     """Whether to keep waiting for a recovery time. The wait is shorter for an unverified application, whose requests may never
     succeed.
     """
     unverified = context.checks.of_application(recovery.application) is ServiceState.UNVERIFIED
-    return recovery.seconds is None and age_s <= (MEASURES_S if unverified else PATIENCE_S)
+    return recovery.seconds is None and age_s <= (MEASUREMENT_WAIT_S if unverified else RESOLVER_WAIT_S)
 
 
-def _unless_failing(context: Context, run: Run, recovery: Recovery) -> Recovery:
+def _discard_if_failing(context: Context, run: Run, recovery: Recovery) -> Recovery:
     """Discards the recovery time if DNS still sends some clients to a surviving cluster that fails their requests."""
     for cluster, found in context.checks.failures_by_name(recovery.application):
         if cluster and cluster not in run.plan.sources:

@@ -10,7 +10,7 @@ from failover.model.ids import ApplicationName
 from failover.model.journal import Run
 from failover.model.plan import RunKind
 from failover.model.steps import ChangeRecordsStep
-from failover.model.text import counted, some
+from failover.model.text import counted, join_abbreviated
 from failover.planner.target.cluster_replicas import spare_replicas
 
 Leftover = tuple[ApplicationName, str]
@@ -26,10 +26,10 @@ def leftovers(context: Context, drain: Run) -> list[Leftover]:
         run.opened_at > drain.opened_at and set(run.applications) & set(drain.applications) for run in moves
     ):
         return []
-    return [*_in_names(context, drain), *_replicas(context, drain)]
+    return [*_missing_dns_values(context, drain), *_extra_replicas(context, drain)]
 
 
-def unread_names(context: Context, drain: Run) -> list[Leftover]:
+def unreadable_zones(context: Context, drain: Run) -> list[Leftover]:
     """Returns the zones that the drain changed and that are unreadable. Unknown DNS records do not count as failed back."""
     steps = (one for one in drain.plan.steps if isinstance(one, ChangeRecordsStep) and drain.dns_written)
     return [
@@ -39,7 +39,7 @@ def unread_names(context: Context, drain: Run) -> list[Leftover]:
     ]
 
 
-def _replicas(context: Context, drain: Run) -> Iterator[Leftover]:
+def _extra_replicas(context: Context, drain: Run) -> Iterator[Leftover]:
     grown = {(step.cluster, step.workload) for step in drain.plan.scales if step.after > step.before}
     applications = [one for one in context.policy.applications if one.name in drain.applications]
     spares = spare_replicas(context.history.moves, applications, context.observed.inventories, context.now())
@@ -51,7 +51,7 @@ def _replicas(context: Context, drain: Run) -> Iterator[Leftover]:
             )
 
 
-def _in_names(context: Context, drain: Run) -> Iterator[Leftover]:
+def _missing_dns_values(context: Context, drain: Run) -> Iterator[Leftover]:
     """Yields the DNS values that the drain removed and that are still missing. Empty after a policy change, which may have dropped
     them.
     """
@@ -63,4 +63,4 @@ def _in_names(context: Context, drain: Run) -> Iterator[Leftover]:
             if before is None or held is None:
                 continue
             if lacking := set(before.answered).difference(after.answered, held.answered):
-                yield step.application, f"{held.label} lacks {some(sorted(lacking))}"
+                yield step.application, f"{held.label} lacks {join_abbreviated(sorted(lacking))}"

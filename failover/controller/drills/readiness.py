@@ -3,16 +3,16 @@
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import timedelta
 
-from failover.controller.drills.clients import applications_among, fresh_s
+from failover.controller.drills.clients import applications_among, sample_max_age_s
 from failover.controller.state.context import Context
-from failover.controller.state.name_samples import KEPT
+from failover.controller.state.name_samples import SAMPLES_KEPT
 from failover.execution.drills.measuring import too_many_failures
-from failover.model.drills import Drill, DrillBegan, How
+from failover.model.drills import Drill, DrillBegan, DrillMethod
 from failover.model.endpoints import has_endpoint
 from failover.model.ids import ClusterName, VantageName
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
-from failover.model.text import short_duration, some
+from failover.model.text import join_abbreviated, short_duration
 from failover.model.verdict import VerdictKind
 from failover.planner.moves.connections import connection_waits
 from failover.planner.what_if.survival import LossOutcome
@@ -20,7 +20,7 @@ from failover.policy.cron import first_due
 from failover.status.condition import Condition, Severity
 
 
-def of_the_moment(
+def fleet_state_refusals(
     context: Context, drill: Drill, drain: Plan, conditions: Iterable[Condition]
 ) -> Iterator[Refusal]:
     if (pause := context.operator_state.pause) is not None:
@@ -28,13 +28,13 @@ def of_the_moment(
     for run in context.open_runs():
         yield Refusal(code="busy", sentence=f"run {run.id} is {run.state}")
     yield from context.store_space.refusals()
-    yield from of_the_pages(conditions)
+    yield from paging_refusals(conditions)
     for domain in dict.fromkeys(one.domain for one in context.history.displacements):
         yield Refusal(code="away", sentence=f"{domain} has not failed back")
-    if sentence := unhealthy(context):
+    if sentence := describe_unhealthy(context):
         yield Refusal(code="not-healthy", sentence=sentence)
     now, wait_s = context.now().wall, max(connection_waits(drain).values(), default=0.0)
-    remembered_s = KEPT * context.policy.fleet.timing.interval_s
+    remembered_s = SAMPLES_KEPT * context.policy.fleet.timing.interval_s
     if wait_s > remembered_s / 2:
         sentence = (
             f"the drill's drain would wait {short_duration(wait_s)} for open connections, but the "
@@ -53,7 +53,7 @@ def of_the_moment(
             yield Refusal(code="next-drill", sentence=sentence)
 
 
-def of_the_pages(conditions: Iterable[Condition]) -> Iterator[Refusal]:
+def paging_refusals(conditions: Iterable[Condition]) -> Iterator[Refusal]:
     for one in (one for one in conditions if one.severity is Severity.PAGE):
         yield Refusal(
             code="paging",
@@ -62,11 +62,11 @@ def of_the_pages(conditions: Iterable[Condition]) -> Iterator[Refusal]:
         )
 
 
-def unhealthy(context: Context, verb: str = "is") -> str:
+def describe_unhealthy(context: Context, verb: str = "is") -> str:
     """Names the clusters that are not known to serve well; "" if there are none."""
     fleet = context.policy.fleet
     verdicts = (one for one in context.judgement.verdicts if one.subject.application is None)
-    return some(
+    return join_abbreviated(
         f"{one.subject.cluster} {verb} {one.kind}"
         for one in verdicts
         if has_endpoint(fleet, ClusterName(one.subject.cluster))
@@ -74,7 +74,7 @@ def unhealthy(context: Context, verb: str = "is") -> str:
     )
 
 
-def of_the_loss(outcome: LossOutcome, moves: Collection[str]) -> Iterator[Refusal]:
+def survivability_refusals(outcome: LossOutcome, moves: Collection[str]) -> Iterator[Refusal]:
     """Refuses a drill whose loss would not be survived. Needing a person to promote a usable standby database still counts as
     survived.
     """
@@ -88,20 +88,20 @@ def of_the_loss(outcome: LossOutcome, moves: Collection[str]) -> Iterator[Refusa
         one.sentence for one in outcome.databases if one.copy is None and set(one.applications) & set(moves)
     ]
     reasons += ["too few vantages would remain to detect the outage"] * (not outcome.witnessed)
-    reasons += [f"{some(outcome.unseen)} could not be read recently"] * bool(outcome.unseen)
+    reasons += [f"{join_abbreviated(outcome.unseen)} could not be read recently"] * bool(outcome.unseen)
     if reasons:
-        sentence = f"the loss of {outcome.domains[0]} would not be survived: {some(reasons, 3)}"
+        sentence = f"the loss of {outcome.domains[0]} would not be survived: {join_abbreviated(reasons, 3)}"
         yield Refusal(code="not-survived", sentence=sentence)
 
 
-def of_the_requests(
+def measurement_refusals(
     context: Context, began: DrillBegan, moves: Collection[str], seen: Mapping[VantageName, float]
 ) -> Iterator[Refusal]:
     """Refuses a drill if the vantages' requests already fail or cannot measure it.
 
     `seen`: when each vantage last reported. An application that is not proven needs no successful request.
     """
-    since, asking = context.now().mono - fresh_s(context.policy), set[str]()
+    since, asking = context.now().mono - sample_max_age_s(context.policy), set[str]()
     drill = began.drill
     for application in applications_among(context.policy, moves):
         samples = context.name_samples.since(application.name, since)
@@ -114,7 +114,7 @@ def of_the_requests(
                 yield Refusal(
                     code="unmeasured", sentence=f"no request for {name.rstrip('.')} succeeds: {why}"
                 )
-            elif measured and drill.how is How.TRAFFIC and not any(one.leads_to for one in own):
+            elif measured and drill.how is DrillMethod.TRAFFIC and not any(one.leads_to for one in own):
                 sentence = (
                     f"the addresses of {name.rstrip('.')} do not belong to any cluster, for example because "
                     "of a proxy. While the old replicas keep running, vantages cannot see that clients have "
@@ -126,13 +126,13 @@ def of_the_requests(
     reporting = [one.name for one in context.policy.fleet.vantages if seen.get(one.name, since) > since]
     if asking and (older := [one for one in reporting if one not in asking]):
         sentence = (
-            f"vantage {some(older)} sends reports, but has not requested any application's DNS name recently. If the "
+            f"vantage {join_abbreviated(older)} sends reports, but has not requested any application's DNS name recently. If the "
             "controller or the vantage has just started, try again; otherwise upgrade the vantage"
         )
         yield Refusal(code="older-vantage", sentence=sentence)
 
 
-def held_by_a_drill(context: Context, plan: Plan, actor: str) -> Iterator[Refusal]:
+def drill_conflict_refusals(context: Context, plan: Plan, actor: str) -> Iterator[Refusal]:
     """Refuses somebody else's drain of clusters that a drill would bring back."""
     record = context.journal.drills.under_way
     if record is None or plan.run_kind is not RunKind.DRAIN or actor == record.actor_of_runs:

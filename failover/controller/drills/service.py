@@ -7,26 +7,26 @@ recovered.
 from collections.abc import Collection, Iterator
 from http import HTTPStatus
 
-from failover.controller.drills.clients import affected_by, applications_among, fresh_s
+from failover.controller.drills.clients import affected_by, applications_among, sample_max_age_s
 from failover.controller.state.context import Context
 from failover.model.checks import ServiceState
-from failover.model.drills import DrillBegan, NotProven
+from failover.model.drills import DrillBegan, UnprovenApplication
 from failover.model.ids import ApplicationName
-from failover.model.plan import Plan, counts_on
+from failover.model.plan import Plan, clusters_relied_on
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.model.text import one_line, some
+from failover.model.text import join_abbreviated, one_line
 from failover.status.document import ApplicationRow, Status
 from failover.status.service_texts import service_of
 
-NAMED, REASON_MAX = 3, 200
+NAMED_MAX, REASON_MAX = 3, 200
 
 
-def of_failing_clusters(status: Status, plan: Plan, moved: Collection[str]) -> Iterator[Refusal]:
+def failing_cluster_refusals(status: Status, plan: Plan, moved: Collection[str]) -> Iterator[Refusal]:
     """One refusal for all failing clusters that would get clients. The drilled cluster counts too, because of the failback."""
     causes = []
     for application in (one for one in status["applications"] if one["name"] in moved):
-        targets = counts_on(plan, ApplicationName(application["name"]))
+        targets = clusters_relied_on(plan, ApplicationName(application["name"]))
         causes += [
             f"{application['name']} is failing in {one['cluster']}: {one.get('service_reason', '')}"
             for one in application["clusters"]
@@ -34,19 +34,19 @@ def of_failing_clusters(status: Status, plan: Plan, moved: Collection[str]) -> I
             or (one.get("check") == "fails" and one["cluster"] in targets)
         ]
     if causes:
-        sentence = f"the drill would send clients to a cluster where requests fail: {some(causes, NAMED)}"
+        sentence = f"the drill would send clients to a cluster where requests fail: {join_abbreviated(causes, NAMED_MAX)}"
         yield Refusal(code="failing", sentence=sentence)
 
 
 def not_proven(
     context: Context, status: Status, began: DrillBegan, moved: Collection[str]
-) -> Iterator[NotProven]:
+) -> Iterator[UnprovenApplication]:
     """Yields the applications affected by the drill for which no test request can show that they serve."""
     rows = {one["name"]: one for one in status["applications"]}
     affected = [one for one in affected_by(began, context.policy) if one in moved or one not in began.moves]
     for application in applications_among(context.policy, affected):
         if reason := _why_not_proven(context, application, rows[application.name]):
-            yield NotProven(application=application.name, reason=one_line(reason, REASON_MAX))
+            yield UnprovenApplication(application=application.name, reason=one_line(reason, REASON_MAX))
 
 
 def _why_not_proven(context: Context, application: Application, row: ApplicationRow) -> str:
@@ -64,6 +64,8 @@ def _is_served_by_name(context: Context, application: Application) -> bool:
     """Whether every recent request to each of the application's DNS names succeeded. Older vantages send these, but check no
     cluster.
     """
-    samples = context.name_samples.since(application.name, context.now().mono - fresh_s(context.policy))
+    samples = context.name_samples.since(
+        application.name, context.now().mono - sample_max_age_s(context.policy)
+    )
     asked = {one.name for one in samples}
     return all(one.succeeded for one in samples) and all(one.name in asked for one in application.dns)

@@ -4,7 +4,7 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
 
-from failover.controller.leading.fence_sweep import FAR_ABOVE
+from failover.controller.leading.fence_sweep import DETACH_EPOCH_GAP
 from failover.controller.leading.peers import Peers
 from failover.controller.leading.standby import Standby
 from failover.controller.notifications.dispatcher import Dispatcher
@@ -61,14 +61,14 @@ class Election:
         context, now = self.context, self.context.now()
         if context.leadership.acting(now) or self.inbox.hears_of_leader(now):
             return True
-        return self.peers.another_acts if context.ports.shared_store else context.leadership.held_by_another
+        return self.peers.another_leads if context.ports.shared_store else context.leadership.held_by_another
 
     async def _lead_or_stand_by(self) -> None:
         context, leadership = self.context, self.context.leadership
         before = leadership.standby
         if leadership.lease is None and self.peers.unfit:
             raise StoreDoubt(f"this controller cannot become the leader: {self.peers.unfit}")
-        if leadership.lease is not None or (not self.peers.outdone and await self.lead_once()):
+        if leadership.lease is not None or (not self.peers.preferred_leader and await self.lead_once()):
             await leadership.keep(lambda why: context.notice("leader.lost", f"leadership lost: {why}"))
         else:
             leadership.trouble = ""  # a standby renews no lease, so its last failed renewal is of the past
@@ -83,7 +83,7 @@ class Election:
         person has already checked that.
         """
         context, fence = self.context, self.context.observed.highest_fence()
-        await self._leave_if_left_behind()
+        await self._step_down_if_detached()
         if not await context.leadership.try_acquire(minimum_epoch=fence, take_over=take_over):
             self.notifications.unled = ""
             return False
@@ -102,10 +102,10 @@ class Election:
         context, followed_at, self.standby.followed_at = self.context, self.standby.followed_at, None
         warm = followed_at is not None and context.now().mono - followed_at < WARM_S
         await self.reader.catch_up()
-        await context.load_people()
-        await self.persistence.learn_demand()
+        await context.load_operator_state()
+        await self.persistence.load_demand()
         context.note_demand(context.policy)
-        await self.persistence.learn_identities()
+        await self.persistence.load_identities()
         if (status := await self.persistence.stored_status()) is not None:
             self.service.continue_from(status)
         await self.in_force.load_releases()
@@ -136,23 +136,23 @@ class Election:
     async def hand_over(self) -> bool:
         """Gives the lease up if another controller should have it."""
         context = self.context
-        if await self._leave_if_left_behind():
+        if await self._step_down_if_detached():
             context.emit_event("standby", LEFT_BEHIND)
-        elif better := self.peers.outdone:
+        elif better := self.peers.preferred_leader:
             context.emit_event("standby", f"handing over leadership to {better}")
         else:
             return False
         await context.leadership.give_up()
         return True
 
-    async def _leave_if_left_behind(self) -> bool:
+    async def _step_down_if_detached(self) -> bool:
         """Stops leading if another controller ran `store detach`, which shows as a fence far above this journal's epoch."""
         context, shared = self.context, self.context.ports.shared_store
         if shared is None or shared.trouble or not context.journal.head:
             return False
         fence = context.observed.highest_fence(context.policy.fleet.name)
-        if fence > context.journal.epoch + FAR_ABOVE // 2:
+        if fence > context.journal.epoch + DETACH_EPOCH_GAP // 2:
             await self.reader.catch_up()  # after an attach, the journal's end has that epoch too
-        if behind := fence > context.journal.epoch + FAR_ABOVE // 2:
+        if behind := fence > context.journal.epoch + DETACH_EPOCH_GAP // 2:
             shared.leave(LEFT_BEHIND)
         return behind

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
-from failover.controller.runs.apply_changes import recorded
+from failover.controller.runs.apply_changes import effect_entry
 from failover.controller.runs.send import send
 from failover.controller.state.context import Context
-from failover.execution.guards.permits import RULES_OF_A_FENCE, grant_fence
+from failover.execution.guards.permits import FENCE_RULES, grant_fence
 from failover.model.changes import Change, Intent, RaiseFence, RecordsChange
 from failover.model.errors import StoreError
 from failover.model.ids import ApplicationName, Epoch, IntentId, RunId, StepId
@@ -18,8 +18,8 @@ from failover.model.policy import FenceMode
 from failover.model.records import FenceRecord, RecordChange, ZoneChange, ZoneState
 from failover.status.document import Fences
 
-EVERY_S, AGAIN_S = 0.5, 10.0
-FAR_ABOVE = 1_000_000
+EVERY_S, RETRY_S = 0.5, 10.0
+DETACH_EPOCH_GAP = 1_000_000
 """The gap in epochs between the detached store and the old one: more leader changes than the old store will ever see."""
 
 
@@ -38,10 +38,10 @@ class FenceSweep:
             now, epoch = context.now(), context.leadership.epoch
             if epoch is not None and context.leadership.acting(now):
                 by_target: dict[str, list[tuple[str, Change]]] = {}
-                for name, change in self._lower(epoch):
+                for name, change in self._outdated_fences(epoch):
                     if (
                         name not in self._raised
-                        and now.mono - self._tries.get(name, (0, float("-inf")))[1] >= AGAIN_S
+                        and now.mono - self._tries.get(name, (0, float("-inf")))[1] >= RETRY_S
                     ):
                         by_target.setdefault(change.target, []).append((name, change))
                 await asyncio.gather(*(self._raise_all(found, epoch) for found in by_target.values()))
@@ -49,9 +49,9 @@ class FenceSweep:
 
     def row(self) -> Fences:
         """Returns the fences still to be raised, for the status. An unreadable fence counts as not raised."""
-        context, epoch = self._context, self._context.leadership.epoch or Epoch(FAR_ABOVE)
+        context, epoch = self._context, self._context.leadership.epoch or Epoch(DETACH_EPOCH_GAP)
         observed, policy = context.observed, context.policy
-        raising = [name for name, _ in self._lower(epoch) if name not in self._raised]
+        raising = [name for name, _ in self._outdated_fences(epoch) if name not in self._raised]
         clusters = [
             one.name
             for one in policy.fleet.clusters
@@ -62,9 +62,9 @@ class FenceSweep:
         zones = [one.name for one in policy.zones if one.name not in observed.zones]
         return Fences(raising=raising, unreached=[*clusters, *zones])
 
-    def _lower(self, epoch: Epoch) -> Iterator[tuple[str, Change]]:
+    def _outdated_fences(self, epoch: Epoch) -> Iterator[tuple[str, Change]]:
         """The readable fences that no leader of this store has written."""
-        context, low = self._context, epoch - FAR_ABOVE // 2
+        context, low = self._context, epoch - DETACH_EPOCH_GAP // 2
         observed = context.observed
         for entry in context.policy.fleet.clusters:
             seen = observed.inventories.get(entry.name)
@@ -89,7 +89,7 @@ class FenceSweep:
                 steered = standing is None and any(one.steered for one in held)
                 if (
                     held
-                    and (steered or self._is_ours(state, standing))
+                    and (steered or self._is_managed(state, standing))
                     and (standing.epoch if standing else 0) < low
                 ):
                     change = ZoneChange(
@@ -101,7 +101,7 @@ class FenceSweep:
                     )
                     yield f"{state.zone}/{application.name}", RecordsChange(change=change)
 
-    def _is_ours(self, state: ZoneState, standing: FenceRecord | None) -> bool:
+    def _is_managed(self, state: ZoneState, standing: FenceRecord | None) -> bool:
         """Whether this fleet manages the records. Records without a fence are managed only if their zone sets `adopt`."""
         policy = self._context.policy
         return (
@@ -135,7 +135,7 @@ class FenceSweep:
                 actor="automation",
                 reason="the store was detached",
                 evidence=("store=detached",),
-                rules=RULES_OF_A_FENCE,
+                rules=FENCE_RULES,
             )
             if not isinstance(permit := grant_fence(intent, context.guard_context()), Permit):
                 return
@@ -143,7 +143,7 @@ class FenceSweep:
             with suppress(StoreError):
                 await context.append([("", IntentRecorded(intent=intent))])
                 effect = await send(context, intent, permit)
-                await context.append([("", replace(recorded(context, intent, effect), not_before=None))])
+                await context.append([("", replace(effect_entry(context, intent, effect), not_before=None))])
                 if effect.result.landed:
                     self._raised.add(name)
             await context.ports.clock.sleep(1 / context.policy.guards.changes_per_second)

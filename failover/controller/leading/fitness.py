@@ -1,6 +1,6 @@
 """Checks, before this controller has to lead, whether it can use every zone, cluster, database and notifier. Changes nothing.
 
-Every controller reads zones and clusters anyway. This module adds checks of permissions, test updates and files. A `Lack`
+Every controller reads zones and clusters anyway. This module adds checks of permissions, test updates and files. A `UnusableTarget`
 describes a target that the controller cannot use.
 """
 
@@ -15,19 +15,19 @@ from failover.controller.state.databases import NOT_ASKED
 from failover.controller.state.observed import NEVER, workloads_at, zone_names
 from failover.controller.watches.cause import Cause
 from failover.model.errors import TargetError
-from failover.model.fitness import CERTIFICATE, CLUSTER, DATABASE, NOTIFIER, ZONE, Lack, UsedTarget
+from failover.model.fitness import CERTIFICATE, CLUSTER, DATABASE, NOTIFIER, ZONE, UnusableTarget, UsedTarget
 from failover.model.ids import ClusterName, ZoneName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.policy import FenceMode
 from failover.model.replication import FRESH_S
 from failover.model.text import one_line, without_name
-from failover.model.time import doubling_s
+from failover.model.time import exponential_backoff_s
 from failover.model.verdict import SignalState
 from failover.supervision import cancel_and_wait, start_task
 
-TURN_S = 0.5
-RIGHTS_EVERY_S, FILES_EVERY_S = 300.0, 10.0
-AGAIN_FIRST_S, AGAIN_MAX_S = 3.0, 15.0
+TICK_S = 0.5
+PERMISSIONS_EVERY_S, FILES_EVERY_S = 300.0, 10.0
+RETRY_FIRST_S, RETRY_MAX_S = 3.0, 15.0
 """Retry delays after a failed check. Shorter than a leader's wait before a handover, so a repaired zone prevents the handover."""
 CHECKS_AT_ONCE = 4
 WORKLOADS_TRIED = 20
@@ -55,7 +55,7 @@ class Fitness:
 
     def __init__(self, context: Context, listener_causes: Callable[[datetime], Iterable[Cause]]) -> None:
         self._context, self._listener_causes = context, listener_causes
-        self.lacks: tuple[Lack, ...] = ()
+        self.lacks: tuple[UnusableTarget, ...] = ()
         self.zones: tuple[str, ...] = ()
         self.checked = False
         self._checks: dict[UsedTarget, Check] = {}
@@ -70,12 +70,12 @@ class Fitness:
         """Checks the targets periodically until cancelled."""
         try:
             while True:
-                self._turn()
-                await self._context.ports.clock.sleep(TURN_S)
+                self._tick()
+                await self._context.ports.clock.sleep(TICK_S)
         finally:
             await cancel_and_wait(*self._tasks.values())
 
-    def _turn(self) -> None:
+    def _tick(self) -> None:
         observed, targets = self._context.observed, list(self._targets())
         unread = {target: why for target in targets if (why := self._why_unread(target))}
         ready = [one for one in targets if one not in unread and self._was_read(one)]
@@ -87,12 +87,12 @@ class Fitness:
             for target in targets
             if (why := unread.get(target) or refused.get(target, ""))
         ]
-        ending = list(self._certificates())
-        found += [(target, why, True) for target, why in self._databases(targets, unread)]
+        ending = list(self._expiring_credentials())
+        found += [(target, why, True) for target, why in self._unreachable_databases(targets, unread)]
         found += [(target, why, True) for target, why, _ in ending]
         urgent = {target for target, _, pages in ending if pages}
         self.lacks = tuple(
-            Lack(
+            UnusableTarget(
                 kind=kind,
                 name=name,
                 sentence=one_line(without_name(why, name), SENTENCE_MAX) if number < SENTENCES_MAX else "",
@@ -138,7 +138,7 @@ class Fitness:
         (kind, name), observed = target, self._context.observed
         return kind == NOTIFIER or name in (observed.zones if kind == ZONE else observed.read_at)
 
-    def _databases(
+    def _unreachable_databases(
         self, targets: Collection[UsedTarget], unread: Collection[UsedTarget]
     ) -> Iterator[tuple[UsedTarget, str]]:
         """Yields the databases with a member that has been silent for a while. Down or unreadable clusters are reported
@@ -157,7 +157,7 @@ class Fitness:
                     )
                     break
 
-    def _certificates(self) -> Iterator[tuple[UsedTarget, str, bool]]:
+    def _expiring_credentials(self) -> Iterator[tuple[UsedTarget, str, bool]]:
         """Credentials that work now, and soon will not. The last item says whether that pages."""
         context = self._context
         for cause in self._listener_causes(context.now().wall):
@@ -194,21 +194,23 @@ class Fitness:
         began, generation = context.now().mono, context.policy.generation
         problem = "the access check failed; see the controller's log for the cause"
         try:
-            found = await {ZONE: self._zone, CLUSTER: self._cluster, NOTIFIER: self._notifier}[kind](name)
+            found = await {ZONE: self._zone, CLUSTER: self._cluster, NOTIFIER: self._check_notifier}[kind](
+                name
+            )
             problem = next((one.sentence for one in found if not one.warning), "")
         except TargetError as error:
             problem = str(error)
         finally:  # also after a defect, which would otherwise be repeated at every turn
             failures = (last.failures if last else 0) + 1 if problem else 0
-            rest_s = FILES_EVERY_S if kind == NOTIFIER else RIGHTS_EVERY_S
+            rest_s = FILES_EVERY_S if kind == NOTIFIER else PERMISSIONS_EVERY_S
             due = context.now().mono + (
-                doubling_s(failures, AGAIN_FIRST_S, AGAIN_MAX_S) if problem else rest_s
+                exponential_backoff_s(failures, RETRY_FIRST_S, RETRY_MAX_S) if problem else rest_s
             )
             self._checks[target] = Check(
                 problem=problem, began=began, due=due, failures=failures, generation=generation
             )
 
-    async def _zone(self, name: str) -> Iterable[RightProblem]:
+    async def _zone(self, name: str) -> Iterable[PermissionProblem]:
         """Checks that a zone accepts updates. An HTTP API has no no-op write, so a successful read must suffice there."""
         context = self._context
         zone = context.ports.zones.get(ZoneName(name))
@@ -216,7 +218,7 @@ class Fitness:
             return ()
         return await zone.check(zone_names(context.policy.publishers, zone.name)[0])
 
-    async def _cluster(self, name: str) -> Iterable[RightProblem]:
+    async def _cluster(self, name: str) -> Iterable[PermissionProblem]:
         """Checks a cluster's permissions on one workload per kind and namespace. A missing fence has its own condition."""
         context = self._context
         cluster = context.ports.clusters.get(ClusterName(name))
@@ -228,7 +230,7 @@ class Fitness:
             list(tried.values())[:WORKLOADS_TRIED], fence=fenced and name not in context.observed.unfenced
         )
 
-    async def _notifier(self, name: str) -> Iterable[RightProblem]:
+    async def _check_notifier(self, name: str) -> Iterable[PermissionProblem]:
         sender = self._context.ports.sender
         for notifier in self._context.policy.notifiers:
             if sender is not None and notifier.name == name:

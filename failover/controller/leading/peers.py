@@ -15,18 +15,18 @@ from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
 from failover.model.codec import canonical_json, from_newer, to_plain
 from failover.model.errors import StoreError
-from failover.model.fitness import PROOF, Lack, LivingController, UsedTarget, zone_gaps
+from failover.model.fitness import PROOF, LiveControllerState, UnusableTarget, UsedTarget, zone_gaps
 from failover.model.observation import Observation, VantageReport
 from failover.model.ports import ReplicatedStore
 from failover.model.store_space import Space
 from failover.status.document import ControllerRow
 
 VOTES_KEPT_S, ALIVE_S = 3.0, 5.0
-BLIND_S = 20.0
+HANDOVER_AFTER_S = 20.0
 """How long the same standby controller must reach targets that the leader cannot, before the leader hands over."""
-LASTS_S, UNCHECKED_S = 10.0, 60.0
+UNUSABLE_AFTER_S, UNCHECKED_S = 10.0, 60.0
 """How long a target must stay unusable before that counts, and how long a controller may take for its first checks."""
-NO_PROOF = Lack(
+NO_PROOF = UnusableTarget(
     kind=PROOF,
     name="",
     sentence="the controller has not confirmed that it could take over as leader: its access "
@@ -54,7 +54,7 @@ class Note:
     clusters: int
     unfit: str = ""
     report: VantageReport | None = None
-    lacks: tuple[Lack, ...] = ()
+    lacks: tuple[UnusableTarget, ...] = ()
     checked: bool = False
     zones: tuple[str, ...] = ()
     reads_kept: bool = False
@@ -72,12 +72,12 @@ class Note:
         Reaching vantages and clusters counts first, then usable zones. The ranking has no cycle, so controllers with different
         problems do not pass the lease back and forth.
         """
-        ours, theirs = (
+        managed, theirs = (
             {name for name in ("vantages", "clusters") if getattr(one, name)} for one in (self, other)
         )
-        if self.unfit or not ours >= theirs:
+        if self.unfit or not managed >= theirs:
             return ""
-        if ours > theirs:
+        if managed > theirs:
             return "that controller reaches vantages or clusters, and this controller does not"
         own_gaps, gaps = zone_gaps(self.lacks), zone_gaps(other.lacks)
         gained = {zone for zone, _ in gaps - own_gaps}
@@ -144,9 +144,9 @@ class Peers:
         now, fleet = context.now(), context.policy.fleet
         if report is not None and votes:
             found = tuple(one.older_by(now.mono - ended) for ended, one in self._votes)
-            report = replace(report, boot_id=context.ports.identity.holder, sequence=self._turn).carrying(
-                found
-            )
+            report = replace(
+                report, boot_id=context.ports.identity.holder, sequence=self._turn
+            ).with_observations(found)
         heard = [
             self._inbox.seen.get(one.name, float("-inf")) for one in fleet.vantages if not one.controller
         ]
@@ -194,20 +194,20 @@ class Peers:
             self._on_vote(one)
         return True
 
-    def _living(self) -> list[Note]:
+    def _live_peers(self) -> list[Note]:
         now = self._context.now().mono
         return [self._notes[name] for name, at in self._alive_at.items() if now - at < ALIVE_S]
 
     def _compare(self) -> None:
         """Records since when each other controller has been fitter to lead, and since when each target has been unusable."""
-        now, own, others = self._context.now().mono, self._own_note(), self._living()
+        now, own, others = self._context.now().mono, self._own_note(), self._live_peers()
         self._context.store_space.others = {
             one.vantage or one.holder: one.volume for one in others if one.volume
         }
         self._better_since = {
             one.holder: self._better_since.get(one.holder, now) for one in others if one.advantage_over(own)
         }
-        lacking = [(one.holder, lack.target) for one in (own, *others) for lack in _claimed(one)]
+        lacking = [(one.holder, lack.target) for one in (own, *others) for lack in _reported_problems(one)]
         for holder, target in lacking:
             if holder != own.holder and (holder, target) not in self._lacking_since:
                 self._fitness.doubt(target)
@@ -220,44 +220,44 @@ class Peers:
         }
 
     @property
-    def outdone(self) -> str:
+    def preferred_leader(self) -> str:
         """Names the fitter controller to which this one should yield the lease, with the reason; "" if there is none."""
         now = self._context.now().mono
-        lasting = {holder for holder, since in self._better_since.items() if now - since >= BLIND_S}
-        better = (one for one in self._living() if one.holder in lasting)
+        lasting = {holder for holder, since in self._better_since.items() if now - since >= HANDOVER_AFTER_S}
+        better = (one for one in self._live_peers() if one.holder in lasting)
         return next(
             (f"{one.holder}: {why}" for one in better if (why := one.advantage_over(self._own_note()))), ""
         )
 
     def sealed_by_two(self) -> int:
         """The last entry that etcd may drop. 0 until every controller of the policy has shown that it reads segments."""
-        living = [self._own_note(), *self._living()]
+        living = [self._own_note(), *self._live_peers()]
         able = {one.vantage for one in (*living, *self._notes.values()) if one.sealed_until is not None}
         expected = {one.name for one in self._context.policy.fleet.vantages if one.controller}
         sealed = sorted(one.sealed_until for one in living if one.sealed_until is not None)
         return sealed[-2] if expected <= able and len(sealed) == len(living) > 1 else 0
 
     @property
-    def another_acts(self) -> bool:
-        return any(one.acting for one in self._living())
+    def another_leads(self) -> bool:
+        return any(one.acting for one in self._live_peers())
 
-    def controllers(self) -> list[LivingController]:
+    def controllers(self) -> list[LiveControllerState]:
         """Returns this controller and all live peers. Empty without a shared store."""
         if self._context.ports.shared_store is None:
             return []
-        return [self._judged(one) for one in (self._own_note(), *self._living())]
+        return [self._describe_controller(one) for one in (self._own_note(), *self._live_peers())]
 
-    def _judged(self, note: Note) -> LivingController:
+    def _describe_controller(self, note: Note) -> LiveControllerState:
         """Describes a controller with only its lasting problems. While it has a new problem, it does not count as checked."""
         now, fleet = self._context.now().mono, self._context.policy.fleet
-        lasts_s = max(LASTS_S, 1.5 * fleet.timing.inventory_interval_s)
+        lasts_s = max(UNUSABLE_AFTER_S, 1.5 * fleet.timing.inventory_interval_s)
         lacks = tuple(
             one
-            for one in _claimed(note)
+            for one in _reported_problems(note)
             if now - self._lacking_since.get((note.holder, one.target), now)
             >= (lasts_s + UNCHECKED_S if one is NO_PROOF else lasts_s)
         )
-        return LivingController(
+        return LiveControllerState(
             name=note.vantage or note.holder,
             region=next((one.region for one in fleet.vantages if one.name == note.vantage), ""),
             acting=note.acting,
@@ -271,7 +271,7 @@ class Peers:
         """Returns status rows for this controller and its live peers, and a `silent` row for each missing controller of the
         policy.
         """
-        living = [self._own_note(), *self._living()]
+        living = [self._own_note(), *self._live_peers()]
         vacant = {one.name for one in self._context.policy.fleet.vantages if one.controller}
         vacant -= {one.report.vantage for one in living if one.report}
         silent = {
@@ -286,7 +286,7 @@ class Peers:
             ControllerRow(holder=one.holder, vantage=one.vantage, state="silent") for one in silent.values()
         ]
         for one in living:
-            judged = self._judged(one)
+            judged = self._describe_controller(one)
             found.append(
                 ControllerRow(
                     holder=one.holder,
@@ -312,5 +312,5 @@ def _drop_observations(note: object, known: frozenset[str]) -> frozenset[str]:
     return frozenset(found)
 
 
-def _claimed(note: Note) -> tuple[Lack, ...]:
+def _reported_problems(note: Note) -> tuple[UnusableTarget, ...]:
     return note.lacks if note.checked else (*note.lacks, NO_PROOF)

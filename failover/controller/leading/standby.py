@@ -46,7 +46,7 @@ class Standby:
     async def _catch_up(self) -> None:
         context, shared = self._context, self._context.ports.shared_store
         await self._reader.catch_up()
-        await context.load_people()
+        await context.load_operator_state()
         if context.leadership.lease is None:  # it may have taken the lease while it read
             context.doubt, self._peers.unfit = context.operator_state.doubt, ""
             self.followed_at = context.now().mono if shared and not shared.trouble else None

@@ -1,6 +1,6 @@
 """Delivers the messages of one notifier, one at a time, with back-off.
 
-A `Topic` is an alert, and a `Thread` tracks that alert's messages from firing to resolution.
+A `PagingAlert` is an alert, and a `Thread` tracks that alert's messages from firing to resolution.
 """
 
 import asyncio
@@ -13,19 +13,25 @@ from failover.controller.state.context import Context
 from failover.model.errors import LocalFault, OutcomeUnknown, Rejected, TargetError, Throttled
 from failover.model.notifier import Message, MessageEvent, Notifier, NotifierType
 from failover.model.ports import Sender
-from failover.model.time import doubling_s
-from failover.paging.messages import REPEAT_S, heartbeat_of, linking, message_of
-from failover.paging.outbox import Thread, after_attempt, after_breaking_off, passed_on, waiting
-from failover.paging.topics import NEWS, WANING, Topic, waning
+from failover.model.time import exponential_backoff_s
+from failover.paging.alerts import CLEARING_NOTE, EVENT_CODES, PagingAlert, with_clearing_note
+from failover.paging.messages import REPEAT_S, heartbeat_of, message_of, with_dashboard_url
+from failover.paging.outbox import (
+    Thread,
+    after_attempt,
+    after_interruption,
+    route_to_fallback,
+    sendable_messages,
+)
 from failover.supervision import start_task
 
 BACK_OFF_MAX_S = 30.0
-REFUSED_AGAIN_S = 300.0
+RETRY_REJECTED_S = 300.0
 """Retry interval for a permanently rejected message while its alert lasts: somebody may have fixed the receiver."""
-OTHERWISE_AFTER_S = 30.0
+FALLBACK_AFTER_S = 30.0
 CHECK_EVERY_S = 10.0
-KEEP_NOTHING_OPEN = (NotifierType.SLACK, NotifierType.APPRISE)
-"""Notifier types that people read directly. They get no resolution message for one-off events (`NEWS`)."""
+CHAT_NOTIFIERS = (NotifierType.SLACK, NotifierType.APPRISE)
+"""Notifier types that people read directly. They get no resolution message for one-off events (`EVENT_CODES`)."""
 HEARTBEAT = ("", None, MessageEvent.HEARTBEAT)
 
 
@@ -60,61 +66,66 @@ class Courier:
     def try_again(self) -> None:
         self._attempts.clear()
 
-    def turn(self, holding: Mapping[str, Topic], *, beats: bool) -> None:
+    def turn(self, holding: Mapping[str, PagingAlert], *, beats: bool) -> None:
         """Starts sending the most urgent message that is due. `holding`: the currently active alerts."""
         now, report = self._context.now(), self._context.report_defect
-        if self._failing_since is not None and now.mono - self._failing_since >= OTHERWISE_AFTER_S:
-            self._kept.outbox = passed_on(self._kept.outbox, self.notifier)
-        if now.mono - self._checked_at >= CHECK_EVERY_S and _is_over(self._checking):
+        if self._failing_since is not None and now.mono - self._failing_since >= FALLBACK_AFTER_S:
+            self._kept.outbox = route_to_fallback(self._kept.outbox, self.notifier)
+        if now.mono - self._checked_at >= CHECK_EVERY_S and _is_done(self._checking):
             self._checked_at, self._checking = now.mono, start_task(self._check, report)
-        if not _is_over(self._sending) or now.mono < self._throttled_until:
+        if not _is_done(self._sending) or now.mono < self._throttled_until:
             return
-        self._skip_resolutions_of_news()
-        jobs = {(*thread.id, event): (thread, event) for thread, event in self._jobs(holding)}
+        self._skip_one_off_resolutions()
+        jobs = {(*thread.id, event): (thread, event) for thread, event in self._pending_messages(holding)}
         self._attempts = {key: one for key, one in self._attempts.items() if key in jobs or key == HEARTBEAT}
-        attempts, fleet = self._attempts, linking(self._context.policy.fleet, self._context.dashboard_url)
+        attempts, fleet = (
+            self._attempts,
+            with_dashboard_url(self._context.policy.fleet, self._context.dashboard_url),
+        )
         due = [key for key in jobs if attempts.get(key, SendAttempts()).due <= now.mono]
         if due:
             key = min(
                 due, key=lambda one: (attempts.get(one, SendAttempts()).failures, *self._urgency(*jobs[one]))
             )
             thread, event = jobs[key]
-            latest = holding.get(thread.topic.key) or waning(thread.topic)
+            latest = holding.get(thread.topic.key) or with_clearing_note(thread.topic)
             message = message_of(thread, event, self.notifier.name, fleet, latest)
             self._sending = start_task(partial(self._send, key, message, thread), report)
         elif beats and self.notifier.heartbeat_s and attempts.get(HEARTBEAT, SendAttempts()).due <= now.mono:
             message = heartbeat_of(self.notifier, fleet, now.wall)
             self._sending = start_task(partial(self._send, HEARTBEAT, message, None), report)
 
-    def _skip_resolutions_of_news(self) -> None:
+    def _skip_one_off_resolutions(self) -> None:
         name = self.notifier.name
         for thread, event in (
-            waiting(self._kept.outbox, name) if self.notifier.type in KEEP_NOTHING_OPEN else ()
+            sendable_messages(self._kept.outbox, name) if self.notifier.type in CHAT_NOTIFIERS else ()
         ):
-            if event is MessageEvent.RESOLVED and thread.topic.code in NEWS:
+            if event is MessageEvent.RESOLVED and thread.topic.code in EVENT_CODES:
                 self._kept.outbox = after_attempt(self._kept.outbox, thread, name, event)
 
-    def _jobs(self, holding: Mapping[str, Topic]) -> Iterator[tuple[Thread, MessageEvent]]:
+    def _pending_messages(self, holding: Mapping[str, PagingAlert]) -> Iterator[tuple[Thread, MessageEvent]]:
         outbox = self._kept.outbox
-        yield from (job for job in waiting(outbox, self.notifier.name) if self._kept.may_send(job[0]))
+        yield from (
+            job for job in sendable_messages(outbox, self.notifier.name) if self._kept.may_send(job[0])
+        )
         if self.notifier.type is NotifierType.ALERTMANAGER:
             yield from (
                 (one, MessageEvent.FIRING)
                 for one in outbox.threads
                 if one.ended is None and self._has_fired(one)
             )
-        elif self.notifier.type not in KEEP_NOTHING_OPEN:
+        elif self.notifier.type not in CHAT_NOTIFIERS:
             yield from (
                 (one, MessageEvent.FIRING) for one in outbox.threads if self._needs_repeat(one, holding)
             )
 
-    def _needs_repeat(self, thread: Thread, holding: Mapping[str, Topic]) -> bool:
+    def _needs_repeat(self, thread: Thread, holding: Mapping[str, PagingAlert]) -> bool:
         """Whether to resend a page that was recovered from a cluster's copy.
 
         Such a page is resent once while its alert is active. That wakes somebody only if the copy was outdated.
         """
-        delivery, topic = thread.at(self.notifier.name), holding.get(thread.topic.key)
-        holds = topic is not None and topic.begins_after_s is not None and WANING not in topic.details
+        delivery, alert = thread.at(self.notifier.name), holding.get(thread.topic.key)
+        holds = alert is not None and alert.begins_after_s is not None and CLEARING_NOTE not in alert.details
         return holds and thread.ended is None and delivery is not None and delivery.adopted
 
     def _has_fired(self, thread: Thread) -> bool:
@@ -132,16 +143,16 @@ class Courier:
     async def _send(self, key: object, message: Message, thread: Thread | None) -> None:
         context, notifier, began = self._context, self.notifier, self._context.now().mono
         failures = self._attempts.get(key, SendAttempts()).failures + 1
-        back_off_s = doubling_s(failures, 1.0, BACK_OFF_MAX_S)
+        back_off_s = exponential_backoff_s(failures, 1.0, BACK_OFF_MAX_S)
         self._attempts[key] = SendAttempts(failures, began + back_off_s)  # also after a defect
         self._failing_since = began if self._failing_since is None else self._failing_since
         try:
             await self._sender.send(notifier, message)
         except TargetError as error:
-            self._failed(error, message, thread, back_off_s)
+            self._record_failure(error, message, thread, back_off_s)
             refused = isinstance(error, Rejected) and thread is not None
             self._attempts[key] = SendAttempts(
-                failures, context.now().mono + (REFUSED_AGAIN_S if refused else back_off_s)
+                failures, context.now().mono + (RETRY_REJECTED_S if refused else back_off_s)
             )
             return
         self._failing_since = None
@@ -155,7 +166,9 @@ class Courier:
                 )
         self._kept.outbox = outbox
 
-    def _failed(self, error: TargetError, message: Message, thread: Thread | None, back_off_s: float) -> None:
+    def _record_failure(
+        self, error: TargetError, message: Message, thread: Thread | None, back_off_s: float
+    ) -> None:
         context, notifier, outbox = self._context, self.notifier, self._kept.outbox
         if isinstance(error, Throttled):
             self._throttled_until = context.now().mono + (error.retry_after_s or back_off_s)
@@ -167,12 +180,12 @@ class Courier:
         # An earlier controller may have sent this page, and died before it could record that.
         inherited = thread is not None and thread.id in self._kept.inherited
         if thread is not None and (inherited or isinstance(error, OutcomeUnknown)):
-            outbox = after_breaking_off(outbox, thread, notifier.name)
+            outbox = after_interruption(outbox, thread, notifier.name)
         if thread is not None and isinstance(error, Rejected):
             self._failing_since = None  # the receiver answers; it may take other messages
             outbox = after_attempt(outbox, thread, notifier.name, message.event, refused=str(error))
         if thread is not None and isinstance(error, Rejected | LocalFault):
-            outbox = passed_on(outbox, notifier, thread)
+            outbox = route_to_fallback(outbox, notifier, thread)
         self._kept.outbox = outbox
 
     async def _check(self) -> None:
@@ -186,5 +199,5 @@ class Courier:
         return [task for task in (self._sending, self._checking) if task is not None and task.cancel()]
 
 
-def _is_over(task: asyncio.Task[None] | None) -> bool:
+def _is_done(task: asyncio.Task[None] | None) -> bool:
     return task is None or task.done()

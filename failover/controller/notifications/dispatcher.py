@@ -1,6 +1,6 @@
 """Opens and resolves alerts as conditions come and go, without ever blocking the controller.
 
-A `Topic` is an alert, a `Thread` tracks the alert's messages, and a `Courier` delivers them for one notifier.
+A `PagingAlert` is an alert, a `Thread` tracks the alert's messages, and a `Courier` delivers them for one notifier.
 
 The leader does this work. While no controller can lead, a standby controller reports that fact and any incidents, but resolves
 nothing.
@@ -15,15 +15,21 @@ from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
 from failover.model.codec import to_plain
 from failover.model.ports import Sender
-from failover.paging.outbox import advance, calm_enough, note_calm, waiting, wants
-from failover.paging.topics import (
-    DECISIONS,
+from failover.paging.alerts import (
+    DECISION_CODES,
     INCIDENT,
-    Topic,
+    PagingAlert,
+    active_alerts,
+    alerts_without_leader,
     awaiting_verdict,
-    failed_back,
-    topics_of,
-    without_controller,
+    ended_by_failback,
+)
+from failover.paging.outbox import (
+    advance,
+    keys_to_resolve,
+    matches_filters,
+    record_cleared_alerts,
+    sendable_messages,
 )
 from failover.status.condition import Condition
 from failover.status.document import NotifierRow, Status
@@ -32,16 +38,16 @@ from failover.supervision import cancel_and_wait, start_task
 RELEARN_S = 90.0
 """A new leader needs up to a minute to rediscover monitoring gaps and drift. Until then, their absence resolves no alert."""
 KNOWN_AT_ONCE = frozenset(
-    {"no-controller", "left-by-detach", "detached", "journal", "paused", "doubt", *DECISIONS}
+    {"no-controller", "left-by-detach", "detached", "journal", "paused", "doubt", *DECISION_CODES}
 )
-UNLED_S = 10.0
+NO_LEADER_PAGE_S = 10.0
 """How long there must be no leader before a page is sent."""
 STEADY_S = 3600.0
 """How long after a warm-up no undelivered message is dropped: a jump of the clock makes messages look old."""
-LOOKED_WITHIN_S = 30.0
+CONDITIONS_MAX_AGE_S = 30.0
 """A controller whose loop has not looked at the conditions for so long sends no heartbeat."""
 
-LOOK_EVERY_S = 3.0
+CONNECTIVITY_EVERY_S = 3.0
 RECONNECT_S = 30.0
 """After the network has returned, a controller learns of the leader within this time."""
 
@@ -61,13 +67,16 @@ class Isolation:
     def may_page(self, since_mono: float) -> bool:
         """Whether a receiver was in reach after `since_mono`, and the controller was not cut off in the last `RECONNECT_S`."""
         now = self._context.now().mono
-        if (self._task is None or self._task.done()) and now - self._looked_at >= LOOK_EVERY_S:
-            self._looked_at, self._task = now, start_task(self._look, self._context.report_defect)
+        if (self._task is None or self._task.done()) and now - self._looked_at >= CONNECTIVITY_EVERY_S:
+            self._looked_at, self._task = (
+                now,
+                start_task(self._check_connectivity, self._context.report_defect),
+            )
         return (
             self._connected_at >= max(since_mono, self._cut_off_at) and now - self._cut_off_at >= RECONNECT_S
         )
 
-    async def _look(self) -> None:
+    async def _check_connectivity(self) -> None:
         cut_off = False  # a defect here must not keep the page back
         try:
             answers = await asyncio.gather(*map(self._sender.is_cut_off, self._context.policy.notifiers))
@@ -91,7 +100,7 @@ class Dispatcher:
         self._copies = PageKeeper(context, self._kept)
         self._isolation = Isolation(context, sender) if sender is not None else None
         self._couriers: dict[str, Courier] = {}
-        self._holding: dict[str, Topic] = {}
+        self._holding: dict[str, PagingAlert] = {}
         self._holds_since: dict[str, float] = {}
         """Since when each active alert without an open thread has been active."""
         self._seen: tuple[Status, Sequence[Condition]] | None = None
@@ -109,32 +118,32 @@ class Dispatcher:
             self._task = self._task or start_task(self._run, self._context.report_defect, restart=True)
             before, self._lost = self._lost, {row["name"] for row in status["clusters"] if row["confirmed"]}
             if self._lost - before:  # this status may have waited for the DNS changes already
-                self._extra_turn = start_task(self._turn_now, self._context.report_defect)
+                self._extra_turn = start_task(self._send_now, self._context.report_defect)
 
-    async def _turn_now(self) -> None:
+    async def _send_now(self) -> None:
         """The first turn stores the new page, and the second sends it."""
-        self._turn()
+        self._tick()
         await self._kept.wait_for_store()
-        self._turn()
+        self._tick()
 
     async def _run(self) -> None:
         while True:
-            self._turn()
+            self._tick()
             await self._context.ports.clock.sleep(self._every_s)
 
-    def _turn(self) -> None:
+    def _tick(self) -> None:
         context, now = self._context, self._context.now()
         acting = context.leadership.acting(now)
         unled = self.unled and not context.leadership.barred  # a detach has taken the outbox along
         role = context.leadership.epoch if acting else "unled" if unled else None
         if role != self._role:
             self._role, self._speaks_since, self._holding, self._holds_since = role, now.mono, {}, {}
-            self._kept.read_anew()
+            self._kept.force_reload()
         if role is not None and self._kept.is_known:
             if self._seen is not None and self._seen_at >= self._speaks_since:
                 self._follow_conditions(*self._seen, acting=acting)
             self._seen = None
-            alive = acting and not context.journal_trouble and now.mono - self._seen_at < LOOKED_WITHIN_S
+            alive = acting and not context.journal_trouble and now.mono - self._seen_at < CONDITIONS_MAX_AGE_S
             for courier in self._follow_policy():
                 courier.turn(self._holding, beats=alive)
         self._kept.keep(follow=role is not None)
@@ -154,16 +163,18 @@ class Dispatcher:
 
     def _follow_conditions(self, status: Status, conditions: Sequence[Condition], *, acting: bool) -> None:
         policy, now, outbox = self._context.policy, self._context.now(), self._kept.outbox
-        opened = {one.key: one for one in outbox.open_topics}
-        topics = topics_of(status, conditions, opened.values(), stable_s=policy.fleet.timing.stable_s)
+        opened = {one.key: one for one in outbox.open_alerts}
+        alerts = active_alerts(status, conditions, opened.values(), stable_s=policy.fleet.timing.stable_s)
         if not acting:
-            topics = without_controller(topics, self._context.ports.identity.holder, self.unled, UNLED_S)
-        self._holding = {one.key: one for one in topics}
+            alerts = alerts_without_leader(
+                alerts, self._context.ports.identity.holder, self.unled, NO_LEADER_PAGE_S
+            )
+        self._holding = {one.key: one for one in alerts}
         new = {
             one.key: one.begins_after_s
-            for one in topics
+            for one in alerts
             if one.key not in opened and one.begins_after_s is not None
-            if any(wants(notifier, one) for notifier in policy.notifiers)
+            if any(matches_filters(notifier, one) for notifier in policy.notifiers)
         }
         self._warmed_up_at = now.mono if status["warm_up"] else self._warmed_up_at
         sure = not status["warm_up"] and now.mono - self._speaks_since >= RELEARN_S
@@ -173,23 +184,23 @@ class Dispatcher:
             if acting and key not in self._holding
             if sure or one.code in KNOWN_AT_ONCE or (one.code == INCIDENT and not status["warm_up"])
         } - awaiting_verdict(status, opened.values(), policy.fleet.timing)
-        over = failed_back(status, opened.values()) if acting else set()
-        outbox = note_calm(outbox, self._holding, gone, now.wall) if acting else outbox
+        over = ended_by_failback(status, opened.values()) if acting else set()
+        outbox = record_cleared_alerts(outbox, self._holding, gone, now.wall) if acting else outbox
         since = {key: self._holds_since.get(key, now.mono) for key in new}
         due = {key for key, delay_s in new.items() if now.mono - since[key] >= delay_s}
-        due -= self._held_back(new)
+        due -= self._suppressed_alerts(new)
         self._holds_since = {key: at for key, at in since.items() if key not in due}
         self._kept.outbox = advance(
             outbox,
             self._holding,
             policy.notifiers,
             begin=due,
-            end=over | (gone & calm_enough(outbox, now.wall)),
+            end=over | (gone & keys_to_resolve(outbox, now.wall)),
             now=now.wall,
             gives_up=now.mono - self._warmed_up_at >= STEADY_S,
         )
 
-    def _held_back(self, new: Collection[str]) -> set[str]:
+    def _suppressed_alerts(self, new: Collection[str]) -> set[str]:
         """The key of `no-controller`, while this controller may be the only one that is cut off."""
         keys = {key for key in new if self._holding[key].code == "no-controller"}
         return (
@@ -219,7 +230,7 @@ class Dispatcher:
                 {
                     "name": notifier.name,
                     "type": notifier.type.value,
-                    "waiting": len(list(waiting(outbox, notifier.name))),
+                    "waiting": len(list(sendable_messages(outbox, notifier.name))),
                     "trouble": (courier.file_problem if courier else "")
                     or (trouble.sentence if trouble else refusal),
                     "since": to_plain(trouble.since) if trouble else None,

@@ -6,19 +6,19 @@ from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
 from failover.controller.storage.copy_keeper import CopyContent, CopyKeeper
 from failover.execution.guards.permits import grant_page_copy
-from failover.model.fence_copies import CopyKey, text_of_copy
+from failover.model.fence_copies import CopyKey, encode_copy
 from failover.model.ids import ClusterName, Epoch
 from failover.model.permit import Permit
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.paging.open_pages import (
     PAGES_BYTES_MAX,
     OpenPage,
     PageCopy,
     adopt,
-    fitting,
-    keepers_of_pages,
     open_pages,
-    page_copy_in,
+    page_backup_clusters,
+    pages_that_fit,
+    parse_page_copy,
 )
 
 READ_EVERY_S = 60.0
@@ -44,11 +44,11 @@ class PageKeeper(CopyKeeper[OpenPage]):
 
     def _clusters(self) -> Iterable[ClusterName]:
         policy = self._context.policy
-        return keepers_of_pages(policy.fleet) if policy.notifiers else ()
+        return page_backup_clusters(policy.fleet) if policy.notifiers else ()
 
     async def _take(self, name: ClusterName, text: str) -> Pages | None:
         context, before = self._context, self._kept.outbox
-        if (copy := page_copy_in(text)) is None:
+        if (copy := parse_page_copy(text)) is None:
             return None
         if copy.fleet != context.policy.fleet.name:
             return ((), 0)
@@ -56,14 +56,14 @@ class PageKeeper(CopyKeeper[OpenPage]):
             self._kept.outbox = adopt(before, copy.pages, {one.name for one in context.policy.notifiers})
             known = {one.id for one in before.threads}
             if keys := [one.topic.key for one in self._kept.outbox.threads if one.id not in known]:
-                sentence = f"some unresolved pages were missing from the store, and were recovered from the copy in {name}: {some(keys)}"
+                sentence = f"some unresolved pages were missing from the store, and were recovered from the copy in {name}: {join_abbreviated(keys)}"
                 context.emit_event("pages.recovered", sentence, cluster=name)
         return (copy.pages, copy.left_out)
 
     def _wanted(self, name: ClusterName, held: Pages | None) -> Pages:
         others = held[0] if held is not None and self._term() is None else ()
         if self._computed[0] != (inputs := (others, self._kept.outbox.threads)):
-            self._computed = (inputs, fitting((*others, *open_pages(self._kept.outbox))))
+            self._computed = (inputs, pages_that_fit((*others, *open_pages(self._kept.outbox))))
         return self._computed[1]
 
     def _grant(self, name: ClusterName) -> Permit:
@@ -71,4 +71,4 @@ class PageKeeper(CopyKeeper[OpenPage]):
 
     def _text(self, content: Pages) -> str:
         fleet = self._context.policy.fleet.name
-        return text_of_copy(PageCopy(fleet=fleet, pages=content[0], left_out=content[1]))
+        return encode_copy(PageCopy(fleet=fleet, pages=content[0], left_out=content[1]))

@@ -7,26 +7,26 @@ import msgspec
 
 from failover.controller.state.context import Context
 from failover.model.errors import Conflict, StoreError
-from failover.paging.outbox import Outbox, Thread, merged
+from failover.paging.outbox import Outbox, Thread, merge_outboxes
 from failover.supervision import cancel_and_wait, start_task
 
 OUTBOX_KEY = "outbox"
-PATIENCE_S = 1.0
+STORE_WAIT_S = 1.0
 """How long a message waits for the store."""
 READ_EVERY_S = 5.0
 
 
-def with_new_pages(ours: str, theirs: str, shared: str) -> str:
-    """Returns the outbox `ours`, plus the alerts opened in `theirs` since their common version `shared`. A damaged outbox counts
+def with_new_pages(managed: str, theirs: str, shared: str) -> str:
+    """Returns the outbox `managed`, plus the alerts opened in `theirs` since their common version `shared`. A damaged outbox counts
     as empty.
     """
-    own, other, base = map(_or_empty, (ours, theirs, shared))
+    own, other, base = map(_decode_or_empty, (managed, theirs, shared))
     old = {one.id for one in (*base.threads, *own.threads)}
     new = replace(own, threads=tuple(one for one in other.threads if one.id not in old))
-    return msgspec.json.encode(merged(Outbox(), new, own, keep_open=False)).decode()
+    return msgspec.json.encode(merge_outboxes(Outbox(), new, own, keep_open=False)).decode()
 
 
-def _or_empty(text: str) -> Outbox:
+def _decode_or_empty(text: str) -> Outbox:
     try:
         return msgspec.json.decode(text, type=Outbox)
     except msgspec.DecodeError:
@@ -45,23 +45,23 @@ class StoredOutbox:
         self._began = float("-inf")
         self._failed = self._read = self._continuous = False
 
-    def read_anew(self) -> None:
+    def force_reload(self) -> None:
         """Forces a new read, because another controller may have changed the outbox."""
         self._read = self._continuous = False
 
     @property
-    def is_away(self) -> bool:
+    def is_store_unavailable(self) -> bool:
         """Whether the store has failed, or keeps us waiting."""
         slow = (
             self._task is not None
             and not self._task.done()
-            and self._context.now().mono - self._began >= PATIENCE_S
+            and self._context.now().mono - self._began >= STORE_WAIT_S
         )
         return self._failed or slow
 
     @property
     def is_read(self) -> bool:
-        """Whether the stored outbox was read since `read_anew`."""
+        """Whether the stored outbox was read since `force_reload`."""
         return self._read
 
     @property
@@ -71,27 +71,27 @@ class StoredOutbox:
     @property
     def is_known(self) -> bool:
         """Whether the outbox in memory is as current as it can be."""
-        return self._read or self.is_away
+        return self._read or self.is_store_unavailable
 
     def may_send(self, thread: Thread) -> bool:
         """Whether the alert is stored, or the store is unavailable. Storing comes first, so the next leader can resolve it after a
         crash.
         """
-        return self.is_away or any(one.id == thread.id for one in self._stored.threads)
+        return self.is_store_unavailable or any(one.id == thread.id for one in self._stored.threads)
 
     def keep(self, *, follow: bool) -> None:
         """Starts to save what has changed. `follow`: also read what others have changed."""
         age_s = self._context.now().mono - self._began
-        if (self._task is not None and not self._task.done()) or (self._failed and age_s < PATIENCE_S):
+        if (self._task is not None and not self._task.done()) or (self._failed and age_s < STORE_WAIT_S):
             return
         if not self.is_saved or (follow and (not self._read or age_s >= READ_EVERY_S)):
             self._began = self._context.now().mono
             self._task = start_task(self._synchronise, self._context.report_defect)
 
     async def wait_for_store(self) -> None:
-        """Waits for the save that is under way, for `PATIENCE_S` at most."""
+        """Waits for the save that is under way, for `STORE_WAIT_S` at most."""
         if self._task is not None:
-            await asyncio.wait([self._task], timeout=PATIENCE_S)
+            await asyncio.wait([self._task], timeout=STORE_WAIT_S)
 
     async def _synchronise(self) -> None:
         store = self._context.ports.store
@@ -100,7 +100,9 @@ class StoredOutbox:
             stored = self._decoded(text)
             if not self._continuous:
                 self.inherited = {one.id for one in (stored or Outbox()).threads}
-            self.outbox = merged(self._stored, self.outbox, stored or Outbox(), keep_open=self._continuous)
+            self.outbox = merge_outboxes(
+                self._stored, self.outbox, stored or Outbox(), keep_open=self._continuous
+            )
             self._stored, self._read, self._continuous = stored or Outbox(), True, True
             if (wanted := self.outbox) != stored:
                 await store.cas(OUTBOX_KEY, version, msgspec.json.encode(wanted).decode())
@@ -113,8 +115,8 @@ class StoredOutbox:
 
     async def as_text(self) -> str:
         """The stored outbox with all that is only in memory. Raises StoreError."""
-        stored = _or_empty((await self._context.ports.store.get(OUTBOX_KEY) or (0, ""))[1])
-        whole = merged(self._stored, self.outbox, stored, keep_open=self._continuous)
+        stored = _decode_or_empty((await self._context.ports.store.get(OUTBOX_KEY) or (0, ""))[1])
+        whole = merge_outboxes(self._stored, self.outbox, stored, keep_open=self._continuous)
         return msgspec.json.encode(whole).decode()
 
     def _decoded(self, text: str) -> Outbox | None:

@@ -8,8 +8,8 @@ from failover.model.errors import TargetError, Throttled, UsageError
 from failover.model.notifier import Message, MessageEvent, Notifier
 from failover.model.policy import Policy
 from failover.model.ports import Clock, Sender
-from failover.paging.messages import message_of, trial_thread
-from failover.policy.lint.known_names import unknown
+from failover.paging.messages import message_of, notify_test_thread
+from failover.policy.lint.known_names import describe_unknown_name
 
 THROTTLED_MAX_S = 10.0
 
@@ -35,8 +35,8 @@ async def send_trials(
             "the policy has no document of kind Notifier; see docs/guides/notifications.md for examples"
         )
     if not chosen:
-        raise UsageError(unknown("notifier", name, (one.name for one in policy.notifiers)))
-    thread = trial_thread(actor, clock.now().wall)
+        raise UsageError(describe_unknown_name("notifier", name, (one.name for one in policy.notifiers)))
+    thread = notify_test_thread(actor, clock.now().wall)
 
     async def one_trial(notifier: Notifier) -> TrialResult:
         result = TrialResult(

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from failover.controller.own_vantage import OwnVantage
 from failover.controller.policies.policy_watcher import NO_MANIFESTS, PolicySource
+from failover.controller.state.check_scopes import check_scopes_of
 from failover.controller.state.context import Context
-from failover.controller.state.duties import duties_of
 from failover.controller.state.probes import ActiveProbes
 from failover.model.errors import FailoverError, StoreError
 from failover.model.ids import ApplicationName, ClusterName, Subject
@@ -16,7 +16,7 @@ from failover.model.journal import PolicyLoaded
 from failover.model.objects import Manifests
 from failover.model.observation import ProbeDefinition, Signal
 from failover.model.policy import Policy
-from failover.policy.generation import no_longer_named
+from failover.policy.generation import describe_removals
 
 KUBECONFIGS_EVERY_S = 10.0
 OpenTargets = Callable[[Policy], Awaitable[bool]]
@@ -49,10 +49,8 @@ class ActivePolicy:
         if policy.generation == previous:
             return
         self._install(policy)
-        self._observe_anew()
-        sentence = (
-            f"policy {policy.generation} is now active, replacing {previous}{no_longer_named(before, policy)}"
-        )
+        self._restart_observing()
+        sentence = f"policy {policy.generation} is now active, replacing {previous}{describe_removals(before, policy)}"
         context.emit_event("policy.loaded", sentence)
         if context.leadership.acting(context.now()):
             await context.append([("", PolicyLoaded(generation=policy.generation, previous=previous))])
@@ -63,28 +61,28 @@ class ActivePolicy:
         if manifests and not releases.key:
             await releases.make_key(ports.store, ports.random)
         releases.use_manifests(manifests)
-        self._complete()
+        self._merge_releases()
 
     async def load_releases(self) -> None:
         """Load what was deployed and deleted. Another leader may have changed it."""
         await self._context.releases.load(self._context.ports.store, self._context.policy.applications)
-        self._complete()
+        self._merge_releases()
 
-    def _complete(self) -> None:
+    def _merge_releases(self) -> None:
         """Complete the policy with the releases, and read the workloads that these add."""
         before = [len(one.workloads) for one in self._context.policy.applications]
         self._context.use_policy()
         if before != [len(one.workloads) for one in self._context.policy.applications]:
-            self._observe_anew()
+            self._restart_observing()
 
     # -- probes and readings -------------------------------------------------------------------------------------------
 
     def start_observing(self) -> None:
         """Probe and read the fleet from now on."""
         self._observing = True
-        self._observe_anew()
+        self._restart_observing()
 
-    def _observe_anew(self) -> None:
+    def _restart_observing(self) -> None:
         self._send_probes()
         if self._observing:
             self._context.observed.start(self._context.policy)
@@ -97,7 +95,7 @@ class ActivePolicy:
 
     def follow_duties(self) -> None:
         """Check each application in the clusters that should serve it now."""
-        if (duties := duties_of(self._context)) != self.probes.duties:
+        if (duties := check_scopes_of(self._context)) != self.probes.duties:
             self.probes.define_checks(self._context.policy, duties)
             self._send_probes()
 
@@ -117,7 +115,7 @@ class ActivePolicy:
 
     def _targets_changed(self) -> None:
         self.probes.define(self._context.policy)
-        self._observe_anew()
+        self._restart_observing()
 
     def follow_members(self) -> None:
         """After a zone was read, probes the load balancers to which its routing records now point."""
@@ -129,7 +127,7 @@ class ActivePolicy:
 
     async def watch_source(self) -> None:
         """Queue the source's changes for `follow_policy`."""
-        await self.source.watch(self._changes.put_nowait, self._tell_problems)
+        await self.source.watch(self._changes.put_nowait, self._report_problems)
 
     async def follow_policy(self) -> None:
         """Activates changed policies. A policy that cannot be activated is reported like an invalid file and changes nothing
@@ -141,13 +139,13 @@ class ActivePolicy:
                 await self._adopt(changed)
             except FailoverError as error:
                 self.source.refuse(f"is valid, but cannot be activated: {error}")
-                self._tell_problems()
+                self._report_problems()
 
     async def follow_manifests(self, every_s: float) -> None:
         """Loads changed manifests periodically, retrying after a store error."""
         while True:
             with suppress(StoreError):
-                await self._take_manifests()
+                await self._load_changed_manifests()
             await self._context.ports.clock.sleep(every_s)
 
     async def follow_kubeconfigs(self) -> None:
@@ -162,7 +160,7 @@ class ActivePolicy:
         if (changed := await self.source.refresh_rendered()) is not None:
             await self._adopt(changed)
         self.source.require_valid()
-        await self._take_manifests()
+        await self._load_changed_manifests()
         self._context.releases.problems = self.source.not_deployable()
 
     async def _adopt(self, changed: Policy) -> None:
@@ -175,13 +173,13 @@ class ActivePolicy:
         if known and self.source.bundles_changed:
             self._targets_changed()
 
-    async def _take_manifests(self) -> None:
+    async def _load_changed_manifests(self) -> None:
         if (found := self.source.latest_manifests()) is not self._taken:
             self._context.releases.problems = self.source.not_deployable()
             await self.use_manifests(found)
             self._taken = found
 
-    def _tell_problems(self) -> None:
+    def _report_problems(self) -> None:
         for problem in self.source.problems:
             self._context.emit_event("policy.refused", str(problem))
         for name, problems in self.source.manifest_problems.items():

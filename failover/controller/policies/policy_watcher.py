@@ -15,7 +15,7 @@ from failover.model.reasons import Problem
 from failover.policy import LoadResult, load, policy_files
 from failover.policy.certificates import read_certificates
 from failover.policy.manifests import files_below
-from failover.policy.manifests.sources import Render, Rendered, RenderOrder
+from failover.policy.manifests.sources import Render, RenderOutput, RenderRequest
 from failover.rendering import RENDERER, Renderer
 
 POLL_S = 2.0
@@ -72,7 +72,7 @@ class PolicySource:
         self.manifest_problems: Mapping[ApplicationName, tuple[Problem, ...]] = {}
         self._manifest_folders: tuple[Path, ...] = ()
         self.renderings = Renderings(renderer)
-        self._orders: tuple[RenderOrder, ...] = ()
+        self._orders: tuple[RenderRequest, ...] = ()
         self._unrendered: tuple[ApplicationName, ...] = ()
         self._reading = asyncio.Lock()
         self._told: tuple[object, object] = ((), {})
@@ -84,9 +84,9 @@ class PolicySource:
         `bundles_changed` then says whether a known CA bundle has new contents.
         """
         self._seen = self._fingerprints()
-        orders: list[RenderOrder] = []
+        orders: list[RenderRequest] = []
 
-        def output(order: RenderOrder) -> Rendered | None:
+        def output(order: RenderRequest) -> RenderOutput | None:
             orders.append(order)
             return self.renderings.renderer.known(order)
 

@@ -6,15 +6,15 @@ from functools import partial
 from threading import Event
 
 from failover.controller.state.context import Context
-from failover.policy.manifests.sources import RenderOrder
+from failover.policy.manifests.sources import RenderRequest
 from failover.rendering import Renderer
-from failover.supervision import Report, start_task, to_the_log
+from failover.supervision import Report, log_task_error, start_task
 
-AT_ONCE = 2
+CONCURRENT_RENDERERS = 2
 """Concurrent renderers, so that one hanging renderer does not block other applications."""
 
 
-def open_incident(context: Context) -> str:
+def ongoing_incident(context: Context) -> str:
     """Describes a confirmed loss or an unfinished failover run, for example `east is lost`. "" if there is neither."""
     for verdict in context.judgement.verdicts:
         if verdict.subject.application is None and verdict.kind.no_longer_serves and verdict.confirmed:
@@ -30,23 +30,23 @@ def open_incident(context: Context) -> str:
 
 
 class Renderings:
-    """The renderings under way. `incident`: see `open_incident`. `news`: one has ended since this was last cleared."""
+    """The renderings under way. `incident`: see `ongoing_incident`. `news`: one has ended since this was last cleared."""
 
     def __init__(self, renderer: Renderer) -> None:
         self.renderer = renderer
         self.incident: Callable[[], str] = str
-        self.report: Report = to_the_log
+        self.report: Report = log_task_error
         self.news = False
-        self._tasks: dict[RenderOrder, asyncio.Task[None]] = {}
-        self._turns = asyncio.Semaphore(AT_ONCE)
+        self._tasks: dict[RenderRequest, asyncio.Task[None]] = {}
+        self._turns = asyncio.Semaphore(CONCURRENT_RENDERERS)
 
-    def begin(self, orders: Iterable[RenderOrder]) -> None:
+    def begin(self, orders: Iterable[RenderRequest]) -> None:
         """Starts the renderings that are due, without waiting."""
         for order in orders:
             if order not in self._tasks and self.renderer.is_due(order) and not self.incident():
                 self._tasks[order] = start_task(partial(self._render, order), self.report)
 
-    async def finish(self, orders: Iterable[RenderOrder], within_s: float) -> None:
+    async def finish(self, orders: Iterable[RenderRequest], within_s: float) -> None:
         """Waits up to `within_s` for the renderings that have no result yet. They continue after a timeout."""
         new = [order for order in orders if self.renderer.known(order) is None]
         self.begin(new)
@@ -58,7 +58,7 @@ class Renderings:
         for task in self._tasks.values():
             task.cancel()
 
-    async def _render(self, order: RenderOrder) -> None:
+    async def _render(self, order: RenderRequest) -> None:
         stop = Event()
         try:
             async with self._turns:

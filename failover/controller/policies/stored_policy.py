@@ -88,7 +88,7 @@ def stored_policy(reader: StoreReader, confinement: Confinement) -> LoadResult:
     return load_bundle(replace(bundle, teams=pushes_in(reader)), confinement)
 
 
-def noted_confinement(state: Path) -> Confinement | None:
+def saved_confinement(state: Path) -> Confinement | None:
     """None if the policy of this state directory is a folder."""
     try:
         return msgspec.json.decode((state / CONFINEMENT_FILE).read_bytes(), type=Confinement)
@@ -96,12 +96,12 @@ def noted_confinement(state: Path) -> Confinement | None:
         return None
 
 
-def note_confinement(state: Path, confinement: Confinement | None) -> None:
+def save_confinement(state: Path, confinement: Confinement | None) -> None:
     """Saves the confinement in the state directory, or deletes the saved one if it is None. Raises StoreError."""
     try:
         if confinement is None:
             (state / CONFINEMENT_FILE).unlink(missing_ok=True)
-        elif confinement != noted_confinement(state):
+        elif confinement != saved_confinement(state):
             (state / CONFINEMENT_FILE).write_text(canonical_json(confinement))
     except OSError as error:
         raise StoreError(f"{state / CONFINEMENT_FILE} cannot be written: {error.strerror}") from None

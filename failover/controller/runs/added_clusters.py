@@ -1,14 +1,14 @@
 """Before a failover adds clusters to a DNS name, checks that they still run the workloads that were ready at planning (I11)."""
 
 from failover.controller.state.context import Context
-from failover.execution.guards.record_rules import owners_in
+from failover.execution.guards.record_rules import clusters_with_endpoint
 from failover.execution.guards.rules import refuse
 from failover.model.journal import Run
 from failover.model.reasons import Refusal
 from failover.model.steps import ChangeRecordsStep
 
 
-def emptied_meanwhile(context: Context, run: Run, step: ChangeRecordsStep) -> Refusal | None:
+def refuse_if_none_ready(context: Context, run: Run, step: ChangeRecordsStep) -> Refusal | None:
     """Refuses the step if an added cluster no longer has a ready replica. Automation then plans again.
 
     A run may be halted for minutes between its readiness waits and this step.
@@ -17,7 +17,7 @@ def emptied_meanwhile(context: Context, run: Run, step: ChangeRecordsStep) -> Re
         entry.name
         for item in (step.changes if run.plan.run_kind.answers_loss else ())
         for value in set(item.after.answered) - set(item.before.answered if item.before else ())
-        for entry in owners_in(context.policy, value, item.after.record_type)
+        for entry in clusters_with_endpoint(context.policy, value, item.after.record_type)
     }
     parts = (part for part in run.plan.applications if added and part.application == step.application)
     for row in (row for part in parts for row in part.placements):

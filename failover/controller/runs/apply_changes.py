@@ -15,8 +15,8 @@ from failover.controller.state.change_rate import RateReservation
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import is_automatic
 from failover.execution.guards.evidence import evidence_for
-from failover.execution.guards.guard_context import NO_READING, ReadinessReading
-from failover.execution.guards.permits import HALTING, RULES_ASKED, RULES_OF_A_ROLE, grant
+from failover.execution.guards.guard_context import NO_READINESS, ReadinessSnapshot
+from failover.execution.guards.permits import CHECKED_RULES, DATABASE_ROLE_RULES, HALTING_RULES, grant
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.step_gate import may_begin
 from failover.execution.runs.step_machine import back_off
@@ -53,17 +53,17 @@ from failover.model.steps import ScaleStep
 Completed = Callable[[Intent, Effect], Sequence[Entry]]
 """Further journal entries for a change that landed. A scale step is done at once, a record change must be verified first."""
 
-RAN_OUT = (
+PERMIT_EXPIRED = (
     "the leader's lease or the latest readiness check expired before the change was sent; nothing was sent"
 )
 
-OVERTAKEN = "the run was stopped before the change was sent; nothing was sent"
+RUN_STOPPED = "the run was stopped before the change was sent; nothing was sent"
 
 RATE_PAUSE_S, BLOCKED_PAUSE_S = 0.05, 0.5
 """Pauses before the next attempt: for the rate limit, and for guards that wait for the fleet (each attempt reads the cluster)."""
 
 
-def compose(context: Context, run: Run, step: StepId, change: Change) -> Intent:
+def compose_intent(context: Context, run: Run, step: StepId, change: Change) -> Intent:
     """The intent: the durable record of a change that is about to be sent."""
     epoch = context.leadership.epoch
     assert epoch is not None
@@ -79,7 +79,7 @@ def compose(context: Context, run: Run, step: StepId, change: Change) -> Intent:
         actor=run.actor,
         reason=run.reason or run.plan.title,
         evidence=_evidence(context, run),
-        rules=(*RULES_ASKED, *RULES_OF_A_ROLE) if isinstance(change, DatabaseChange) else RULES_ASKED,
+        rules=(*CHECKED_RULES, *DATABASE_ROLE_RULES) if isinstance(change, DatabaseChange) else CHECKED_RULES,
         overrides=run.plan.overrides,
     )
 
@@ -111,7 +111,7 @@ async def apply_changes(
     *,
     parallel: int,
     completed: Completed,
-    readiness: ReadinessReading = NO_READING,
+    readiness: ReadinessSnapshot = NO_READINESS,
 ) -> Mapping[StepId, str]:
     """Carry out several changes at one target: one durable batch of intents, then the sends, then the effects.
 
@@ -126,14 +126,14 @@ async def apply_changes(
     situation = context.guard_context(readiness=readiness)
     with context.changes.permits() as permits:
         for step, change in wanted:
-            intent = compose(context, run, step, change)
+            intent = compose_intent(context, run, step, change)
             answer = grant(intent, run, situation)
             if isinstance(answer, Permit):
                 permitted.append((intent, answer))
-                _hold(permits, intent)
-                situation = situation.sending(change.target)
+                _reserve_rate(permits, intent)
+                situation = situation.with_change_sent(change.target)
                 context.blocked_steps.remove(run.id, step)
-            elif answer.code in HALTING:
+            elif answer.code in HALTING_RULES:
                 await halt(context, run, answer)
                 return {}
             else:
@@ -148,7 +148,7 @@ async def apply_changes(
         gate = asyncio.Semaphore(parallel)
         sends = (_send_one(context, run, intent, permit, gate, permits) for intent, permit in permitted)
         effects = await asyncio.gather(*sends)
-    await _record(context, run, [intent for intent, _ in permitted], effects, completed)
+    await _record_effects(context, run, [intent for intent, _ in permitted], effects, completed)
     landed = zip(permitted, effects, strict=True)
     return {step: answer.sentence for step, answer in refused.items()} | {
         intent.step: effect.detail for (intent, _), effect in landed if not effect.result.landed
@@ -156,12 +156,13 @@ async def apply_changes(
 
 
 def is_permitted(
-    context: Context, run: Run, step: StepId, change: Change, readiness: ReadinessReading
+    context: Context, run: Run, step: StepId, change: Change, readiness: ReadinessSnapshot
 ) -> bool:
     """Whether the guards would permit the change now. The caller must hold the lease."""
     run = context.runs.get(run.id, run)
     return isinstance(
-        grant(compose(context, run, step, change), run, context.guard_context(readiness=readiness)), Permit
+        grant(compose_intent(context, run, step, change), run, context.guard_context(readiness=readiness)),
+        Permit,
     )
 
 
@@ -170,17 +171,17 @@ async def apply_change(
 ) -> tuple[Intent, Effect] | Refusal:
     """Carries out one change, or returns the guards' refusal. The caller journals the effect."""
     run = context.runs.get(run.id, run)
-    intent = compose(context, run, step, change)
+    intent = compose_intent(context, run, step, change)
     answer = grant(intent, run, context.guard_context())
     if not isinstance(answer, Permit):
         return answer
     with context.changes.permits() as permits:
-        _hold(permits, intent)
+        _reserve_rate(permits, intent)
         await context.append([(run.id, IntentRecorded(intent=intent))])
         return intent, await _send_one(context, run, intent, answer, asyncio.Semaphore(1), permits)
 
 
-def _hold(permits: RateReservation, intent: Intent) -> None:
+def _reserve_rate(permits: RateReservation, intent: Intent) -> None:
     """Count a permitted change as sent (I12), except the raising of a fence."""
     if not isinstance(intent.change, RaiseFence):
         permits.hold(intent.change.target)
@@ -196,14 +197,14 @@ async def _send_one(
 ) -> Effect:
     async with gate:
         permits.spend(intent.change.target)
-        if not permit.still_good(context.now().mono):
-            return Effect(result=EffectResult.UNAVAILABLE, detail=RAN_OUT)
-        if _overtaken(context, run, intent.step):
-            return Effect(result=EffectResult.UNAVAILABLE, detail=OVERTAKEN)
+        if not permit.is_valid_at(context.now().mono):
+            return Effect(result=EffectResult.UNAVAILABLE, detail=PERMIT_EXPIRED)
+        if _stopped_since_permit(context, run, intent.step):
+            return Effect(result=EffectResult.UNAVAILABLE, detail=RUN_STOPPED)
         return replace(await send(context, intent, permit), permit=permit)
 
 
-def _overtaken(context: Context, run: Run, step: StepId) -> bool:
+def _stopped_since_permit(context: Context, run: Run, step: StepId) -> bool:
     """Whether the run was stopped, or the step failed, after the permit was granted. `run`: the state at that time."""
     current = context.runs.get(run.id, run)
     if step not in current.steps:
@@ -214,13 +215,13 @@ def _overtaken(context: Context, run: Run, step: StepId) -> bool:
     return given_up or not may_begin(replace(run, abort=current.abort), step)
 
 
-async def _record(
+async def _record_effects(
     context: Context, run: Run, intents: Sequence[Intent], effects: Sequence[Effect], completed: Completed
 ) -> None:
     entries: list[Entry] = []
     fenced = ""
     for intent, effect in zip(intents, effects, strict=True):
-        entries.append(recorded(context, intent, effect))
+        entries.append(effect_entry(context, intent, effect))
         if effect.result.landed:
             entries += completed(intent, effect)
         elif effect.result is EffectResult.REJECTED:
@@ -243,7 +244,7 @@ async def _record(
         )
 
 
-def recorded(context: Context, intent: Intent, effect: Effect) -> EffectRecorded:
+def effect_entry(context: Context, intent: Intent, effect: Effect) -> EffectRecorded:
     """The journal entry for an effect, with the time of the next attempt."""
     retry = effect.result in (EffectResult.CONFLICT, EffectResult.UNAVAILABLE, EffectResult.THROTTLED)
     wait = back_off(intent.attempt, effect.retry_after_s) if retry else timedelta()
@@ -253,7 +254,7 @@ def recorded(context: Context, intent: Intent, effect: Effect) -> EffectRecorded
         intent=intent.id,
         step=intent.step,
         result=effect.result,
-        before=_before(intent),
+        before=_describe_before(intent),
         after=effect.after,
         detail=effect.detail,
         not_before=context.now().wall + wait if wait else None,
@@ -262,7 +263,7 @@ def recorded(context: Context, intent: Intent, effect: Effect) -> EffectRecorded
     )
 
 
-def _before(intent: Intent) -> str:
+def _describe_before(intent: Intent) -> str:
     match change := intent.change:
         case ScaleChange():
             return f"replicas={change.before}"
@@ -291,13 +292,15 @@ async def halt(context: Context, run: Run, refusal: Refusal) -> None:
         context.emit_event("run.halted", f"run {run.id} is halted: {refusal.sentence}", run=run.id)
 
 
-def settled(intent: Intent, *, landed: bool, note: str, found: ObjectState | None = None) -> EffectRecorded:
+def read_back_entry(
+    intent: Intent, *, landed: bool, note: str, found: ObjectState | None = None
+) -> EffectRecorded:
     """The journal entry for an intent whose effect was found by reading back (I19)."""
     return EffectRecorded(
         intent=intent.id,
         step=intent.step,
         result=EffectResult.APPLIED if landed else EffectResult.UNAVAILABLE,
-        before=_before(intent),
+        before=_describe_before(intent),
         detail=note,
         object_uid=found.uid if landed and found is not None else "",
         object_version=found.resource_version if landed and found is not None else "",

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from failover.controller.state.context import Context
-from failover.execution.guards.guard_context import ReadinessReading
+from failover.execution.guards.guard_context import ReadinessSnapshot
 from failover.execution.runs.displaced import landed
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
@@ -12,15 +12,15 @@ from failover.model.policy import Application, Workload
 from failover.model.replicas import ReplicaMode
 from failover.model.steps import ChangeRecordsStep
 from failover.planner.clients.service import Need, follows_names
-from failover.planner.databases.beside import in_region
+from failover.planner.databases.beside import restrict_to_region
 from failover.planner.fleet_view import published_values
 from failover.planner.records.clients import clients_of
 from failover.planner.target.cluster_replicas import replicas_by_cluster
 
 
 def with_needs(
-    context: Context, run: Run, name: ApplicationName, reading: ReadinessReading
-) -> ReadinessReading:
+    context: Context, run: Run, name: ApplicationName, reading: ReadinessSnapshot
+) -> ReadinessSnapshot:
     """Returns `reading` with the demand and the clients' distribution added. That follows from the zones and this run's DNS
     changes.
     """
@@ -31,7 +31,9 @@ def with_needs(
         writer = context.databases.state(context.policy.database(application.beside), context.now()).writer
         fleet = context.policy.fleet
         application = (
-            in_region(application, fleet, fleet.region_of[writer]) if writer is not None else application
+            restrict_to_region(application, fleet, fleet.region_of[writer])
+            if writer is not None
+            else application
         )
     record_sets = {
         (one.zone, absolute_name(held.name), held.record_type.value): held

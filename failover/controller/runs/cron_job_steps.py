@@ -6,7 +6,7 @@ Before resuming a CronJob, checks all other clusters and copies their last sched
 import asyncio
 from datetime import datetime
 
-from failover.controller.runs.apply_changes import apply_changes, done, settled
+from failover.controller.runs.apply_changes import apply_changes, done, read_back_entry
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import TARGET_ERROR, is_stopping, wait_began
@@ -20,7 +20,7 @@ from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
 from failover.model.verdict import SignalState
 
-POLL_S, READ_S = 0.5, 3.0
+POLL_S, READ_TIMEOUT_S = 0.5, 3.0
 SETTLE_S = 1.0
 """How long after a suspension the Kubernetes CronJob controller may still act on the earlier state."""
 
@@ -38,9 +38,11 @@ class CronJobSteps:
         context.blocked_steps.target_answers(run.id, [step.id])
         reached, entries = state.due is not step.suspend, list[Entry]()
         if progress.state is StepState.INTENDED and progress.intent is not None:
-            entries.append(settled(progress.intent, landed=reached, note=f"read back: {_word(state)}"))
+            entries.append(
+                read_back_entry(progress.intent, landed=reached, note=f"read back: {_describe_state(state)}")
+            )
         if reached:
-            entries.append(done(step.id, f"{step.object} is {_word(state)}"))
+            entries.append(done(step.id, f"{step.object} is {_describe_state(state)}"))
         elif not state.exists:
             refusal = Refusal(
                 code="missing-object", sentence=f"{step.object} does not exist in {step.cluster}"
@@ -50,7 +52,7 @@ class CronJobSteps:
             entries.append(done(step.id, f"{step.cluster} is lost as well"))
         if entries:
             await context.append([(run.id, one) for one in entries])
-        elif step.object.is_of_keda:  # It may run in several clusters at once.
+        elif step.object.is_keda_object:  # It may run in several clusters at once.
             await self._send(run, step, state, None)
         elif step.suspend:
             await self._suspend(run, step, state)
@@ -60,7 +62,7 @@ class CronJobSteps:
     async def _suspend(self, run: Run, step: CronJobStep, state: CronJobState) -> None:
         """Suspends the CronJob. A deferred suspension may be based on outdated inventories, so it spares the last active CronJob."""
         if run.plan.run_kind is RunKind.SUSPENSION:
-            others = await self._of_others(step)
+            others = await self._read_other_clusters(step)
             if not any(one is None or one.due for one, _ in others.values()):
                 await self._context.append(
                     [
@@ -76,7 +78,7 @@ class CronJobSteps:
         await self._send(run, step, state, None)
 
     async def _resume(self, run: Run, step: CronJobStep, state: CronJobState) -> None:
-        others = await self._of_others(step)
+        others = await self._read_other_clusters(step)
         for name, (other, answers) in others.items():
             if name not in step.others and other is not None and other.due:
                 # No step suspends it there, so a wait would only keep the application busy.
@@ -99,7 +101,9 @@ class CronJobSteps:
         later = last is not None and (state.last_schedule is None or last > state.last_schedule)
         await self._send(run, step, state, last if later else None)
 
-    async def _of_others(self, step: CronJobStep) -> dict[ClusterName, tuple[CronJobState | None, bool]]:
+    async def _read_other_clusters(
+        self, step: CronJobStep
+    ) -> dict[ClusterName, tuple[CronJobState | None, bool]]:
         """The state in each other cluster, or the last one known, and whether its API server is alive.
 
         A cluster may have joined the policy since the plan was made.
@@ -167,7 +171,7 @@ class CronJobSteps:
         if port is None or cluster in observed.identity_mismatches:
             return TargetError(f"the controller has no usable connection to {cluster}", target=cluster)
         try:
-            async with asyncio.timeout(READ_S):
+            async with asyncio.timeout(READ_TIMEOUT_S):
                 state = await port.read_cron_job(ref, with_jobs=with_jobs)
         except TargetError as error:
             return error
@@ -181,5 +185,5 @@ class CronJobSteps:
         await self._context.ports.clock.sleep(POLL_S)
 
 
-def _word(state: CronJobState) -> str:
+def _describe_state(state: CronJobState) -> str:
     return state_word(state.ref, suspended=state.suspended) if state.exists else "absent"

@@ -13,7 +13,7 @@ from failover.model.codec import digest
 from failover.model.errors import TargetError
 from failover.model.ids import RunId, StepId
 from failover.model.journal import Run, StepDone, StepFailed, StepState
-from failover.model.objects import UNANSWERED, ObjectAction, ObjectRef, ObjectState, WantedObject
+from failover.model.objects import WEBHOOK_CALL_FAILED, ObjectAction, ObjectRef, ObjectState, WantedObject
 from failover.model.reasons import Refusal
 from failover.model.steps import DryRunStep, ObjectStep
 from failover.supervision import cancel_and_wait
@@ -46,10 +46,10 @@ class DryRuns:
             if refusal is None:
                 return StepDone(step=step.id, note="all objects passed the dry run")
             waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
-            if waited > _patience_s(step, refusal):
+            if waited > _retry_window_s(step, refusal):
                 return StepFailed(step=step.id, refusal=refusal)
         pause_s = RETRY_S if tried is not None or step.awaits_webhooks else 0.0
-        self._tries[key] = asyncio.ensure_future(self._try(run, step, pause_s))
+        self._tries[key] = asyncio.ensure_future(self._dry_run(run, step, pause_s))
         return None
 
     async def stop(self) -> None:
@@ -57,7 +57,7 @@ class DryRuns:
         await cancel_and_wait(*self._tries.values())
         self._tries.clear()
 
-    async def _try(self, run: Run, step: DryRunStep, pause_s: float) -> Refusal | None:
+    async def _dry_run(self, run: Run, step: DryRunStep, pause_s: float) -> Refusal | None:
         context = self._context
         await context.ports.clock.sleep(pause_s)
         left = [
@@ -68,7 +68,7 @@ class DryRuns:
         changes = [one for one in left if isinstance(one, ObjectStep)]
         replaced = {one.object for one in changes if one.action is ObjectAction.REPLACE}
         tried = [
-            (one, *_as_tried(one, body, replaced=one.object in replaced))
+            (one, *_object_for_dry_run(one, body, replaced=one.object in replaced))
             for one in changes
             if one.action is ObjectAction.APPLY
             and not (one.object in replaced and one.object.kind == "Service")
@@ -102,7 +102,7 @@ class DryRuns:
             return await port.compare_objects(step.application, wanted, context.ledger.rows(step.cluster))
 
 
-def _as_tried(step: ObjectStep, body: str, *, replaced: bool) -> tuple[WantedObject, str]:
+def _object_for_dry_run(step: ObjectStep, body: str, *, replaced: bool) -> tuple[WantedObject, str]:
     """Returns the object to dry-run, renamed if it replaces an existing one. Not for Services: their ports and address would
     collide.
     """
@@ -131,10 +131,10 @@ def _refusal(step: ObjectStep, state: ObjectState) -> Refusal | None:
 
 
 def _is_unanswered(refusal: str) -> bool:
-    return any(words in refusal for words in (UNANSWERED, *_NOT_SERVED))
+    return any(words in refusal for words in (WEBHOOK_CALL_FAILED, *_NOT_SERVED))
 
 
-def _patience_s(step: DryRunStep, refusal: Refusal) -> float:
+def _retry_window_s(step: DryRunStep, refusal: Refusal) -> float:
     if step.awaits_webhooks and (_is_unanswered(refusal.sentence)):
         return WEBHOOKS_S
     return step.deadline_s if refusal.code == SILENT else REFUSED_S

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import is_automatic, overridden
-from failover.execution.guards.permits import automation_refusals, returned_sources
+from failover.execution.guards.permits import automation_refusals, recovered_source_refusals
 from failover.model.journal import AbortRequested, Run, RunResumed, RunState
 
 SELF_RESUMING = frozenset({"warm-up", "frozen", "stale-evidence", "still-serving", "lease", "journal"})
@@ -20,7 +20,7 @@ async def resume_or_abort(context: Context, run: Run, *, may_resume: Callable[[]
         return
     situation = context.guard_context()
     automatic = is_automatic(run.actor)
-    asked = automation_refusals(run, situation) if automatic else returned_sources(run, situation)
+    asked = automation_refusals(run, situation) if automatic else recovered_source_refusals(run, situation)
     refusals = tuple(item for item in asked if not overridden(item, run.plan, automatic=automatic))
     if run.abort is not None:  # it only settles what was sent, whatever its source does meanwhile
         refusals = tuple(item for item in refusals if item.code not in SERVES_AGAIN)

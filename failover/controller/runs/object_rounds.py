@@ -7,7 +7,7 @@ from failover.controller.runs.apply_changes import apply_changes, halt
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.runs.send import Effect
 from failover.controller.state.context import Context
-from failover.controller.state.secret_bodies import lacking_secret
+from failover.controller.state.secret_bodies import refuse_if_secret_missing
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
 from failover.model.changes import Intent, ObjectChange
@@ -41,7 +41,7 @@ class ObjectRounds(ABC):
             )
             await context.append([(run.id, StepFailed(step=step.id, refusal=refusal)) for step in steps])
             return
-        if lacking := await lacking_secret(context, run, cluster):
+        if lacking := await refuse_if_secret_missing(context, run, cluster):
             await halt(context, run, lacking)
             return
         allowed = len(steps) if "velocity" in run.plan.overrides else context.changes_allowed(cluster)
@@ -51,7 +51,7 @@ class ObjectRounds(ABC):
         steps = steps[:allowed]
         unsettled = {action.step.id for action in actions if isinstance(action, ReadBack)}
         try:
-            wanted, events = await self._sort_out(run, cluster, steps, unsettled)
+            wanted, events = await self._classify_steps(run, cluster, steps, unsettled)
         except (TargetError, TimeoutError) as error:
             why = f"the cluster's objects cannot be read: {error or type(error).__name__}"
             for step in steps:
@@ -72,7 +72,7 @@ class ObjectRounds(ABC):
             )
 
     @abstractmethod
-    async def _sort_out(
+    async def _classify_steps(
         self, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep], unsettled: set[StepId]
     ) -> tuple[Wanted, list[Entry]]:
         """The steps that need a change, and journal entries for the others. Raises TargetError and TimeoutError while the cluster

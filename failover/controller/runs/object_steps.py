@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Mapping, Sequence
 
-from failover.controller.runs.apply_changes import done, settled
+from failover.controller.runs.apply_changes import done, read_back_entry
 from failover.controller.runs.object_rounds import ANSWER_MAX_S, ObjectRounds, Wanted
 from failover.controller.runs.send import Effect
 from failover.controller.state.autoscalers import held_minimum
@@ -21,7 +21,7 @@ from failover.planner.objects.creation import ADOPT
 class ObjectSteps(ObjectRounds):
     """Carries out the steps that create or change objects."""
 
-    async def _sort_out(
+    async def _classify_steps(
         self, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep], unsettled: set[StepId]
     ) -> tuple[Wanted, list[Entry]]:
         """Reads the objects, and separates the steps that need a change from those that are already done or impossible."""
@@ -72,17 +72,21 @@ class ObjectSteps(ObjectRounds):
                     StepFailed(step=step.id, refusal=Refusal(code="no-contents", sentence=sentence))
                 )
                 continue
-            ours = self._is_ours(step, state) or (step.id in unsettled and _is_from(step, state))
+            managed = self._is_managed(step, state) or (step.id in unsettled and _was_created_by(step, state))
             left = state.differs or (step.force and ADOPT in run.plan.overrides and state.adoption)
-            if ours and state.exists and state.digest == step.digest and not left:
+            if managed and state.exists and state.digest == step.digest and not left:
                 if step.id in unsettled and intent is not None:
                     events.append(
-                        settled(intent, landed=True, note="read back: it had been applied", found=state)
+                        read_back_entry(
+                            intent, landed=True, note="read back: it had been applied", found=state
+                        )
                     )
                 events.append(done(step.id, "the object is up to date"))
             elif step.id in unsettled and intent is not None:
-                events.append(settled(intent, landed=False, note="read back: it had not been applied"))
-            elif refusal := _impossible(step, state, ours=ours):
+                events.append(
+                    read_back_entry(intent, landed=False, note="read back: it had not been applied")
+                )
+            elif refusal := _why_impossible(step, state, ours=managed):
                 events.append(StepFailed(step=step.id, refusal=refusal))
             else:
                 wanted.append((step.id, self._change(run, step, state)))
@@ -96,7 +100,7 @@ class ObjectSteps(ObjectRounds):
             self._context.created[key] = self._context.now().mono
         return [done(intent.step, effect.after)]
 
-    def _is_ours(self, step: ObjectStep, state: ObjectState) -> bool:
+    def _is_managed(self, step: ObjectStep, state: ObjectState) -> bool:
         owned = self._context.ledger.owned.get(step.cluster, {}).get(step.object)
         return owned is not None and owned.uid == state.uid
 
@@ -107,7 +111,7 @@ class ObjectSteps(ObjectRounds):
         )
 
     def _change(self, run: Run, step: ObjectStep, state: ObjectState) -> ObjectChange:
-        is_foreign = not self._is_ours(step, state) or state.adoption is not None
+        is_foreign = not self._is_managed(step, state) or state.adoption is not None
         return ObjectChange(
             cluster=step.cluster,
             cluster_uid=self._context.observed.identities.get(step.cluster, ""),
@@ -125,12 +129,12 @@ class ObjectSteps(ObjectRounds):
         )
 
 
-def _is_from(step: ObjectStep, state: ObjectState) -> bool:
+def _was_created_by(step: ObjectStep, state: ObjectState) -> bool:
     """Whether an object that was not there before carries the marks of the change whose outcome is unknown."""
     return (state.application, state.digest) == (step.application, step.digest)
 
 
-def _impossible(step: ObjectStep, state: ObjectState, *, ours: bool) -> Refusal | None:
+def _why_impossible(step: ObjectStep, state: ObjectState, *, ours: bool) -> Refusal | None:
     """Why a step cannot be done as planned; None if it can."""
     if state.refused:
         return Refusal(

@@ -39,7 +39,7 @@ class ObjectWaits:
         reading = self._readings.get(key)
         if reading is not None and not reading.done():
             return None
-        if reading is not None and (ended := self._ended(run, step, self._readings.pop(key).result())):
+        if reading is not None and (ended := self._step_result(run, step, self._readings.pop(key).result())):
             return ended
         self._readings[key] = asyncio.ensure_future(
             self._read(step.cluster, step.object, pause_s=POLL_S if reading else 0.0)
@@ -99,10 +99,10 @@ class ObjectWaits:
                 detail=f"the object cannot be read: {error or type(error).__name__}",
             )
 
-    def _ended(self, run: Run, step: WaitObjectStep, found: Readiness) -> StepDone | StepFailed | None:
+    def _step_result(self, run: Run, step: WaitObjectStep, found: Readiness) -> StepDone | StepFailed | None:
         ref, what = step.object, f"{step.object} in {step.cluster}"
         waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
-        if not found.holds_up:
+        if not found.blocks_deploy:
             usual = "the Job has succeeded" if ref.is_job else "the object is ready"
             usual = "the object is applied" if found.progress is Progress.APPLIED else usual
             return (

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from failover.controller.runs.client_needs import with_needs
 from failover.controller.state.backoff import Retries
 from failover.controller.state.context import Context
-from failover.execution.guards.guard_context import ReadinessReading
+from failover.execution.guards.guard_context import ReadinessSnapshot
 from failover.execution.runs.step_gate import could_go_since
 from failover.model.endpoints import has_endpoint
 from failover.model.errors import TargetError, Throttled, Unavailable
@@ -113,7 +113,7 @@ class ReadinessReader:
         seen = self._context.observed.inventories.get(cluster)
         return max([*read, *([seen.taken_mono] if seen else [])], default=float("-inf"))
 
-    async def before_removal(self, run: Run, steps: Sequence[Step]) -> ReadinessReading:
+    async def before_removal(self, run: Run, steps: Sequence[Step]) -> ReadinessSnapshot:
         """Ready replicas of an application in every cluster that keeps some, read right before `steps` remove others."""
         application = steps[0].application
         possible_since = max(could_go_since(run, step) for step in steps)
@@ -133,10 +133,10 @@ class ReadinessReader:
             for ref in refs
         }
         asked = [reading.asked_mono for reading in readings if not reading.error]
-        reading = ReadinessReading(ready, min(asked, default=self._now()) + VALID_S)
+        reading = ReadinessSnapshot(ready, min(asked, default=self._now()) + VALID_S)
         return with_needs(self._context, run, application, reading)
 
-    def as_last_read(self, run: Run, application: ApplicationName) -> ReadinessReading:
+    def as_last_read(self, run: Run, application: ApplicationName) -> ReadinessSnapshot:
         """Like `before_removal`, but from cached data, so that a failover never waits for an API server."""
         observed = self._context.observed
         rows = (
@@ -148,7 +148,7 @@ class ReadinessReader:
         ready = {
             (row.cluster, row.workload): observed.ready_at(row.cluster, row.workload) or 0 for row in rows
         }
-        return with_needs(self._context, run, application, ReadinessReading(ready))
+        return with_needs(self._context, run, application, ReadinessSnapshot(ready))
 
     async def _read_all(
         self,

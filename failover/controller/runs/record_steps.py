@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
 
-from failover.controller.runs.added_clusters import emptied_meanwhile
+from failover.controller.runs.added_clusters import refuse_if_none_ready
 from failover.controller.runs.apply_changes import (
     apply_change,
     apply_changes,
+    effect_entry,
     is_permitted,
-    recorded,
-    settled,
+    read_back_entry,
 )
 from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.send import Effect
@@ -21,10 +21,10 @@ from failover.controller.runs.target_checks import PAUSE_S, TargetChecks
 from failover.controller.state.backoff import Retries
 from failover.controller.state.context import Context
 from failover.dnszones.rate_budget import urgently
-from failover.execution.guards.guard_context import NO_READING, ReadinessReading
+from failover.execution.guards.guard_context import NO_READINESS, ReadinessSnapshot
 from failover.execution.guards.harm_rules import may_harm
-from failover.execution.guards.owned_names import not_ours
-from failover.execution.guards.record_rules import holds_for_floor, needs_ready_replicas
+from failover.execution.guards.owned_names import unmanaged_record_sets
+from failover.execution.guards.record_rules import needs_ready_replicas, waits_for_floor
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.step_gate import ATTEMPTS_MAX, could_go_since
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
@@ -34,7 +34,7 @@ from failover.model.fences import fence_text
 from failover.model.ids import Epoch, IntentId, RunId, StepId
 from failover.model.journal import EffectRecorded, Entry, Run, StepDone, StepFailed, StepProgress, fence_of
 from failover.model.members import Fallback, Routing
-from failover.model.owned_names import not_adopted
+from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import RunKind
 from failover.model.ports import DNSZone, RateLimited
 from failover.model.reasons import Refusal
@@ -54,7 +54,7 @@ from failover.model.steps import ChangeRecordsStep
 VERIFY_EVERY_S, ANSWERED_EVERY_S = 0.1, 1.0
 VERIFY_DEADLINE_S = 120.0
 JUST_READ_S, PLANNED_FROM_S = 2.0, 3.5
-OFFER_AGAIN_AFTER_S = 90.0
+RESEND_AFTER_S = 90.0
 """Providers serve a change within a minute. One that takes longer may never complete (this happens when the provider itself fails
 over), so it is sent again.
 """
@@ -92,29 +92,32 @@ class RecordSteps:
             await self._context.ports.clock.sleep(PAUSE_S)
 
     async def _attempt(self, run: Run, step: ChangeRecordsStep, zone: DNSZone, *, settling: bool) -> None:
-        context, state = self._context, self._just_read(run, step) or await self._read(run, step, zone)
+        context, state = (
+            self._context,
+            self._reusable_zone_state(run, step) or await self._read(run, step, zone),
+        )
         if state is None:
             return
         intent, step = run.steps[step.id].intent, _with_owners_edits(step, state)
         if settling and intent is not None:
-            landed, note = _became(intent, step, state)
-            if not landed and _is_last_word(run, step):
-                intent, note = await self._shut_out(run, step, state, intent, note)
+            landed, note = _read_back_outcome(intent, step, state)
+            if not landed and _is_final_attempt(run, step):
+                intent, note = await self._fence_abandoned_change(run, step, state, intent, note)
             if intent is not None:
-                await context.append([(run.id, settled(intent, landed=landed, note=note))])
-        elif self._done_before(run, step, state):
-            await self._unchanged(run, step)
+                await context.append([(run.id, read_back_entry(intent, landed=landed, note=note))])
+        elif self._is_already_applied(run, step, state):
+            await self._record_unchanged(run, step)
         elif (
-            stale := _stale(step, state)
-            or self._unowned(step, state)
-            or emptied_meanwhile(context, run, step)
+            stale := _refuse_if_stale(step, state)
+            or self._refuse_if_unmanaged(step, state)
+            or refuse_if_none_ready(context, run, step)
         ):
             await context.append([(run.id, StepFailed(step=step.id, refusal=stale))])
         else:
             # Record sets that are already as intended still get our fence, so that no older plan can change them later.
-            await self._change(run, step, state, again=_as_intended(step, state))
+            await self._change(run, step, state, again=_records_match(step, state))
 
-    async def _shut_out(
+    async def _fence_abandoned_change(
         self, run: Run, step: ChangeRecordsStep, state: ZoneState, intent: Intent, note: str
     ) -> tuple[Intent | None, str]:
         """Writes a newer fence, so that an abandoned change cannot be applied later: its sender may merely be suspended.
@@ -146,11 +149,11 @@ class RecordSteps:
         if effect.result.landed:
             return intent, f"{note}; a newer fence prevents the change from being applied later"
         if effect.result is EffectResult.UNKNOWN:
-            await self._context.append([(run.id, recorded(self._context, intent, effect))])
+            await self._context.append([(run.id, effect_entry(self._context, intent, effect))])
             return None, ""  # read back like any other
         return intent, f"{note}; no newer fence could be written: {effect.detail}"
 
-    def _just_read(self, run: Run, step: ChangeRecordsStep) -> ZoneState | None:
+    def _reusable_zone_state(self, run: Run, step: ChangeRecordsStep) -> ZoneState | None:
         """Returns the zone state used for planning, if a failover's first attempt can reuse it. That spares clients a second read.
 
         The change is a compare-and-swap, so any edit since then causes a conflict, and the next attempt reads the zone.
@@ -160,7 +163,7 @@ class RecordSteps:
             return None
         recent = self._context.now().mono - state.read_mono <= PLANNED_FROM_S
         as_planned = all(one.before and one.before == state.find(*_key(one)) for one in step.changes)
-        return state if recent and as_planned and not _as_intended(step, state) else None
+        return state if recent and as_planned and not _records_match(step, state) else None
 
     async def _read(self, run: Run, step: ChangeRecordsStep, zone: DNSZone) -> ZoneState | None:
         """The present record sets of a step. None, after a pause, if the zone cannot be read."""
@@ -194,7 +197,7 @@ class RecordSteps:
                     context, run, [(step.id, change)], parallel=1, completed=_completed, readiness=readiness
                 )
 
-    async def _readiness(self, run: Run, step: ChangeRecordsStep) -> ReadinessReading:
+    async def _readiness(self, run: Run, step: ChangeRecordsStep) -> ReadinessSnapshot:
         """Returns the ready replicas in the remaining clusters, when traffic leaves a cluster that still serves.
 
         The result does not expire, because the source cluster keeps running for now.
@@ -204,21 +207,21 @@ class RecordSteps:
         )
         if not needs_ready_replicas(run.plan):
             applications = (one for one in self._context.policy.applications if one.name == step.application)
-            holds = removes and any(holds_for_floor(run.plan, one) for one in applications)
+            holds = removes and any(waits_for_floor(run.plan, one) for one in applications)
             asked = holds or may_harm(run.plan, step.changes, self._context.guard_context())
-            return self._reader.as_last_read(run, step.application) if asked else NO_READING
+            return self._reader.as_last_read(run, step.application) if asked else NO_READINESS
         if not removes and (not run.plan.sources or run.plan.run_kind is RunKind.FAILBACK):
             return self._reader.as_last_read(run, step.application)
         return replace(await self._reader.before_removal(run, [step]), good_until=float("inf"))
 
-    def _done_before(self, run: Run, step: ChangeRecordsStep, state: ZoneState) -> bool:
+    def _is_already_applied(self, run: Run, step: ChangeRecordsStep, state: ZoneState) -> bool:
         """Whether the records and the fence already are as this step would leave them."""
         fence, epoch = state.fence(step.application), self._context.leadership.epoch
-        if step.adopt or fence is None or epoch is None or not _as_intended(step, state):
+        if step.adopt or fence is None or epoch is None or not _records_match(step, state):
             return False  # an adoption writes the records again as they are
         return fence.text == FenceRecord.parse(self._fence(run, step, epoch).text).text
 
-    async def _unchanged(self, run: Run, step: ChangeRecordsStep) -> None:
+    async def _record_unchanged(self, run: Run, step: ChangeRecordsStep) -> None:
         event = EffectRecorded(
             intent=IntentId(f"{run.id}/{step.id}/none"),
             step=step.id,
@@ -259,15 +262,17 @@ class RecordSteps:
             holder=context.ports.identity.holder,
         )
 
-    def _unowned(self, step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
+    def _refuse_if_unmanaged(self, step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
         if step.adopt or self._context.policy.zone(step.zone).adopt:
             return None
         standing = [replace(change, before=state.find(*_key(change))) for change in step.changes]
         fence = state.fence(step.application)
-        strange = not_ours(standing, step.zone, step.application, fence, self._context.journal.owned)
-        return not_adopted(step.application, step.zone, strange) if strange else None
+        strange = unmanaged_record_sets(
+            standing, step.zone, step.application, fence, self._context.journal.owned
+        )
+        return not_adopted_refusal(step.application, step.zone, strange) if strange else None
 
-    def _timed(
+    def _with_lags(
         self, run: Run, step: ChangeRecordsStep, answers: Sequence[ServerAnswer], seconds: float
     ) -> tuple[ServerAnswer, ...]:
         """The answers, each with the time that its server took to serve the change."""
@@ -285,7 +290,7 @@ class RecordSteps:
         progress = run.steps[step.id]
         answers = await zone.verify([change.after for change in step.changes])
         now = context.now().wall
-        answers = self._timed(run, step, answers, (now - progress.since).total_seconds())
+        answers = self._with_lags(run, step, answers, (now - progress.since).total_seconds())
         verification = Verification(zone=step.zone, servers=answers, checked_at=now)
         fallbacks = await self._fallbacks(run, step) if verification.effective else ()
         answered = [one.sentence for one in fallbacks if not one.unknown]
@@ -301,10 +306,10 @@ class RecordSteps:
             return
         waited = (now - could_go_since(run, step)).total_seconds()
         pending = any(item.pending for item in answers)
-        if pending and waited > OFFER_AGAIN_AFTER_S and not _made_again(progress):
-            await self._make_again(run, step, zone, waited)
+        if pending and waited > RESEND_AFTER_S and not _was_resent(progress):
+            await self._resend_stalled_change(run, step, zone, waited)
         elif any(item.lost for item in answers) and waited <= VERIFY_DEADLINE_S:
-            await self._make_anew(run, step, zone)
+            await self._resend_lost_change(run, step, zone)
         elif waited > VERIFY_DEADLINE_S:
             refusal = (
                 refuse("still-answered", answered[0], *answered)
@@ -328,15 +333,15 @@ class RecordSteps:
         found = await self._context.observed.fallbacks.ask(step.zone, [one.after for one in step.changes])
         return tuple(one for one in found if (one.name, one.cluster) in left)
 
-    async def _make_anew(self, run: Run, step: ChangeRecordsStep, zone: DNSZone) -> None:
+    async def _resend_lost_change(self, run: Run, step: ChangeRecordsStep, zone: DNSZone) -> None:
         """Send a change again that the provider accepted and has lost, if the records still are as the plan saw them."""
         context, state = self._context, await self._read(run, step, zone)
         if state is None:
             return
         step = _with_owners_edits(step, state)
-        if stale := _stale(step, state):
+        if stale := _refuse_if_stale(step, state):
             await context.append([(run.id, StepFailed(step=step.id, refusal=stale))])
-        elif _as_intended(step, state) or run.steps[step.id].attempts >= ATTEMPTS_MAX:
+        elif _records_match(step, state) or run.steps[step.id].attempts >= ATTEMPTS_MAX:
             await context.ports.clock.sleep(VERIFY_EVERY_S)
         else:
             sentence = (
@@ -345,13 +350,15 @@ class RecordSteps:
             context.emit_event("dns.lost", sentence, target=step.zone, run=run.id)
             await self._change(run, step, state)
 
-    async def _make_again(self, run: Run, step: ChangeRecordsStep, zone: DNSZone, waited_s: float) -> None:
+    async def _resend_stalled_change(
+        self, run: Run, step: ChangeRecordsStep, zone: DNSZone, waited_s: float
+    ) -> None:
         """Send a change again that the provider accepted long ago and still has not completed."""
         context, state = self._context, await self._read(run, step, zone)
         if state is None:
             return
         step = _with_owners_edits(step, state)
-        if not _as_intended(step, state):
+        if not _records_match(step, state):
             # Somebody edited the records: the step fails at its deadline.
             await context.ports.clock.sleep(VERIFY_EVERY_S)
             return
@@ -372,11 +379,11 @@ def _with_owners_edits(step: ChangeRecordsStep, state: ZoneState) -> ChangeRecor
     )
 
 
-def _as_intended(step: ChangeRecordsStep, state: ZoneState) -> bool:
+def _records_match(step: ChangeRecordsStep, state: ZoneState) -> bool:
     return all(change.after.same_data(state.find(*_key(change))) for change in step.changes)
 
 
-def _became(intent: Intent, step: ChangeRecordsStep, state: ZoneState) -> tuple[bool, str]:
+def _read_back_outcome(intent: Intent, step: ChangeRecordsStep, state: ZoneState) -> tuple[bool, str]:
     """Whether a change whose answer was lost has landed, and how that is known.
 
     The fence record was written in the same atomic change, so it decides. Equal record sets under another fence were written
@@ -384,20 +391,20 @@ def _became(intent: Intent, step: ChangeRecordsStep, state: ZoneState) -> tuple[
     """
     change, found = intent.change, state.fence(step.application)
     assert isinstance(change, RecordsChange)
-    if not _alters(change.change) and not _as_intended(step, state):
+    if not _changes_records(change.change) and not _records_match(step, state):
         return False, "read back: the change was only to write a newer fence"
     if found is None or found.text != FenceRecord.parse(change.change.fence_after.text).text:
-        equal = " the records are as intended, but" if _as_intended(step, state) else ""
+        equal = " the records are as intended, but" if _records_match(step, state) else ""
         stands = (
             "there is no fence" if found is None else f"the fence was written by somebody else ({found.text})"
         )
         return False, f"read back:{equal} {stands}"
     if fence_text(change.change.fence_before) == found.text:
         # An earlier part of the run wrote the same fence, so only the record sets can tell.
-        if _alters(change.change) and _as_intended(step, state):
+        if _changes_records(change.change) and _records_match(step, state):
             return True, "read back: it had been applied"
         return False, "read back: this run's fence predates the change, and the records are not as intended"
-    if not _as_intended(step, state):
+    if not _records_match(step, state):
         return (
             True,
             "read back: this run's fence is present, so the change was applied; the records have been edited since",
@@ -405,23 +412,23 @@ def _became(intent: Intent, step: ChangeRecordsStep, state: ZoneState) -> tuple[
     return True, "read back: it had been applied"
 
 
-def _is_last_word(run: Run, step: ChangeRecordsStep) -> bool:
+def _is_final_attempt(run: Run, step: ChangeRecordsStep) -> bool:
     """Whether a change that has not landed will not be sent again: the run is aborted, or all attempts are used up."""
     return run.abort is not None or run.steps[step.id].attempts >= ATTEMPTS_MAX
 
 
-def _alters(change: ZoneChange) -> bool:
+def _changes_records(change: ZoneChange) -> bool:
     return not all(item.after.same_data(item.before) for item in change.changes)
 
 
-def _made_again(progress: StepProgress) -> bool:
+def _was_resent(progress: StepProgress) -> bool:
     """Whether the last change only repeated an accepted one."""
     intent = progress.intent.change if progress.intent is not None else None
     if not isinstance(intent, RecordsChange):
         return False
     change, before = intent.change, intent.change.fence_before
     return (
-        not _alters(change)
+        not _changes_records(change)
         and before is not None
         and before.plan == FenceRecord.parse(change.fence_after.text).plan
     )
@@ -449,23 +456,25 @@ def _key(change: RecordChange) -> tuple[str, RecordType]:
     return change.after.name, change.after.record_type
 
 
-def _stale(step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
+def _refuse_if_stale(step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
     """A refusal if a record set is neither as the plan saw it nor as the plan wants it."""
     for change in step.changes:
         found = state.find(*_key(change))
-        if change.after.same_data(found) or _half_made(change, found):
+        if change.after.same_data(found) or _is_partly_applied(change, found):
             continue
-        if _data(change.before) != _data(found) or _switches(change.before) != _switches(found):
+        if _values_with_weights(change.before) != _values_with_weights(found) or _routing_state(
+            change.before
+        ) != _routing_state(found):
             return refuse(
                 "stale-plan",
                 f"{change.after.label} changed since the plan was made",
-                f"plan saw {', '.join(_data(change.before)) or 'nothing'}",
-                f"now {', '.join(_data(found)) or 'nothing'}",
+                f"plan saw {', '.join(_values_with_weights(change.before)) or 'nothing'}",
+                f"now {', '.join(_values_with_weights(found)) or 'nothing'}",
             )
     return None
 
 
-def _half_made(change: RecordChange, found: RecordSet | None) -> bool:
+def _is_partly_applied(change: RecordChange, found: RecordSet | None) -> bool:
     """Whether each pool or routing control is in its old or new state. A provider may need a call for each, and fail between two."""
     before, after = change.before, change.after
     if (
@@ -482,11 +491,11 @@ def _half_made(change: RecordChange, found: RecordSet | None) -> bool:
     return all(state(found, value) in (state(before, value), state(after, value)) for value in found.values)
 
 
-def _switches(held: RecordSet | None) -> tuple[object, ...]:
+def _routing_state(held: RecordSet | None) -> tuple[object, ...]:
     return (held.members, held.resting) if held is not None else ((), ())
 
 
-def _data(held: RecordSet | None) -> tuple[str, ...]:
+def _values_with_weights(held: RecordSet | None) -> tuple[str, ...]:
     """The values of a record set, with their weights if it has any."""
     if held is None or not held.weights:
         return held.values if held is not None else ()

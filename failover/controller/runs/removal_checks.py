@@ -2,22 +2,28 @@
 
 from collections.abc import Mapping, Sequence
 
-from failover.controller.runs.removal_waits import CONTAINER_S, Hold, hold_before
+from failover.controller.runs.removal_waits import NAMESPACE_CRD_HOLD_S, Hold, hold_before
 from failover.controller.state.context import Context
-from failover.controller.state.heirs import heirs_of
-from failover.model.deletion import CLAIM, is_custom, may_own_claims_in, outlasts_others, runs_pods
+from failover.controller.state.object_transfers import heirs_of
+from failover.model.deletion import CLAIM, claim_namespaces, is_custom, is_namespace_or_crd, runs_pods
 from failover.model.ids import ClusterName, StepId
 from failover.model.journal import Run
 from failover.model.objects import Listing, ObjectAction, ObjectState, OwnedObject
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep
-from failover.planner.objects.proof import dependents, orphans, owners_of_data, strangers, why_it_stays
+from failover.planner.objects.deletion_safety import (
+    blocking_objects,
+    dependents,
+    orphans,
+    owners_of_data,
+    why_it_stays,
+)
 
 Obstacles = Mapping[StepId, Refusal | Hold]
 
 
-def row_of(step: ObjectStep) -> OwnedObject:
+def ledger_row_of(step: ObjectStep) -> OwnedObject:
     """The ledger row that a step was planned for."""
     return OwnedObject(ref=step.object, uid=step.uid, application=step.application, digest="")
 
@@ -29,20 +35,22 @@ async def obstacles(
     found = [pair for pair in found if pair[0].action is not ObjectAction.RELEASE and not pair[1].deleting]
     steps = [step for step, _ in found if step.action is ObjectAction.DELETE]
     return {
-        **await _operators(context, run, cluster, [step for step in steps if runs_pods(step.object)]),
-        **await _containers(context, run, cluster, [step for step in steps if outlasts_others(step.object)]),
-        **await _data(context, run, cluster, found),
-        **_named_by_others(context, run, cluster, steps),
+        **await _operator_holds(context, run, cluster, [step for step in steps if runs_pods(step.object)]),
+        **await _namespace_crd_obstacles(
+            context, run, cluster, [step for step in steps if is_namespace_or_crd(step.object)]
+        ),
+        **await _data_loss_refusals(context, run, cluster, found),
+        **_shared_object_refusals(context, run, cluster, steps),
     }
 
 
-def _named_by_others(
+def _shared_object_refusals(
     context: Context, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep]
 ) -> Obstacles:
     if run.plan.sources or not steps:
         return {}
     going = [part.application for part in run.plan.applications if run.plan.run_kind is RunKind.DELETION]
-    heirs = heirs_of(context, cluster, [row_of(step) for step in steps], going)
+    heirs = heirs_of(context, cluster, [ledger_row_of(step) for step in steps], going)
     return {
         step.id: Refusal(
             code="needed",
@@ -54,19 +62,19 @@ def _named_by_others(
     }
 
 
-async def _data(
+async def _data_loss_refusals(
     context: Context, run: Run, cluster: ClusterName, found: Sequence[tuple[ObjectStep, ObjectState]]
 ) -> Obstacles:
     """Refuses objects whose volume claims would go with them. A replacement never loses data, whatever a person overrides."""
     guarded = [
         (step, state)
         for step, state in found
-        if not outlasts_others(step.object)
+        if not is_namespace_or_crd(step.object)
         and (step.action is ObjectAction.REPLACE or "data" not in run.plan.overrides)
     ]
     if not guarded:
         return {}
-    namespaces = may_own_claims_in([step.object for step, _ in guarded])
+    namespaces = claim_namespaces([step.object for step, _ in guarded])
     listings = await context.ports.clusters[cluster].contents_of(namespaces, CLAIM) if namespaces else ()
     uids = {step.uid for step, _ in guarded}
     owners = {uid for listing in listings for uid, _ in owners_of_data(listing, uids)}
@@ -80,7 +88,7 @@ async def _data(
     }
 
 
-async def _operators(
+async def _operator_holds(
     context: Context, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep]
 ) -> Obstacles:
     """Delays deleting workloads while finalizers hold custom resources whose owners this run deleted: a workload may be their
@@ -91,28 +99,32 @@ async def _operators(
     rows = [row for part in run.plan.applications for row in part.objects if row.cluster == cluster]
     if not any(is_custom(row.object) and row.action is ObjectAction.DELETE for row in rows):
         return {}
-    definitions = [row.object for row in rows if outlasts_others(row.object) and row.object.group]
+    definitions = [row.object for row in rows if is_namespace_or_crd(row.object) and row.object.group]
     listings = await context.ports.clusters[cluster].contents_of(definitions)
-    going, held = _going(run, cluster), []
+    going, held = _uids_to_delete(run, cluster), []
     for listing in listings:
         # In a definition that stays, the orphans of other people are none of this run's business.
-        ours = dependents(listing, going) if strangers(listing, going, with_data=True) else None
-        held += [one for one in orphans(listing) if one.finalizers and (ours is None or one.uid in ours)]
+        managed = dependents(listing, going) if blocking_objects(listing, going, with_data=True) else None
+        held += [
+            one for one in orphans(listing) if one.finalizers and (managed is None or one.uid in managed)
+        ]
     return {step.id: hold_before(step, held) for step in steps if held}
 
 
-async def _containers(
+async def _namespace_crd_obstacles(
     context: Context, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep]
 ) -> Obstacles:
     if not steps:
         return {}
     listings = await context.ports.clusters[cluster].contents_of([step.object for step in steps])
-    going = _going(run, cluster)
-    found = {step.id: _in_the_way(run, step, one, going) for step, one in zip(steps, listings, strict=True)}
+    going = _uids_to_delete(run, cluster)
+    found = {
+        step.id: _deletion_blocker(run, step, one, going) for step, one in zip(steps, listings, strict=True)
+    }
     return {name: obstacle for name, obstacle in found.items() if obstacle is not None}
 
 
-def _in_the_way(run: Run, step: ObjectStep, listing: Listing, going: set[str]) -> Refusal | Hold | None:
+def _deletion_blocker(run: Run, step: ObjectStep, listing: Listing, going: set[str]) -> Refusal | Hold | None:
     """Returns why a namespace or CRD cannot be deleted now, or None.
 
     Waits for the garbage collector to remove orphans, unless they are provably managed by failover and have no finalizer.
@@ -120,15 +132,15 @@ def _in_the_way(run: Run, step: ObjectStep, listing: Listing, going: set[str]) -
     with_data = "data" in run.plan.overrides
     if why := why_it_stays(listing, going, with_data=with_data):
         sentence = f"{step.object} in {step.cluster} was not deleted, because {why}"
-        if strangers(listing, going, with_data=with_data):
+        if blocking_objects(listing, going, with_data=with_data):
             return Refusal(code="not-empty", sentence=sentence)
-        return Hold(sentence, CONTAINER_S)  # discovery follows a deleted APIService late
-    ours = dependents(listing, going)
-    first = [one for one in orphans(listing) if one.finalizers or one.uid not in ours]
+        return Hold(sentence, NAMESPACE_CRD_HOLD_S)  # discovery follows a deleted APIService late
+    managed = dependents(listing, going)
+    first = [one for one in orphans(listing) if one.finalizers or one.uid not in managed]
     return hold_before(step, first) if first else None
 
 
-def _going(run: Run, cluster: ClusterName) -> set[str]:
+def _uids_to_delete(run: Run, cluster: ClusterName) -> set[str]:
     """The UIDs of the objects that the run deletes in a cluster."""
     return {
         step.uid

@@ -3,10 +3,10 @@
 import asyncio
 from collections.abc import Sequence
 
-from failover.controller.runs.apply_changes import settled
+from failover.controller.runs.apply_changes import read_back_entry
 from failover.controller.runs.object_rounds import ANSWER_MAX_S, ObjectRounds, Wanted
-from failover.controller.runs.removal_checks import obstacles, row_of
-from failover.controller.runs.removal_waits import HOLD_S, Hold, Patience, hold_of
+from failover.controller.runs.removal_checks import ledger_row_of, obstacles
+from failover.controller.runs.removal_waits import HOLD_S, DeletionTimer, Hold, hold_of
 from failover.controller.runs.send import Effect
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
 from failover.model.changes import Intent, ObjectChange
@@ -30,14 +30,14 @@ class RemovalSteps(ObjectRounds):
         ordered = sorted(actions, key=lambda one: run.steps[one.step.id].state is StepState.EFFECTED)
         await super().round(run, cluster, ordered)
 
-    async def _sort_out(
+    async def _classify_steps(
         self, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep], unsettled: set[StepId]
     ) -> tuple[Wanted, list[Entry]]:
         """Separates the objects to remove now from those that are gone, are terminating, or must stay."""
-        patience = Patience(run, self._context.now().wall)
+        patience = DeletionTimer(run, self._context.now().wall)
         async with asyncio.timeout(ANSWER_MAX_S):
             states = await self._context.ports.clusters[cluster].find_objects(
-                [row_of(step) for step in steps]
+                [ledger_row_of(step) for step in steps]
             )
             events: list[Entry] = []
             unsent = []
@@ -60,7 +60,7 @@ class RemovalSteps(ObjectRounds):
         return wanted, events
 
     async def _progress(
-        self, run: Run, step: ObjectStep, state: ObjectState, patience: Patience, *, unsettled: bool
+        self, run: Run, step: ObjectStep, state: ObjectState, patience: DeletionTimer, *, unsettled: bool
     ) -> list[Entry] | None:
         """The journal entries that follow from an object's state; None if its change is still to be sent."""
         progress = run.steps[step.id]
@@ -72,7 +72,7 @@ class RemovalSteps(ObjectRounds):
         if unsettled and progress.intent is not None:
             landed = end is not None or (state.deleting and step.action is not ObjectAction.RELEASE)
             told = "read back: it had been removed" if landed else "read back: it had not been removed"
-            return [settled(progress.intent, landed=landed, note=told), *([end] if end else [])]
+            return [read_back_entry(progress.intent, landed=landed, note=told), *([end] if end else [])]
         if end is not None:
             return [end]
         if progress.state is not StepState.EFFECTED:
@@ -96,7 +96,7 @@ class RemovalSteps(ObjectRounds):
         if row is not None and row.application != step.application:
             return StepDone(step=step.id, note=f"belongs to {row.application} now")
         if step.heir is not None:
-            return _passed(step) if state.application == step.heir else None
+            return _transferred_entry(step) if state.application == step.heir else None
         if step.action is ObjectAction.RELEASE and not state.application:
             return StepDone(step=step.id, note="is no longer managed by failover", forgets=True)
         return None
@@ -108,7 +108,7 @@ class RemovalSteps(ObjectRounds):
         if step.action is not ObjectAction.RELEASE:
             return []
         if step.heir is not None and not effect.detail:
-            return [_passed(step)]
+            return [_transferred_entry(step)]
         return [StepDone(step=step.id, note=effect.detail or effect.after, forgets=True)]
 
     def _change(self, step: ObjectStep, state: ObjectState) -> ObjectChange:
@@ -126,5 +126,5 @@ class RemovalSteps(ObjectRounds):
         )
 
 
-def _passed(step: ObjectStep) -> StepDone:
+def _transferred_entry(step: ObjectStep) -> StepDone:
     return StepDone(step=step.id, note=f"belongs to {step.heir} now")

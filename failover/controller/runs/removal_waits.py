@@ -9,26 +9,26 @@ from datetime import datetime
 
 from failover.controller.runs.object_rounds import ANSWER_MAX_S
 from failover.execution.runs.step_gate import SILENCE_MAX_S, could_go_since, is_stopping
-from failover.model.deletion import namespace_named, outlasts_others
+from failover.model.deletion import is_namespace_or_crd, namespace_named
 from failover.model.journal import Run, StepFailed, StepState
-from failover.model.objects import ObjectState, Occupant
+from failover.model.objects import ContainedObject, ObjectState
 from failover.model.ports import Cluster
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep, worker_of
-from failover.model.text import some
-from failover.planner.objects.proof import dependents
+from failover.model.text import join_abbreviated
+from failover.planner.objects.deletion_safety import dependents
 
 HOLD_S = 30.0
 """How long a finalizer may block an object while no other deletion in the cluster makes progress.
 
 Ending the run then is harmless: the cluster continues the deletion, and repeating the command resumes from there.
 """
-CONTAINER_S = 60.0
+NAMESPACE_CRD_HOLD_S = 60.0
 """`HOLD_S` for a namespace or CRD. Their controllers go through every kind, and the garbage collector needs up to 30 s to notice a
 new kind.
 """
 LOAD_BALANCER_S = 120.0
-LOAD_BALANCERS = ("service.kubernetes.io/load-balancer-cleanup", "ingress.k8s.aws/resources")
+LOAD_BALANCER_FINALIZERS = ("service.kubernetes.io/load-balancer-cleanup", "ingress.k8s.aws/resources")
 """Finalizers that wait for a cloud to take a load balancer down."""
 GRACE_MAX_S = SILENCE_MAX_S - HOLD_S - 2 * ANSWER_MAX_S
 """The longest pod grace period to wait for. After a longer wait, the step's cluster would count as unresponsive."""
@@ -45,9 +45,9 @@ class Hold:
 async def hold_of(port: Cluster, step: ObjectStep, state: ObjectState, *, overdue: bool) -> Hold:
     """Explains why a deleted object still exists. `overdue`: also inspect the object's pods."""
     what = f"{step.object} in {step.cluster} is being deleted"
-    patience_s = CONTAINER_S if outlasts_others(step.object) else HOLD_S
+    patience_s = NAMESPACE_CRD_HOLD_S if is_namespace_or_crd(step.object) else HOLD_S
     if state.finalizers:
-        patience_s = LOAD_BALANCER_S if set(state.finalizers) <= set(LOAD_BALANCERS) else patience_s
+        patience_s = LOAD_BALANCER_S if set(state.finalizers) <= set(LOAD_BALANCER_FINALIZERS) else patience_s
         return Hold(f"{what}, and waits for the finalizer {', '.join(state.finalizers)}", patience_s)
     if state.held_by:
         return Hold(f"{what}: {state.held_by}", patience_s)
@@ -59,19 +59,19 @@ async def hold_of(port: Cluster, step: ObjectStep, state: ObjectState, *, overdu
             one for one in listing.objects if one.grace_s
         ]:
             grace_s = min(max(one.grace_s for one in pods), GRACE_MAX_S)
-            return Hold(f"{what}, and waits for {described(pods)}", HOLD_S + grace_s)
+            return Hold(f"{what}, and waits for {describe_objects(pods)}", HOLD_S + grace_s)
     return Hold(f"{step.object} in {step.cluster} was deleted, and is not gone yet", patience_s)
 
 
-def hold_before(step: ObjectStep, first: Sequence[Occupant]) -> Hold:
+def hold_before(step: ObjectStep, first: Sequence[ContainedObject]) -> Hold:
     """The hold of a step that waits until these objects are gone."""
-    sentence = f"{step.object} in {step.cluster} cannot be deleted until {described(first)} is gone"
-    return Hold(sentence, CONTAINER_S if outlasts_others(step.object) else HOLD_S)
+    sentence = f"{step.object} in {step.cluster} cannot be deleted until {describe_objects(first)} is gone"
+    return Hold(sentence, NAMESPACE_CRD_HOLD_S if is_namespace_or_crd(step.object) else HOLD_S)
 
 
-def described(objects: Iterable[Occupant]) -> str:
+def describe_objects(objects: Iterable[ContainedObject]) -> str:
     """Lists the first few objects, with their finalizers."""
-    return some(
+    return join_abbreviated(
         (
             f"{one.ref} (finalizer {', '.join(one.finalizers)})" if one.finalizers else str(one.ref)
             for one in objects
@@ -80,7 +80,7 @@ def described(objects: Iterable[Occupant]) -> str:
     )
 
 
-class Patience:
+class DeletionTimer:
     """Times the waits of one batch of steps in one cluster. The timers restart whenever another object there is deleted or
     disappears.
     """

@@ -4,14 +4,14 @@ import asyncio
 from functools import partial
 
 from failover.controller.state.context import Context
-from failover.execution.runs.resolver_checks import ResolverQuery, due_questions
+from failover.execution.runs.resolver_checks import ResolverQuery, due_resolver_queries
 from failover.model.errors import StoreError
 from failover.model.ids import RunId, StepId
 from failover.model.journal import ResolversAsked
 from failover.model.records import ServerAnswer
 from failover.supervision import cancel_and_wait, start_task
 
-AGAIN_EVERY_S = 10.0
+RETRY_EVERY_S = 10.0
 """How often a resolver that still gives the old answer is asked again."""
 
 
@@ -27,12 +27,12 @@ class ResolverWatch:
         """Starts the DNS queries that are due."""
         context, now = self._context, self._context.now()
         self._asking = {key: task for key, task in self._asking.items() if not task.done()}
-        questions = due_questions(context.runs.values(), context.policy.zones, now.wall)
+        questions = due_resolver_queries(context.runs.values(), context.policy.zones, now.wall)
         open_ = {(item.run, item.step) for item in questions}
         self._asked_at = {key: at for key, at in self._asked_at.items() if key in open_}
         for question in questions:
             key = (question.run, question.step)
-            if key in self._asking or now.mono - self._asked_at.get(key, float("-inf")) < AGAIN_EVERY_S:
+            if key in self._asking or now.mono - self._asked_at.get(key, float("-inf")) < RETRY_EVERY_S:
                 continue
             self._asked_at[key] = now.mono
             self._asking[key] = start_task(partial(self._ask, question), context.report_defect)

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from failover.controller.decisions.single_probe import probe_once
-from failover.controller.runs.apply_changes import apply_changes, done, settled
+from failover.controller.runs.apply_changes import apply_changes, done, read_back_entry
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.state.context import Context
@@ -47,7 +47,7 @@ class RestartSteps:
         marked = state.restarted_for == step.mark
         if progress.state is StepState.INTENDED and progress.intent is not None:
             entries.append(
-                settled(
+                read_back_entry(
                     progress.intent,
                     landed=marked,
                     note=f"read back: {'the restart annotation is set' if marked else 'the restart annotation is not set'}",
@@ -105,7 +105,11 @@ class RestartSteps:
             if not any(state.wanted for state in reading.states.values()):
                 return "", "the application has no replicas in this cluster"
             if old := next(
-                (ref for ref in step.restarted if ref in reading.states and not _is_new(reading.states[ref])),
+                (
+                    ref
+                    for ref in step.restarted
+                    if ref in reading.states and not _has_restarted(reading.states[ref])
+                ),
                 None,
             ):
                 return f"{old} has not replaced its pods", ""
@@ -125,7 +129,7 @@ class RestartSteps:
         return "", "the application's probe passes" if asked else "the new pods are ready"
 
 
-def _is_new(state: WorkloadState) -> bool:
+def _has_restarted(state: WorkloadState) -> bool:
     if state.updated is None:  # a Rollout says by `settled` that it has restarted
         return state.settled and state.ready >= state.wanted
     return state.settled and state.ready >= state.wanted <= state.updated and state.pods <= state.wanted

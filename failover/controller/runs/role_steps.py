@@ -4,20 +4,20 @@ Reads each member's state (a `look`) before and after every change, because an a
 changed.
 """
 
-from failover.controller.runs.apply_changes import apply_changes, done, settled
+from failover.controller.runs.apply_changes import apply_changes, done, read_back_entry
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.runs.target_checks import PAUSE_S, TargetChecks
 from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.model.changes import DatabaseChange
-from failover.model.database_steps import DatabaseAction, DatabaseStep, Way
+from failover.model.database_steps import DatabaseAction, DatabaseStep, PromotionMethod
 from failover.model.databases import Database, Driver
 from failover.model.journal import Entry, Run, StepFailed, StepState
 from failover.model.reasons import Refusal
-from failover.model.replication import FRESH_S, Look, MemberRole
+from failover.model.replication import FRESH_S, MemberReport, MemberRole
 
 POLL_S, RETRY_S = 0.2, 1.0
-EFFECT_S = 30.0
+EFFECT_TIMEOUT_S = 30.0
 """How long an accepted change may take to show in the member's settings."""
 
 
@@ -41,21 +41,21 @@ class RoleSteps:
         elif self._begins_switchover(step, database) and not await self._checks.allow(run, step):
             await context.ports.clock.sleep(PAUSE_S)
         else:
-            await self._look_and_act(run, step, database)
+            await self._read_and_apply(run, step, database)
 
     def _begins_switchover(self, step: DatabaseStep, database: Database) -> bool:
         """Whether the step is the first to disturb a working primary. False for an interrupted switchover, which must be
         completed.
         """
         first = DatabaseAction.DEMOTE if database.driver.demotes_first else DatabaseAction.PROMOTE
-        if step.way is not Way.PLANNED or step.action is not first:
+        if step.way is not PromotionMethod.PLANNED or step.action is not first:
             return False
         return self._context.databases.state(database, self._context.now()).record.demoted is None
 
-    async def _look_and_act(self, run: Run, step: DatabaseStep, database: Database) -> None:
+    async def _read_and_apply(self, run: Run, step: DatabaseStep, database: Database) -> None:
         context, progress = self._context, run.steps[step.id]
         if progress.state is StepState.PENDING:
-            await context.databases.look_at_all(database, silent_too=False)
+            await context.databases.poll_all_members(database, silent_too=False)
         member = context.databases.state(database, context.now()).member(step.cluster)
         if progress.state is not StepState.PENDING or member.error:
             member = await context.databases.look(step.database, step.cluster)
@@ -74,7 +74,7 @@ class RoleSteps:
                 if shows
                 else f"read back: the database member's configured role is {member.look.configured}"
             )
-            entries.append(settled(progress.intent, landed=shows, note=note))
+            entries.append(read_back_entry(progress.intent, landed=shows, note=note))
         if shows:
             entries.append(
                 done(step.id, f"the configured role of {step.cluster} is {member.look.configured}")
@@ -83,7 +83,7 @@ class RoleSteps:
             await context.append([(run.id, one) for one in entries])
         elif progress.state is not StepState.EFFECTED:
             await self._send(run, step, database, member.look)
-        elif (context.now().wall - progress.since).total_seconds() > EFFECT_S:
+        elif (context.now().wall - progress.since).total_seconds() > EFFECT_TIMEOUT_S:
             await self._fail(
                 run,
                 step,
@@ -93,14 +93,18 @@ class RoleSteps:
         else:
             await context.ports.clock.sleep(POLL_S)
 
-    async def _send(self, run: Run, step: DatabaseStep, database: Database, look: Look) -> None:
+    async def _send(self, run: Run, step: DatabaseStep, database: Database, look: MemberReport) -> None:
         context, fences = self._context, step.action is DatabaseAction.FENCE
         if look.obstacle and not fences:
             await self._fail(
                 run, step, "member-not-ready", f"{step.cluster} cannot change its role: {look.obstacle}"
             )
             return
-        if step.way is Way.PLANNED and not database.driver.demotes_first and step.other is not None:
+        if (
+            step.way is PromotionMethod.PLANNED
+            and not database.driver.demotes_first
+            and step.other is not None
+        ):
             # The writer's own region carries out Aurora's switchover.
             state = context.databases.state(database, context.now())
             if state.member(step.other).error and state.silent_s(context.now()) > FRESH_S:
@@ -115,7 +119,7 @@ class RoleSteps:
         state = context.databases.state(database, now)
         handover = (
             state.record.handover
-            if step.way is Way.PLANNED and step.action is DatabaseAction.PROMOTE
+            if step.way is PromotionMethod.PLANNED and step.action is DatabaseAction.PROMOTE
             else None
         )
         change = DatabaseChange(
@@ -144,7 +148,7 @@ class RoleSteps:
         )
 
 
-def shows_change(step: DatabaseStep, look: Look) -> bool:
+def shows_change(step: DatabaseStep, look: MemberReport) -> bool:
     """Whether the database member is configured as the step requires. The following wait step verifies the actual role."""
     if step.action is DatabaseAction.FENCE:
         return look.configured is MemberRole.STOPPED

@@ -5,14 +5,14 @@ Neither a missing answer nor an answer from before the wait counts.
 
 from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import wait_began
-from failover.model.database_steps import Until, WaitDatabaseStep
+from failover.model.database_steps import AwaitedMemberState, WaitDatabaseStep
 from failover.model.databases import Database, Driver
 from failover.model.ids import RunId, StepId
 from failover.model.journal import Run, StepDone, StepFailed
 from failover.model.reasons import Refusal
 from failover.model.replication import FRESH_S, DatabaseState, MemberRole, MemberState
 
-POLL_S, SLOW_POLL_S, EAGER_S = 0.2, 1.0, 60.0
+POLL_S, SLOW_POLL_S, FAST_POLL_PERIOD_S = 0.2, 1.0, 60.0
 STEADY_S = 1.0
 """A new primary must report that role for this long."""
 
@@ -36,25 +36,25 @@ class RoleWaits:
                 step=step.id, note=f"declared by {run.actor}; the manual driver cannot verify this"
             )
         else:
-            event = await self._look(run, step, database, waited_s)
+            event = await self._check_member(run, step, database, waited_s)
         if event is None:
-            await context.ports.clock.sleep(POLL_S if waited_s < EAGER_S else SLOW_POLL_S)
+            await context.ports.clock.sleep(POLL_S if waited_s < FAST_POLL_PERIOD_S else SLOW_POLL_S)
         else:
             await context.append([(run.id, event)])
             self._since.pop((run.id, step.id), None)
 
-    async def _look(
+    async def _check_member(
         self, run: Run, step: WaitDatabaseStep, database: Database, waited_s: float
     ) -> StepDone | StepFailed | None:
         context, key = self._context, (run.id, step.id)
         since = self._since.setdefault(key, context.now().mono)
         writer = context.databases.state(database, context.now()).writer
-        if step.until in (Until.CAUGHT_UP, Until.FOLLOWS) and writer is not None:
+        if step.until in (AwaitedMemberState.CAUGHT_UP, AwaitedMemberState.FOLLOWS) and writer is not None:
             await context.databases.look(step.database, writer)
         member, now = await context.databases.look(step.database, step.cluster), context.now()
         state = context.databases.state(database, now)
-        lacks = member.error or _lacks(step.until, member, state, since)
-        if step.until is Until.STEADY:
+        lacks = member.error or _why_not_reached(step.until, member, state, since)
+        if step.until is AwaitedMemberState.STEADY:
             self._since[key] = now.mono if lacks else since
             lacks = lacks or (
                 "the database member has only just become the writer"
@@ -62,7 +62,7 @@ class RoleWaits:
                 else ""
             )
         if not lacks:
-            handover = member.look.handover if step.until is Until.DEMOTED else None
+            handover = member.look.handover if step.until is AwaitedMemberState.DEMOTED else None
             seen = (
                 "reports its final WAL position"
                 if handover is not None
@@ -70,8 +70,8 @@ class RoleWaits:
             )
             return StepDone(step=step.id, note=f"{step.cluster} {seen}", handover=handover)
         # These waits would keep a promotion out.
-        needs_writer = step.until is Until.CAUGHT_UP or (
-            step.until is Until.FOLLOWS and not state.may_be_electing(now)
+        needs_writer = step.until is AwaitedMemberState.CAUGHT_UP or (
+            step.until is AwaitedMemberState.FOLLOWS and not state.may_be_electing(now)
         )
         if needs_writer and min(waited_s, state.silent_s(now)) > FRESH_S:
             return _failed(step, "no-writer", f"the writer at {writer} no longer answers")
@@ -84,16 +84,20 @@ def _failed(step: WaitDatabaseStep, code: str, sentence: str) -> StepFailed:
     return StepFailed(step=step.id, refusal=Refusal(code=code, sentence=sentence))
 
 
-def _lacks(until: Until, member: MemberState, state: DatabaseState, since_mono: float) -> str:
+def _why_not_reached(
+    until: AwaitedMemberState, member: MemberState, state: DatabaseState, since_mono: float
+) -> str:
     """Returns why the database member is not in the state `until`, or "" if it is."""
     look = member.look
     wanted = {
-        Until.STOPPED: MemberRole.STOPPED,
-        Until.STEADY: MemberRole.WRITER,
-        Until.COMMITS: MemberRole.WRITER,
+        AwaitedMemberState.STOPPED: MemberRole.STOPPED,
+        AwaitedMemberState.STEADY: MemberRole.WRITER,
+        AwaitedMemberState.COMMITS: MemberRole.WRITER,
     }.get(until, MemberRole.COPY)
     # Writes pause meanwhile, so a last position beyond all that it was seen to write need not wait for its start as a copy.
-    starting = until is Until.DEMOTED and look.role is MemberRole.UNKNOWN and member.written is not None
+    starting = (
+        until is AwaitedMemberState.DEMOTED and look.role is MemberRole.UNKNOWN and member.written is not None
+    )
     if not (look.role is wanted or starting) or look.configured is not wanted:
         return (
             look.obstacle
@@ -101,15 +105,21 @@ def _lacks(until: Until, member: MemberState, state: DatabaseState, since_mono: 
             or look.detail
             or f"the database member reports the role {look.role}"
         )
-    if until is Until.CAUGHT_UP and not (member.follows and member.safe and member.safe.mono >= since_mono):
+    if until is AwaitedMemberState.CAUGHT_UP and not (
+        member.follows and member.safe and member.safe.mono >= since_mono
+    ):
         return "the standby database has not caught up with the writer's position"
-    if until is Until.DEMOTED and (look.handover is None or look.handover.position < (member.written or 0)):
+    if until is AwaitedMemberState.DEMOTED and (
+        look.handover is None or look.handover.position < (member.written or 0)
+    ):
         return look.unsteady or look.detail or "the old writer has not reported its final WAL position"
     last = state.record.handover
-    if until is Until.LAST_POSITION and (
+    if until is AwaitedMemberState.LAST_POSITION and (
         last is None or look.position is None or look.position < last.position
     ):
         return "the standby database has not replayed up to the old writer's final WAL position"
-    if until is Until.FOLLOWS and not member.follows:
+    if until is AwaitedMemberState.FOLLOWS and not member.follows:
         return member.diverged or "the standby database is running, but is not replaying the writer's log"
-    return {Until.STEADY: look.unsteady, Until.COMMITS: look.commit_obstacle}.get(until, "")
+    return {AwaitedMemberState.STEADY: look.unsteady, AwaitedMemberState.COMMITS: look.commit_obstacle}.get(
+        until, ""
+    )

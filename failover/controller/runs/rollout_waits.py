@@ -12,20 +12,20 @@ from failover.model.journal import Run, StepDone, StepFailed
 from failover.model.objects import ObjectRef, Progress, Readiness, object_of
 from failover.model.reasons import Refusal
 from failover.model.steps import WaitReadyStep
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
 SeenReadiness = Mapping[tuple[ClusterName, ObjectRef], Readiness]
 UNREAD = Readiness(progress=Progress.PENDING, detail="it could not be read")
-LOST_S = 3.0
+FAILURE_GRACE_S = 3.0
 """How long an object must be failed, paused or gone before the wait ends: a status lags behind the change that mends it."""
-PATIENCE_S = 15.0
-"""Replaces `SETTLE_S` and `LOST_S` for objects with `needs_patience`. If the object's controller is missing, a deploy waits this
+SLOW_STATUS_GRACE_S = 15.0
+"""Replaces `SETTLE_S` and `FAILURE_GRACE_S` for objects with `needs_patience`. If the object's controller is missing, a deploy waits this
 long.
 """
 
 
 @dataclass(slots=True)
-class _Course:
+class _RolloutProgress:
     """The progress of one wait, in monotonic seconds. `states`: every pod state seen so far; each new state counts as progress."""
 
     well_since: float | None = None
@@ -39,12 +39,12 @@ class RolloutWaits:
 
     def __init__(self, context: Context, reader: ReadinessReader, objects: ObjectWaits) -> None:
         self._context, self._reader, self._objects = context, reader, objects
-        self._courses: dict[tuple[RunId, StepId], _Course] = {}
+        self._courses: dict[tuple[RunId, StepId], _RolloutProgress] = {}
 
     def check(self, run: Run, step: WaitReadyStep, since: float) -> StepDone | StepFailed | None:
         """Returns the step's result, using only reads sent at or after `since`. None while the step still waits."""
-        course = self._courses.setdefault((run.id, step.id), _Course())
-        ended = self._ended(run, step, course, dict(self._seen(run, step, since)))
+        course = self._courses.setdefault((run.id, step.id), _RolloutProgress())
+        ended = self._step_result(run, step, course, dict(self._seen(run, step, since)))
         if ended is not None:
             del self._courses[run.id, step.id]
             self._objects.forget(run, step)
@@ -56,17 +56,17 @@ class RolloutWaits:
         for cluster, ref, count in step.targets:
             state = self._reader.latest(cluster, ref, since_mono=since)
             found = UNREAD if state is None else state.rollout
-            if state is not None and count and not state.wanted and not found.holds_up:
+            if state is not None and count and not state.wanted and not found.blocks_deploy:
                 found = Readiness(progress=Progress.PENDING, detail="it has no replicas any more")
             yield (cluster, object_of(ref)), found
         for place, latest in self._objects.latest(run, step).items():
             yield place, latest or UNREAD
 
-    def _ended(
-        self, run: Run, step: WaitReadyStep, course: _Course, seen: SeenReadiness
+    def _step_result(
+        self, run: Run, step: WaitReadyStep, course: _RolloutProgress, seen: SeenReadiness
     ) -> StepDone | StepFailed | None:
         now = self._context.now().mono
-        open_ = {place: found for place, found in seen.items() if found.holds_up}
+        open_ = {place: found for place, found in seen.items() if found.blocks_deploy}
         unserved = self._unserved(step, seen)
         if not open_ and not unserved:
             course.well_since, course.lost_since = (
@@ -74,9 +74,11 @@ class RolloutWaits:
                 None,
             )
             settle_s = SETTLE_S if any(found.tentative for found in seen.values()) else 0.0
-            settle_s = PATIENCE_S if any(found.needs_patience for found in seen.values()) else settle_s
+            settle_s = (
+                SLOW_STATUS_GRACE_S if any(found.needs_patience for found in seen.values()) else settle_s
+            )
             over = now - course.well_since >= max(step.soak_s, settle_s)
-            return StepDone(step=step.id, note=_note(step, seen)) if over else None
+            return StepDone(step=step.id, note=_completion_note(step, seen)) if over else None
         lost = {place: found for place, found in open_.items() if found.progress is not Progress.PENDING}
         course.well_since = None
         course.lost_since = None if not lost else now if course.lost_since is None else course.lost_since
@@ -87,13 +89,15 @@ class RolloutWaits:
         }
         if not states <= course.states:
             course.moved_at, course.states = now, course.states | states
-        lost_s = PATIENCE_S if all(found.needs_patience for found in lost.values()) else LOST_S
+        lost_s = (
+            SLOW_STATUS_GRACE_S if all(found.needs_patience for found in lost.values()) else FAILURE_GRACE_S
+        )
         if course.lost_since is not None and now - course.lost_since >= lost_s:
-            return _failed(step, _first(lost))
+            return _failed(step, _describe_first(lost))
         waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
         if min(waited, now - course.moved_at + step.soak_s) <= step.deadline_s:
             return None
-        return _failed(step, f"{_first(open_) if open_ else unserved} after {waited:.0f} s")
+        return _failed(step, f"{_describe_first(open_) if open_ else unserved} after {waited:.0f} s")
 
     def _unserved(self, step: WaitReadyStep, seen: SeenReadiness) -> str:
         """During a soak, describes any verdict that a cluster with the new version does not serve clients. Otherwise ""."""
@@ -111,15 +115,15 @@ class RolloutWaits:
         return ""
 
 
-def trouble(cluster: ClusterName, ref: ObjectRef, found: Readiness) -> str:
+def describe_unready(cluster: ClusterName, ref: ObjectRef, found: Readiness) -> str:
     """Describes an unready object, for example `Deployment/shop/web in east is paused: ...`."""
     words = {Progress.FAILED: "has failed", Progress.PAUSED: "is paused"}.get(found.progress, "is not ready")
     return f"{ref} in {cluster} {words}: {found.detail}"
 
 
-def _first(seen: SeenReadiness) -> str:
+def _describe_first(seen: SeenReadiness) -> str:
     ((cluster, ref), found), *others = seen.items()
-    return trouble(cluster, ref, found) + (f" (and {len(others)} more)" if others else "")
+    return describe_unready(cluster, ref, found) + (f" (and {len(others)} more)" if others else "")
 
 
 def _failed(step: WaitReadyStep, sentence: str) -> StepFailed:
@@ -132,9 +136,9 @@ def _failed(step: WaitReadyStep, sentence: str) -> StepFailed:
     return StepFailed(step=step.id, refusal=Refusal(code="not-ready", sentence=sentence))
 
 
-def _note(step: WaitReadyStep, seen: SeenReadiness) -> str:
+def _completion_note(step: WaitReadyStep, seen: SeenReadiness) -> str:
     """Claims that a version has served only where pods were seen to run it."""
-    where = some(step.clusters)
+    where = join_abbreviated(step.clusters)
     old = [f"{ref} ({found.detail})" for (_, ref), found in seen.items() if found.keeps_old_pods]
     waiting = [
         f"{ref} ({found.detail})" for (_, ref), found in seen.items() if found.progress is Progress.WAITING
@@ -142,11 +146,11 @@ def _note(step: WaitReadyStep, seen: SeenReadiness) -> str:
     if not seen:
         return f"there was nothing to observe: no pod runs the new version in this wave; waited for {step.soak_s:g} s"
     if old:
-        return f"the new version is untested in {where}: no pod of {some(old, 2)} runs it"
+        return f"the new version is untested in {where}: no pod of {join_abbreviated(old, 2)} runs it"
     if step.soak_s and any(found.runs_template for found in seen.values()):
         return f"the new version has served in {where} for {step.soak_s:g} s"
     if step.soak_s:
         return f"nothing failed in {where} for {step.soak_s:g} s, but no pod was seen to run the new version"
     return f"the rollout is complete in {where}" + (
-        f"; did not wait for: {some(waiting, 2)}" if waiting else ""
+        f"; did not wait for: {join_abbreviated(waiting, 2)}" if waiting else ""
     )

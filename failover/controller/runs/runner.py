@@ -24,12 +24,12 @@ from failover.controller.runs.target_checks import TargetChecks
 from failover.controller.runs.wait_steps import WaitingSteps
 from failover.controller.state.context import Context
 from failover.execution.runs.outcome import outcome_of
-from failover.execution.runs.step_gate import starts_again
+from failover.execution.runs.step_gate import is_writer_restart
 from failover.execution.runs.step_machine import (
     Action,
     Agenda,
     Attempt,
-    Close,
+    CloseRun,
     FailStep,
     FinishWait,
     Observe,
@@ -55,7 +55,7 @@ from failover.model.steps import (
 from failover.supervision import cancel_and_wait, start_task
 
 IDLE_S = 0.5
-DEFECT_S = 10.0
+DEFECT_PAUSE_S = 10.0
 """Pause after an unexpected error: each new round may send something."""
 
 LONG_PASS_S = 0.002
@@ -84,7 +84,7 @@ class Runner:
         self._drivers: dict[RunId, asyncio.Task[None]] = {}
         self._workers: dict[tuple[RunId, str], asyncio.Task[None]] = {}
 
-    def poke(self) -> None:
+    def start_drivers(self) -> None:
         """Start a driver for every running run that has none."""
         self._drivers = {run_id: task for run_id, task in self._drivers.items() if not task.done()}
         self._workers = {key: task for key, task in self._workers.items() if not task.done()}
@@ -106,11 +106,11 @@ class Runner:
 
     async def _drive(self, run_id: RunId) -> None:
         try:
-            await self._drive_on(run_id)
+            await self._drive_loop(run_id)
         finally:
             self._context.blocked_steps.forget(run_id)
 
-    async def _drive_on(self, run_id: RunId) -> None:
+    async def _drive_loop(self, run_id: RunId) -> None:
         context = self._context
         while True:
             run = context.runs.get(run_id)
@@ -126,7 +126,7 @@ class Runner:
             agenda = next_actions(run, context.now().wall, blocked, self._busy_with_objects(run_id))
             took_s = context.now().mono - began
             try:
-                progressed = await self._restart_writers(run) or await self._do(run, agenda)
+                progressed = await self._restart_writers(run) or await self._dispatch(run, agenda)
             except StoreError as error:
                 context.emit_event(
                     "journal.trouble",
@@ -156,19 +156,19 @@ class Runner:
         plan = with_restarts(run) if not self._context.doubt else None
         if plan is None:
             return False
-        names = ", ".join(sorted({str(step.workload) for step in plan.steps if starts_again(step)}))
+        names = ", ".join(sorted({str(step.workload) for step in plan.steps if is_writer_restart(step)}))
         reason = f"{names} cannot start elsewhere, so it is restarted in its original cluster"
         await self._context.append([(run.id, RunWidened(plan=plan, reason=reason))])
         self._context.notice("run.widened", f"run {run.id}: {reason}", about=run.id, run=run.id)
         return True
 
-    async def _do(self, run: Run, agenda: Agenda) -> bool:
+    async def _dispatch(self, run: Run, agenda: Agenda) -> bool:
         """Hand the actions to the workers, and journal those that need none. True if something was journaled."""
         busy = any(run_id == run.id and not task.done() for (run_id, _), task in self._workers.items())
         simple: list[Action] = [
             action
             for action in agenda.actions
-            if isinstance(action, FinishWait | FailStep) or (isinstance(action, Close) and not busy)
+            if isinstance(action, FinishWait | FailStep) or (isinstance(action, CloseRun) and not busy)
         ]
         for target, actions in _by_worker(agenda.actions).items():
             key = (run.id, target)
@@ -188,7 +188,7 @@ class Runner:
                 events.append(StepDone(step=action.step.id, note=f"waited {action.step.seconds:g} s"))
             elif isinstance(action, FailStep):
                 events.append(StepFailed(step=action.step.id, refusal=action.refusal))
-            elif isinstance(action, Close):
+            elif isinstance(action, CloseRun):
                 events.append(RunClosed(state=action.state, sentence=action.sentence))
         await self._context.append([(run.id, event) for event in events])
         for event in events:
@@ -207,14 +207,14 @@ class Runner:
             await self._context.ports.clock.sleep(IDLE_S)
         except Exception as error:
             self._context.report_defect(error)
-            await self._context.ports.clock.sleep(DEFECT_S)
+            await self._context.ports.clock.sleep(DEFECT_PAUSE_S)
         finally:
             self._context.journal_changed.set()
 
     def _round(self, run: Run, actions: list[Attempt | ReadBack | Observe]) -> Coroutine[Any, Any, None]:
         step = actions[0].step
         if isinstance(step, WriterMoveStep):
-            return self._of_writer_move(run, step)
+            return self._writer_move_round(run, step)
         if isinstance(step, CronJobStep):
             return self._cron_jobs.change(run, step)
         if isinstance(step, WaitCronJobStep):
@@ -235,7 +235,7 @@ class Runner:
             return self._records.round(run, actions)
         assert_never(step)
 
-    def _of_writer_move(self, run: Run, step: WriterMoveStep) -> Coroutine[Any, Any, None]:
+    def _writer_move_round(self, run: Run, step: WriterMoveStep) -> Coroutine[Any, Any, None]:
         if isinstance(step, DatabaseStep):
             return self._roles.round(run, step)
         if isinstance(step, WaitDatabaseStep):

@@ -5,14 +5,14 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from failover.controller.runs.apply_changes import apply_changes, done, settled
+from failover.controller.runs.apply_changes import apply_changes, done, read_back_entry
 from failover.controller.runs.kubernetes_events import EventWriter
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.send import Effect
 from failover.controller.runs.target_checks import PAUSE_S, TargetChecks
 from failover.controller.state.context import Context
-from failover.execution.guards.guard_context import NO_READING, ReadinessReading
+from failover.execution.guards.guard_context import NO_READINESS, ReadinessSnapshot
 from failover.execution.guards.scale_rules import is_same_object
 from failover.execution.runs.step_gate import TARGET_ERROR, retry_order, stops_a_writer
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
@@ -47,7 +47,7 @@ class ScaleSteps:
         if cluster not in context.ports.clusters:
             await self._fail_all(run, steps, f"the controller has no connection to {cluster}")
             return
-        if not (steps := await self._after_checks(run, steps)):
+        if not (steps := await self._steps_passing_checks(run, steps)):
             await context.ports.clock.sleep(PAUSE_S)
             return
         allowed = len(steps) if "velocity" in run.plan.overrides else context.changes_allowed(cluster)
@@ -63,13 +63,13 @@ class ScaleSteps:
         states = [reading.states[step.workload] for step in steps]
         context.blocked_steps.target_answers(run.id, (step.id for step in steps))
         unsettled = {action.step.id for action in actions if isinstance(action, ReadBack)}
-        wanted, events = self._sort_out(run, steps, states, unsettled)
+        wanted, events = self._classify_steps(run, steps, states, unsettled)
         if events:
             await context.append([(run.id, event) for event in events])
         if wanted and await self._fences.raise_fence(run, cluster, [step.id for step, _ in wanted]):
             await self._send(run, () if run.plan.prepares and context.deciding else wanted)
 
-    async def _after_checks(self, run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
+    async def _steps_passing_checks(self, run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
         """Filters out the steps that stop a single writer whose destination cluster fails the application's check."""
         stops = [step for step in steps if stops_a_writer(step)]
         if not stops:
@@ -104,7 +104,7 @@ class ScaleSteps:
             removes = step.phase is Phase.RELEASE and change.after < change.before
             (downs if removes else ups).append((step, change))
         if ups:
-            await self._apply(run, ups, parallel, NO_READING)
+            await self._apply(run, ups, parallel, NO_READINESS)
         by_application: dict[ApplicationName, list[tuple[ScaleStep, ScaleChange]]] = defaultdict(list)
         for step, change in downs[:parallel]:
             by_application[step.application].append((step, change))
@@ -117,7 +117,7 @@ class ScaleSteps:
     async def _scale_down(self, run: Run, wanted: Sequence[tuple[ScaleStep, ScaleChange]]) -> None:
         """Scale down one application, once the replicas that stay have been read. Others do not wait for that reading."""
         steps = [step for step, _ in wanted]
-        answered = await still_answered(self._context, steps[0].application, steps[0].cluster)
+        answered = await why_still_in_dns(self._context, steps[0].application, steps[0].cluster)
         readiness = await self._reader.before_removal(run, steps)
         await self._apply(run, wanted, len(wanted), replace(readiness, answered=answered))
 
@@ -140,14 +140,14 @@ class ScaleSteps:
         run: Run,
         wanted: Sequence[tuple[ScaleStep, ScaleChange]],
         parallel: int,
-        readiness: ReadinessReading,
+        readiness: ReadinessSnapshot,
     ) -> None:
         changes = [(step.id, change) for step, change in wanted]
         await apply_changes(
             self._context, run, changes, parallel=parallel, completed=self._completed, readiness=readiness
         )
 
-    def _sort_out(
+    def _classify_steps(
         self, run: Run, steps: Sequence[ScaleStep], states: Sequence[WorkloadState], unsettled: set[StepId]
     ) -> tuple[list[tuple[ScaleStep, ScaleChange]], list[Entry]]:
         """The steps that need a change, and journal entries for the others: already done, or their workload is gone.
@@ -168,12 +168,12 @@ class ScaleSteps:
                 events.append(
                     StepFailed(step=step.id, refusal=Refusal(code="missing-object", sentence=sentence))
                 )
-            elif value == step.after or is_beyond(step, value):
+            elif value == step.after or is_past_target(step, value):
                 if step.id in unsettled and intent is not None:
-                    events.append(settled(intent, landed=True, note="read back: it had been applied"))
+                    events.append(read_back_entry(intent, landed=True, note="read back: it had been applied"))
                 events.append(done(step.id, f"{step.field} is {value}"))
             elif step.id in unsettled and intent is not None:
-                events.append(settled(intent, landed=False, note=f"read back: still {value}"))
+                events.append(read_back_entry(intent, landed=False, note=f"read back: still {value}"))
             elif run.plan.run_kind.answers_loss and step.cluster in run.plan.sources:
                 # The outage spread here after the change was sent, and it never arrived.
                 events.append(done(step.id, f"{step.cluster} is lost as well and takes no more replicas"))
@@ -235,7 +235,7 @@ class ScaleSteps:
         await self._context.append([(run.id, StepFailed(step=step.id, refusal=refusal)) for step in steps])
 
 
-def is_beyond(step: ScaleStep, value: int) -> bool:
+def is_past_target(step: ScaleStep, value: int) -> bool:
     """Whether somebody scaled further than the step wants: up where it adds, down where it sheds. Then nothing is left to do."""
     return (step.after > step.before and value > step.after) or (is_shed(step) and value < step.after)
 
@@ -247,7 +247,7 @@ def value_of(step: ScaleStep, state: WorkloadState) -> int | None:
     return state.autoscaler.min_replicas if state.autoscaler is not None else None
 
 
-async def still_answered(context: Context, application: ApplicationName, cluster: ClusterName) -> str:
+async def why_still_in_dns(context: Context, application: ApplicationName, cluster: ClusterName) -> str:
     """Returns why clients may still reach a cluster whose routing record should be disabled, or "" if nothing shows that.
 
     Called right before replicas are removed there. Covers the DNS names that use `steer`.

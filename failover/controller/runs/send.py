@@ -75,7 +75,7 @@ async def send(context: Context, intent: Intent, permit: Permit) -> Effect:
 
 async def _send_scale(context: Context, permit: Permit, change: ScaleChange) -> Effect:
     if (cluster := context.ports.clusters.get(ClusterName(change.cluster))) is None:
-        return _not_open(change.cluster)
+        return _no_connection(change.cluster)
     context.changes.note(change.cluster, context.now().mono)
     state = await cluster.scale(permit, change)
     context.observed.own_writes.note(ClusterName(change.cluster), state, context.now().mono)
@@ -87,14 +87,14 @@ async def _send_scale(context: Context, permit: Permit, change: ScaleChange) -> 
 
 async def _send_fence(context: Context, permit: Permit, change: RaiseFence) -> Effect:
     if (cluster := context.ports.clusters.get(ClusterName(change.cluster))) is None:
-        return _not_open(change.cluster)
+        return _no_connection(change.cluster)
     await cluster.raise_fence(permit, change)
     return Effect(result=EffectResult.APPLIED, after=f"epoch={change.epoch}")
 
 
 async def _send_role(context: Context, permit: Permit, change: DatabaseChange) -> Effect:
     if (driver := context.ports.databases.get(change.database)) is None:
-        return _not_open(change.database)
+        return _no_connection(change.database)
     methods = {DatabaseAction.FENCE: driver.fence, DatabaseAction.PROMOTE: driver.promote}
     await methods.get(change.action, driver.demote)(permit, change)
     return Effect(result=EffectResult.APPLIED, after=f"{change.action} accepted")
@@ -102,7 +102,7 @@ async def _send_role(context: Context, permit: Permit, change: DatabaseChange) -
 
 async def _send_restart(context: Context, permit: Permit, change: RestartChange) -> Effect:
     if (cluster := context.ports.clusters.get(change.cluster)) is None:
-        return _not_open(change.cluster)
+        return _no_connection(change.cluster)
     context.changes.note(change.cluster, context.now().mono)
     await cluster.restart(permit, change)
     return Effect(result=EffectResult.APPLIED, after=f"restarted for {change.mark}")
@@ -110,7 +110,7 @@ async def _send_restart(context: Context, permit: Permit, change: RestartChange)
 
 async def _send_cron_job(context: Context, permit: Permit, change: CronJobChange) -> Effect:
     if (cluster := context.ports.clusters.get(change.cluster)) is None:
-        return _not_open(change.cluster)
+        return _no_connection(change.cluster)
     context.changes.note(change.cluster, context.now().mono)
     context.observed.note_cron_job(change.cluster, await cluster.set_cron_job(permit, change))
     since = f" after {change.last_schedule:%Y-%m-%d %H:%M} UTC" if change.last_schedule else ""
@@ -121,7 +121,7 @@ async def _send_cron_job(context: Context, permit: Permit, change: CronJobChange
 
 async def _send_records(context: Context, permit: Permit, change: RecordsChange) -> Effect:
     if (zone := context.ports.zones.get(ZoneName(change.target))) is None:
-        return _not_open(change.target)
+        return _no_connection(change.target)
     context.changes.note(change.target, context.now().mono)
     try:
         await zone.change(permit, change.change)
@@ -140,7 +140,7 @@ async def _send_object(context: Context, permit: Permit, change: ObjectChange) -
         return Effect(result=EffectResult.APPLIED, after=f"{change.action}d", detail=note)
     body = await body_of(context, change.object, change.api_version, change.digest)
     if cluster is None:
-        return _not_open(change.cluster)
+        return _no_connection(change.cluster)
     if body is None:
         return Effect(
             result=EffectResult.REJECTED,
@@ -152,7 +152,7 @@ async def _send_object(context: Context, permit: Permit, change: ObjectChange) -
     return Effect(result=EffectResult.APPLIED, after=word, object=state, version=state.resource_version)
 
 
-def _not_open(target: str) -> Effect:
+def _no_connection(target: str) -> Effect:
     return Effect(
         result=EffectResult.UNAVAILABLE,
         detail=f"the controller has no connection to {target}; nothing was sent",

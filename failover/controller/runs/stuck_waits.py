@@ -9,13 +9,13 @@ from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.steps import WaitReadyStep
-from failover.planner.moves.stuck import quoted, replicas_in, stuck_by_inventory
+from failover.planner.moves.stuck import replicas_in, stuck_by_inventory, waiting_reason
 
 RETURN_GRACE_S = 30.0
 StuckRow = tuple[int, ClusterName, WorkloadRef, WaitingReplicas]
 
 
-def cannot_end(context: Context, run: Run, step: WaitReadyStep) -> Refusal | None:
+def refuse_if_stuck(context: Context, run: Run, step: WaitReadyStep) -> Refusal | None:
     """Returns a refusal if so many replicas are stuck that the wait cannot succeed.
 
     A drain keeps waiting until its deadline, because it waits for capacity. A failback first gives the recovered cluster
@@ -23,18 +23,18 @@ def cannot_end(context: Context, run: Run, step: WaitReadyStep) -> Refusal | Non
     """
     waited_s = (context.now().wall - wait_began(run, step)).total_seconds()
     returns = run.plan.run_kind is RunKind.FAILBACK and waited_s >= RETURN_GRACE_S
-    if not (run.plan.run_kind.answers_loss or returns) or not _any_waits(context, step):
+    if not (run.plan.run_kind.answers_loss or returns) or not _has_waiting_replicas(context, step):
         return None
-    rows = _stuck(context, step)
+    rows = _stuck_replicas(context, step)
     wanted, lost = sum(count for _, _, count in step.targets), sum(row[0] for row in rows)
     if wanted - lost >= step.threshold(wanted):
         return None
-    places = dict.fromkeys(f"{cluster}: {quoted(found)}" for _, cluster, _, found in rows)
+    places = dict.fromkeys(f"{cluster}: {waiting_reason(found)}" for _, cluster, _, found in rows)
     sentence = f"{lost} of {wanted} replicas cannot start ({'; '.join(places)})"
     return Refusal(code="not-ready", sentence=sentence, application=step.application)
 
 
-def _any_waits(context: Context, step: WaitReadyStep) -> bool:
+def _has_waiting_replicas(context: Context, step: WaitReadyStep) -> bool:
     """Whether any awaited replica is waiting to start. A cheap test, because runs ask several times a second."""
     for cluster, ref, count in step.targets:
         seen = context.observed.inventories.get(cluster)
@@ -44,7 +44,7 @@ def _any_waits(context: Context, step: WaitReadyStep) -> bool:
     return False
 
 
-def _stuck(context: Context, step: WaitReadyStep) -> list[StuckRow]:
+def _stuck_replicas(context: Context, step: WaitReadyStep) -> list[StuckRow]:
     """Replicas that the step waits for, and that are stuck."""
     policy, inventories = context.policy, context.observed.inventories
     planned = [

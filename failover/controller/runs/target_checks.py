@@ -6,7 +6,13 @@ from dataclasses import dataclass, replace
 
 from failover.controller.state.checks import NO_CHECK, worst_of
 from failover.controller.state.context import Context
-from failover.execution.guards.check_rules import DueCheck, Writer, checks_before, failing_check, ways_on
+from failover.execution.guards.check_rules import (
+    DueCheck,
+    WriterMoveStage,
+    advice_after_failed_check,
+    checks_before,
+    failing_check,
+)
 from failover.model.checks import CheckFinding, ServiceState
 from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
 from failover.model.journal import Run, StepFailed
@@ -16,11 +22,11 @@ from failover.model.reasons import Refusal
 from failover.model.steps import Step
 from failover.planner.fleet_view import published_values
 
-PATIENCE_S = 60.0
+GIVE_UP_AFTER_S = 60.0
 """How long a check may fail before the run gives up. An ingress or a cloud load balancer needs time to pick up new endpoints."""
 FAILURES_MIN = 3
-"""The number of failed checks in a row before a run gives up, even if it was halted for longer than `PATIENCE_S`."""
-AGAIN_AFTER_S = 2.0
+"""The number of failed checks in a row before a run gives up, even if it was halted for longer than `GIVE_UP_AFTER_S`."""
+RECHECK_AFTER_S = 2.0
 """How long a check's result is reused before the check is sent again."""
 PAUSE_S = 0.5
 """The pause of a worker whose step is held back."""
@@ -38,14 +44,14 @@ class _Result:
 
 
 class TargetChecks:
-    """Checks target clusters before steps. Results stay in memory only: a new leader checks again, with the full `PATIENCE_S`."""
+    """Checks target clusters before steps. Results stay in memory only: a new leader checks again, with the full `GIVE_UP_AFTER_S`."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._results: dict[RunId, dict[StepId, _Result]] = {}
 
     async def allow(self, run: Run, step: Step) -> bool:
-        """Whether the step may run now. If not, the step is blocked with the cause, and fails after `PATIENCE_S`."""
+        """Whether the step may run now. If not, the step is blocked with the cause, and fails after `GIVE_UP_AFTER_S`."""
         context = self._context
         due = checks_before(run, step, published_values(context.policy.fleet.clusters))
         if not due:
@@ -53,7 +59,7 @@ class TargetChecks:
         self._results = {name: kept for name, kept in self._results.items() if self._is_open(name)}
         results = self._results.setdefault(run.id, {})
         last = results.get(step.id)
-        if last is not None and context.now().mono - last.at_mono < AGAIN_AFTER_S:
+        if last is not None and context.now().mono - last.at_mono < RECHECK_AFTER_S:
             return not last.failures
         refusal = next(filter(None, await asyncio.gather(*map(self._refusal, due))), None)
         now = context.now().mono
@@ -64,7 +70,7 @@ class TargetChecks:
         if refusal is None:
             if failed_before:
                 context.blocked_steps.remove(run.id, step.id)
-        elif now - since < PATIENCE_S or failed_before + 1 < FAILURES_MIN:
+        elif now - since < GIVE_UP_AFTER_S or failed_before + 1 < FAILURES_MIN:
             context.block_step(run, step.id, refusal)
         else:
             await self._give_up(run.id, step, refusal)
@@ -74,7 +80,7 @@ class TargetChecks:
         return run in self._context.runs and not self._context.runs[run].state.final
 
     async def _give_up(self, run_id: RunId, step: Step, refusal: Refusal) -> None:
-        sentence = f"{refusal.sentence}. {ways_on(self._context.runs[run_id], step)}"
+        sentence = f"{refusal.sentence}. {advice_after_failed_check(self._context.runs[run_id], step)}"
         await self._context.append(
             [(run_id, StepFailed(step=step.id, refusal=replace(refusal, sentence=sentence)))]
         )
@@ -92,7 +98,8 @@ class TargetChecks:
         failing = {
             name: found.sentence
             for name, found in (await self._check(application, ready)).items()
-            if found.state is ServiceState.FAILING and (due.writer is not Writer.TO_MOVE or found.at_ingress)
+            if found.state is ServiceState.FAILING
+            and (due.writer is not WriterMoveStage.TO_MOVE or found.at_ingress)
         }
         if not failing:
             return None
@@ -102,7 +109,7 @@ class TargetChecks:
             if found.state is ServiceState.FAILING
             or (
                 found.state is not ServiceState.SERVING
-                and (due.writer is Writer.MOVED or self._serves_nobody(application, name))
+                and (due.writer is WriterMoveStage.MOVED or self._serves_nobody(application, name))
             )
         ]
         harmed = due.moved.sent_to(failing, unserved)

@@ -13,10 +13,10 @@ from typing import assert_never
 from failover.controller.runs.dry_runs import DryRuns
 from failover.controller.runs.object_waits import ObjectWaits
 from failover.controller.runs.ready_replicas import ReadinessReader
-from failover.controller.runs.rollout_waits import LOST_S, RolloutWaits, trouble
-from failover.controller.runs.stuck_waits import cannot_end
+from failover.controller.runs.rollout_waits import FAILURE_GRACE_S, RolloutWaits, describe_unready
+from failover.controller.runs.stuck_waits import refuse_if_stuck
 from failover.controller.state.context import Context
-from failover.execution.runs.external_changes import set_back
+from failover.execution.runs.external_changes import find_revert
 from failover.execution.runs.step_gate import wait_began
 from failover.execution.runs.step_machine import Observe
 from failover.model.ids import ClusterName, RunId
@@ -40,7 +40,7 @@ from failover.model.steps import (
 from failover.supervision import cancel_and_wait, start_task
 
 POLL_S = 0.2
-PATIENCE_S = 0.5
+READ_WAIT_S = 0.5
 """How long each check waits for the slowest cluster."""
 FRESH_S = 5.0
 """The maximum age of a workload read, counted from its request."""
@@ -102,7 +102,7 @@ class WaitingSteps:
             elif isinstance(step, WaitReadyStep):
                 event = self._ready(run, step, since)
             elif isinstance(step, ProveGoneStep):
-                event = self._stopped(run, step, since)
+                event = self._check_stopped(run, step, since)
             elif isinstance(step, WaitObjectStep):
                 event = self._objects.check(run, step)
             elif isinstance(step, ChangeRecordsStep | WriterMoveStep | CronJobMoveStep):
@@ -137,7 +137,7 @@ class WaitingSteps:
             for key in [key for key, task in tasks.items() if key[0] != run.id and task.done()]:
                 del tasks[key]
         began = max(self._began[run.id, action.step] for action in actions)
-        for cluster, wanted in _wanted(actions).items():
+        for cluster, wanted in _workloads_to_read(actions).items():
             unread = self._context.observed.unread(cluster, wanted)  # they would fail the reading of all
             refs = [ref for ref in wanted if ref not in unread] or list(wanted)
             task = self._reading.get((run.id, cluster))
@@ -151,7 +151,7 @@ class WaitingSteps:
                 )
         reading = [task for (of, _), task in self._reading.items() if of == run.id and not task.done()]
         if reading:
-            await asyncio.wait(reading, timeout=PATIENCE_S)
+            await asyncio.wait(reading, timeout=READ_WAIT_S)
 
     def _is_unchanged(
         self, run: Run, cluster: ClusterName, refs: Collection[WorkloadRef], began: float
@@ -215,7 +215,7 @@ class WaitingSteps:
                 wanted -= count  # its manifest pauses it
             elif state is not None:
                 ready += min(state.ready, count) if state.settled else 0
-            elif run.plan.run_kind.answers_loss and self._is_silent(cluster):
+            elif run.plan.run_kind.answers_loss and self._is_api_unresponsive(cluster):
                 last = min(self._context.observed.ready_at(cluster, ref) or 0, count)
                 ready, silent = ready + last, silent + (count - last if step.patience_s else 0)
         if ready >= min(step.threshold(wanted), wanted - silent):
@@ -229,20 +229,24 @@ class WaitingSteps:
                 step=step.id,
                 note=f"{ready} of {wanted} ready after {waited:.0f} s; traffic moves without waiting for the rest",
             )
-        refusal = self._cannot_roll(run, step, since) if deploys else cannot_end(self._context, run, step)
+        refusal = (
+            self._rollout_failure(run, step, since) if deploys else refuse_if_stuck(self._context, run, step)
+        )
         if refusal is not None:
             return StepFailed(step=step.id, refusal=refusal)
-        return self._late(run, step, f"{ready} of {wanted} replicas are ready")
+        return self._fail_if_overdue(run, step, f"{ready} of {wanted} replicas are ready")
 
-    def _cannot_roll(self, run: Run, step: WaitReadyStep, since: float) -> Refusal | None:
+    def _rollout_failure(self, run: Run, step: WaitReadyStep, since: float) -> Refusal | None:
         """The refusal if a deploy's workload has failed or was paused: its new replicas will not come."""
-        if (self._context.now().wall - wait_began(run, step)).total_seconds() < LOST_S:
+        if (self._context.now().wall - wait_began(run, step)).total_seconds() < FAILURE_GRACE_S:
             return None
         for cluster, ref, count in step.targets:
             state = self._reader.latest(cluster, ref, since_mono=since)
             lost = (Progress.FAILED, Progress.PAUSED, Progress.TERMINATING, Progress.UNKNOWN)
             if state is not None and state.ready < count and state.rollout.progress in lost:
-                return Refusal(code="not-ready", sentence=trouble(cluster, object_of(ref), state.rollout))
+                return Refusal(
+                    code="not-ready", sentence=describe_unready(cluster, object_of(ref), state.rollout)
+                )
         return None
 
     def _overwritten(self, run: Run, cluster: ClusterName, ref: WorkloadRef, since: float) -> Refusal | None:
@@ -254,13 +258,13 @@ class WaitingSteps:
         for step in _last_scales(run, cluster, ref):
             landed = now.mono - (now.wall - run.steps[step.id].since).total_seconds()
             state = self._reader.latest(cluster, ref, since_mono=max(since, landed))
-            other = set_back(step, state) if state is not None and step.after > step.before else None
+            other = find_revert(step, state) if state is not None and step.after > step.before else None
             if other is not None:
                 sentence = f"{other.manager} set {other.what} in {cluster} back to {other.value} after this run had set {step.after}"
                 return Refusal(code="taken-back", sentence=sentence, evidence=(f"manager={other.manager}",))
         return None
 
-    def _is_silent(self, cluster: ClusterName) -> bool:
+    def _is_api_unresponsive(self, cluster: ClusterName) -> bool:
         """Whether the cluster serves clients while its API server is unresponsive. Its last known replicas are then assumed to
         run.
         """
@@ -270,12 +274,12 @@ class WaitingSteps:
         limit = context.policy.fleet.timing.evidence_max_age_s
         return verdict is not None and verdict.serves and silent_s > limit
 
-    def _stopped(self, run: Run, step: ProveGoneStep, since: float) -> Ended | None:
+    def _check_stopped(self, run: Run, step: ProveGoneStep, since: float) -> Ended | None:
         if self._gone.get((step.cluster, step.workload), float("-inf")) >= since:
             return StepDone(step=step.id, note="no replica is left")
-        return self._late(run, step, f"{step.workload} may still run in {step.cluster}")
+        return self._fail_if_overdue(run, step, f"{step.workload} may still run in {step.cluster}")
 
-    def _late(self, run: Run, step: ConditionStep, sentence: str) -> Ended | None:
+    def _fail_if_overdue(self, run: Run, step: ConditionStep, sentence: str) -> Ended | None:
         waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
         if waited <= step.deadline_s:
             return None
@@ -285,7 +289,7 @@ class WaitingSteps:
         )
 
 
-def _wanted(actions: Sequence[Observe]) -> dict[ClusterName, dict[WorkloadRef, None]]:
+def _workloads_to_read(actions: Sequence[Observe]) -> dict[ClusterName, dict[WorkloadRef, None]]:
     wanted: dict[ClusterName, dict[WorkloadRef, None]] = defaultdict(dict)
     for action in actions:
         if isinstance(action.step, WaitReadyStep):

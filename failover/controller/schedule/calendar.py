@@ -13,13 +13,13 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import partial
 
-from failover.controller.schedule.drill_times import drill_of, schedules_of, unplayed
+from failover.controller.schedule.drill_times import drill_of, schedules_of, skipped_drill_entries
 from failover.controller.schedule.jobs import Execute, JobRefused, live_problems, run_job
 from failover.controller.schedule.schedule_history import ScheduleHistory
 from failover.controller.schedule.time_windows import Windows
 from failover.controller.state.context import Context
 from failover.model.codec import to_plain
-from failover.model.drills import How
+from failover.model.drills import DrillMethod
 from failover.model.errors import Conflict, FailoverError, Refused, StoreError
 from failover.model.ids import Epoch
 from failover.model.journal import JobFinished, JournalEntry
@@ -31,14 +31,14 @@ from failover.supervision import Report, start_task
 
 GRACE_S = 300
 """A job that would start later than this counts as missed."""
-DUTY_EVERY_S = 0.5
+POLL_EVERY_S = 0.5
 RETRY_S = 5.0
-FIRST_ANSWER_S = 60.0
+FIRST_SURVIVABILITY_S = 60.0
 """The delay between a leader's start and its first survivability check."""
 REPEAT_S = 300.0
 """A check that failed, was missed or found a broken objective is repeated this often, so that its page ends with its cause."""
 
-WINDOW = timedelta(hours=1)
+DRILL_DELAY_MAX = timedelta(hours=1)
 CALM_S = 30.0
 """How long a delayed drill waits after a run, so that inventories and checks can catch up."""
 
@@ -70,7 +70,7 @@ class Calendar:
         self._refused: dict[str, str] = {}
         self._last: dict[str, JobFinished] = {}
         self._last_at: dict[str, datetime] = {}
-        self._promises = ScheduleHistory(context.ports.store)
+        self._objectives = ScheduleHistory(context.ports.store)
         self._epoch: Epoch | None = None
         self._running: dict[str, asyncio.Task[None]] = {}
         self._waiting: dict[str, asyncio.Task[None]] = {}
@@ -89,20 +89,20 @@ class Calendar:
         try:
             while True:
                 try:
-                    await self._follow_duty()
+                    await self._follow_leadership()
                     if self._epoch is not None:
                         await self._windows.follow()
-                    await context.ports.clock.sleep(DUTY_EVERY_S)
+                    await context.ports.clock.sleep(POLL_EVERY_S)
                 except (StoreError, Conflict) as error:
                     sentence = f"scheduled jobs cannot start, because the journal cannot be read: {error}"
                     context.notice("journal.trouble", sentence)
                     await context.ports.clock.sleep(RETRY_S)
         finally:
-            self._lay_down()
+            self._stop_scheduling()
             for task in (starter, *self._tasks):
                 task.cancel()
 
-    async def _follow_duty(self) -> None:
+    async def _follow_leadership(self) -> None:
         """Starts the schedules on becoming leader, and stops them when leadership ends. Raises StoreError before anything has
         started.
         """
@@ -110,18 +110,18 @@ class Calendar:
         epoch = context.leadership.epoch if context.leadership.acting(now) else None
         if epoch == self._epoch:
             return
-        self._lay_down()
+        self._stop_scheduling()
         if epoch is None:
             return
         self.remember(context.journal.jobs.values())
-        await self._promises.load()
+        await self._objectives.load()
         self._epoch = epoch
         overdue = [
             (one, due) for one in schedules_of(context.policy) if (due := self._overdue(one, now.wall))
         ]
         self._install()
         for schedule, due in overdue:
-            if (until := window_end(context, schedule, due)) is not None and now.wall < until:
+            if (until := latest_drill_start(context, schedule, due)) is not None and now.wall < until:
                 self._start_waiting(schedule, until, taken_over=True)
             else:
                 sentence = (
@@ -129,10 +129,10 @@ class Calendar:
                 )
                 await self._keep(JobFinished(schedule=schedule.name, result="missed", sentence=sentence))
 
-    def _lay_down(self) -> None:
+    def _stop_scheduling(self) -> None:
         """Start no more jobs. Running ones may end: their changes need the lease anyway."""
         self._epoch, self._jobs = None, {}
-        self._windows.lay_down()
+        self._windows.clear_cache()
         for name in list(self._waiting):
             self._waiting.pop(name).cancel()
 
@@ -146,7 +146,7 @@ class Calendar:
     def _overdue(self, schedule: Schedule, now: datetime) -> datetime | None:
         """The time at which a job came due that no controller has completed."""
         last = self._last_at.get(schedule.name)
-        since = self._promises.since(schedule, otherwise=last)
+        since = self._objectives.since(schedule, otherwise=last)
         if schedule.suspended or since is None or schedule.job is JobKind.SURVIVABILITY:
             return None  # an old survivability report is of no use
         try:
@@ -175,21 +175,21 @@ class Calendar:
             if former is not None and times(former.schedule) == times(schedule):
                 job.due = former.due
             elif former is None and schedule.job is JobKind.SURVIVABILITY:
-                job.due = now + timedelta(seconds=FIRST_ANSWER_S)
+                job.due = now + timedelta(seconds=FIRST_SURVIVABILITY_S)
             else:
-                job.due = self._next(job, None, now)
+                job.due = self._next_due(job, None, now)
         if not any(one.job is JobKind.SURVIVABILITY for one in wanted):
             self._context.survives = None  # nothing would ever replace this result
-        self._promises.make(wanted, now)
-        self._start(self._save_promises)
+        self._objectives.make(wanted, now)
+        self._start(self._save_history)
 
-    def _next(self, job: Job, previous: datetime | None, now: datetime) -> datetime | None:
+    def _next_due(self, job: Job, previous: datetime | None, now: datetime) -> datetime | None:
         due, jitter_s = job.following(previous, now), job.schedule.jitter_s
         return due and due + timedelta(seconds=self._context.ports.random.uniform(0, jitter_s))
 
-    async def _save_promises(self) -> None:
+    async def _save_history(self) -> None:
         try:
-            await self._promises.save(self._epoch)
+            await self._objectives.save(self._epoch)
         except (StoreError, Conflict) as error:
             self._context.note_store_error(error)
 
@@ -203,14 +203,14 @@ class Calendar:
             for job in self._jobs.values():
                 latest = None
                 while job.due is not None and job.due <= now:
-                    latest, job.due = job.due, self._next(job, job.due, now)
+                    latest, job.due = job.due, self._next_due(job, job.due, now)
                 if latest is not None:
                     self._start_job(job.schedule, latest, now)
-                elif self._is_to_repeat(job.schedule, now):
+                elif self._should_repeat(job.schedule, now):
                     self._start_job(job.schedule, now, now)
-            await self._context.ports.clock.sleep(DUTY_EVERY_S)
+            await self._context.ports.clock.sleep(POLL_EVERY_S)
 
-    def _is_to_repeat(self, schedule: Schedule, now: datetime) -> bool:
+    def _should_repeat(self, schedule: Schedule, now: datetime) -> bool:
         """Whether to repeat a failed check now. Repeats wait out a run or pause, since a refusal would overwrite the result to
         recheck.
         """
@@ -229,12 +229,15 @@ class Calendar:
     def _start_job(self, schedule: Schedule, due: datetime, now: datetime) -> None:
         name, when = schedule.name, f"{due:%Y-%m-%d %H:%M %Z}"
 
-        note, broke = partial(self._note, name), partial(self._broke, name, job=f"the job of {when}")
+        note, broke = (
+            partial(self._record_in_background, name),
+            partial(self._record_defect, name, job=f"the job of {when}"),
+        )
         if name in self._running and not self._running[name].done():
             note("missed", f"was due at {when}, and the previous job had not ended")
         elif (now - due).total_seconds() > GRACE_S:
             note("missed", f"was due at {when}, and this controller was too late to start it")
-        elif (until := window_end(self._context, schedule, due)) is not None:
+        elif (until := latest_drill_start(self._context, schedule, due)) is not None:
             self._start_waiting(schedule, until, taken_over=False)
         else:
             self._running[name] = self._start(partial(self.run_now, schedule), broke)
@@ -243,7 +246,7 @@ class Calendar:
         name = schedule.name
 
         async def wait_and_run() -> None:
-            await wait_for_calm(self._context, schedule, until, taken_over=taken_over)
+            await wait_until_idle(self._context, schedule, until, taken_over=taken_over)
             del self._waiting[name]
             if name in self._jobs:
                 await self.run_now(schedule)
@@ -251,13 +254,17 @@ class Calendar:
                 sentence = "the drill was suspended or removed while it waited for a run"
                 await self._keep(JobFinished(schedule=name, result="refused", sentence=sentence))
 
-        self._waiting[name] = self._running[name] = self._start(wait_and_run, partial(self._broke, name))
+        self._waiting[name] = self._running[name] = self._start(
+            wait_and_run, partial(self._record_defect, name)
+        )
 
-    def _note(self, name: str, result: str, sentence: str) -> None:
+    def _record_in_background(self, name: str, result: str, sentence: str) -> None:
         self._start(partial(self._keep, JobFinished(schedule=name, result=result, sentence=sentence[:500])))
 
-    def _broke(self, name: str, error: Exception, job: str = "the job") -> None:
-        self._note(name, "failed", f"{job} failed unexpectedly: {type(error).__name__}: {error}")
+    def _record_defect(self, name: str, error: Exception, job: str = "the job") -> None:
+        self._record_in_background(
+            name, "failed", f"{job} failed unexpectedly: {type(error).__name__}: {error}"
+        )
 
     def _start(
         self, work: Callable[[], Awaitable[object]], report: Report | None = None
@@ -287,7 +294,7 @@ class Calendar:
         context.emit_event("schedule.finished", sentence, schedule=finished.schedule)
         try:
             if context.leadership.acting(context.now()):
-                await context.append([*unplayed(context, finished), ("", finished)])
+                await context.append([*skipped_drill_entries(context, finished), ("", finished)])
         except StoreError as error:
             context.emit_event("journal.trouble", str(error))
 
@@ -319,21 +326,21 @@ def times(schedule: Schedule) -> tuple[str, str, float]:
     return (schedule.cron, schedule.timezone, schedule.jitter_s)
 
 
-def window_end(context: Context, schedule: Schedule, due: datetime) -> datetime | None:
+def latest_drill_start(context: Context, schedule: Schedule, due: datetime) -> datetime | None:
     """Returns the latest time at which a delayed drill may start, at most halfway to its next due time.
 
     None for a job that never waits, or a drill that has already begun.
     """
     drill = drill_of(context.policy, schedule.name)
-    if drill is None or drill.how is How.PLAN:
+    if drill is None or drill.how is DrillMethod.PLAN:
         return None
     if any(one.began_at >= due for one in context.journal.drills.of(drill.name)):
         return None
     again = first_due(schedule.cron, schedule.timezone, due + timedelta(seconds=1))
-    return due + min(WINDOW, (again - due) / 2 if again else WINDOW)
+    return due + min(DRILL_DELAY_MAX, (again - due) / 2 if again else DRILL_DELAY_MAX)
 
 
-async def wait_for_calm(context: Context, schedule: Schedule, until: datetime, *, taken_over: bool) -> None:
+async def wait_until_idle(context: Context, schedule: Schedule, until: datetime, *, taken_over: bool) -> None:
     """Delays a drill until no run has been open for `CALM_S`, at most until `until`.
 
     `taken_over`: the drill came due under an earlier leader, and this leader may still lack votes and inventories.

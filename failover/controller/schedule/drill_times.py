@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from failover.controller.state.context import Context
-from failover.execution.drills.turns import began_for, next_domain
+from failover.execution.drills.selection import first_entry_for, next_domain
 from failover.execution.guards.admission import SCHEDULE_PREFIX
 from failover.model.drills import DRILL_PREFIX, DRILLS, Drill, DrillEnded, DrillOutcome
 from failover.model.ids import ScheduleName
@@ -32,13 +32,13 @@ def drill_of(policy: Policy, schedule: str) -> Drill | None:
     return next((one for one in policy.drills if f"{DRILL_PREFIX}{one.name}" == schedule), None)
 
 
-def unplayed(context: Context, finished: JobFinished) -> list[tuple[str, Entry]]:
+def skipped_drill_entries(context: Context, finished: JobFinished) -> list[tuple[str, Entry]]:
     """Returns the journal entries for a scheduled drill that was missed or refused before it could journal anything."""
     drill = drill_of(context.policy, finished.schedule)
     if drill is None or finished.result == "done":
         return []
     domain = next_domain(drill, context.journal.drills)
-    began = began_for(drill, domain, context.policy, context.now().wall, context.journal.head)
+    began = first_entry_for(drill, domain, context.policy, context.now().wall, context.journal.head)
     missed = finished.result == "missed"
     ended = DrillEnded(
         id=began.id,

@@ -25,7 +25,7 @@ class JobRefused(FailoverError):
     """A job must not start now, for this reason."""
 
 
-def require_calm(context: Context) -> None:
+def require_idle(context: Context) -> None:
     """Raises JobRefused during a pause or a run."""
     if context.operator_state.pause is not None:
         raise JobRefused(f"paused by {context.operator_state.pause.by}")
@@ -53,7 +53,7 @@ async def run_job(
     if (drill := drill_of(context.policy, schedule.name)) is not None:
         answer = await command(api.DRILL_RUN, api.Drilling(name=drill.name), caller)
         return f"drill {answer['drill']}: {answer['outcome'] or 'begun'}"
-    require_calm(context)
+    require_idle(context)
     if schedule.job is JobKind.DEEP_PROBE:
         return await deep_probe(context)
     if schedule.job is JobKind.VALIDATE:

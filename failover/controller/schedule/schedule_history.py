@@ -27,7 +27,7 @@ class ScheduledTimes:
     timezone: str
     since: datetime
 
-    def is_of(self, schedule: Schedule) -> bool:
+    def matches_schedule(self, schedule: Schedule) -> bool:
         return (self.schedule, self.cron, self.timezone) == (schedule.name, schedule.cron, schedule.timezone)
 
 
@@ -44,7 +44,7 @@ class ScheduleHistory:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._version = 0
-        self._promises: dict[str, ScheduledTimes] = {}
+        self._objectives: dict[str, ScheduledTimes] = {}
         self._saved: dict[str, ScheduledTimes] | None = None
         self._saving = asyncio.Lock()
 
@@ -54,41 +54,43 @@ class ScheduleHistory:
         if found is not None:
             self._version = found[0]
             kept: SavedSchedule = from_newer(SavedSchedule, json.loads(found[1]))
-            self._promises = {promise.schedule: promise for promise in kept.promises}
-            self._saved = dict(self._promises)
+            self._objectives = {objective.schedule: objective for objective in kept.promises}
+            self._saved = dict(self._objectives)
 
     def since(self, schedule: Schedule, *, otherwise: datetime | None) -> datetime | None:
         """Since when a schedule exists in this form, or None. `otherwise`: the answer if nothing was ever saved."""
         if self._saved is None:
             return otherwise
-        promise = self._promises.get(schedule.name)
-        return promise.since if promise is not None and promise.is_of(schedule) else None
+        objective = self._objectives.get(schedule.name)
+        return objective.since if objective is not None and objective.matches_schedule(schedule) else None
 
     def make(self, schedules: Iterable[Schedule], now: datetime) -> None:
         """Follow the present schedules. Unchanged ones keep their time."""
         made: dict[str, ScheduledTimes] = {}
         for schedule in schedules:
-            former = self._promises.get(schedule.name)
+            former = self._objectives.get(schedule.name)
             made[schedule.name] = (
                 former
-                if former is not None and former.is_of(schedule)
+                if former is not None and former.matches_schedule(schedule)
                 else ScheduledTimes(
                     schedule=schedule.name, cron=schedule.cron, timezone=schedule.timezone, since=now
                 )
             )
-        self._promises = made
+        self._objectives = made
 
     async def save(self, epoch: Epoch | None) -> None:
         """Saves the schedules if they changed. Only the leader may save. Raises StoreError."""
-        if epoch is None or self._promises == self._saved:
+        if epoch is None or self._objectives == self._saved:
             return
         async with self._saving:
-            promises = dict(self._promises)
-            text = canonical_json(SavedSchedule(promises=tuple(promises[name] for name in sorted(promises))))
+            objectives = dict(self._objectives)
+            text = canonical_json(
+                SavedSchedule(promises=tuple(objectives[name] for name in sorted(objectives)))
+            )
             try:
                 self._version = await self._store.cas(CALENDAR_KEY, self._version, text, epoch=epoch)
             except Conflict:  # another controller acted in between; ours are newer
                 found = await self._store.get(CALENDAR_KEY)
                 version = found[0] if found else 0
                 self._version = await self._store.cas(CALENDAR_KEY, version, text, epoch=epoch)
-            self._saved = promises
+            self._saved = objectives

@@ -8,7 +8,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from failover.controller.schedule.jobs import Execute, JobRefused, require_calm
+from failover.controller.schedule.jobs import Execute, JobRefused, require_idle
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import SCHEDULE_PREFIX
@@ -20,7 +20,7 @@ from failover.model.ids import ApplicationName, RunId
 from failover.model.journal import JobFinished, RunState
 from failover.model.policy import Application
 from failover.policy.cron import CronError, first_due
-from failover.policy.windows import active
+from failover.policy.windows import active_window
 from failover.status import document
 
 WINDOWS_KEY = "windows"
@@ -55,7 +55,7 @@ class Windows:
         self._waiting: dict[str, str] = {}
         self._tried: dict[str, float] = {}
 
-    def lay_down(self) -> None:
+    def clear_cache(self) -> None:
         """Drops the cached windows when leadership ends, so that they are reloaded before the next use."""
         self._applied = None
 
@@ -74,11 +74,11 @@ class Windows:
         self._tried = {
             name: at for name, at in self._tried.items() if name in names or now.mono - at < RETRY_S
         }
-        if (following := self._next(due, now.mono)) is not None:
+        if (following := self._next_to_apply(due, now.mono)) is not None:
             self._tried[following.name] = now.mono
             await self._apply(following)
 
-    def _next(self, due: Sequence[Application], mono: float) -> Application | None:
+    def _next_to_apply(self, due: Sequence[Application], mono: float) -> Application | None:
         """The window to try next. New ones go at once. Refused ones take turns, one every RETRY_S, because each attempt plans
         for the whole fleet.
         """
@@ -95,13 +95,13 @@ class Windows:
         )
         if not application.windows and not applied.window:
             return False
-        return self._holding(application) != applied.window or self._undone(applied)
+        return self._active_window(application) != applied.window or self._needs_retry(applied)
 
-    def _holding(self, application: Application) -> str:
-        window = active(application, self._context.now().wall)
+    def _active_window(self, application: Application) -> str:
+        window = active_window(application, self._context.now().wall)
         return window.name if window is not None else ""
 
-    def _undone(self, applied: AppliedWindow) -> bool:
+    def _needs_retry(self, applied: AppliedWindow) -> bool:
         """Whether the run of a window was aborted or failed, so that it must be tried again."""
         run = self._context.runs.get(RunId(applied.run))
         if run is None or not run.state.final:
@@ -110,7 +110,7 @@ class Windows:
         return made_way or run.state is RunState.FAILED
 
     async def _apply(self, application: Application) -> None:
-        name = self._holding(application)
+        name = self._active_window(application)
         what = (
             f"window {name} of {application.name}" if name else f"the end of the window of {application.name}"
         )
@@ -138,7 +138,7 @@ class Windows:
 
     async def _start(self, application: Application, window: str) -> str:
         """Open the run; returns "" if nothing has to move."""
-        require_calm(self._context)
+        require_idle(self._context)
         reason = f"window {window}" if window else "the time window is no longer in the policy"
         request = api.Starting(kind="rebalance", applications=[application.name], reason=reason, hash="")
         caller = Caller(actor=f"{SCHEDULE_PREFIX}{schedule_of(application.name, window)}")
@@ -176,7 +176,7 @@ class Windows:
         ]
 
     def _row(self, application: Application, name: str, cron: str, timezone: str) -> document.ScheduleRow:
-        holds = self._holding(application) == name
+        holds = self._active_window(application) == name
         applied = (self._applied or {}).get(application.name)
         done = applied is not None and applied.window == name
         try:

@@ -11,10 +11,10 @@ from failover.controller.state.releases import Releases
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.kube.workloads import scaled_objects as keda
 from failover.kube.workloads.scaled_objects import limits_in
+from failover.model.baseline_records import BaselineRecord, RestingRecords, WorkloadAt
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectRef
 from failover.model.policy import WorkloadRef
-from failover.model.resting import RestingRecord, RestingRecords, WorkloadAt
 
 AUTOSCALERS = (("autoscaling", "HorizontalPodAutoscaler"), (keda.GROUP, keda.KIND))
 
@@ -27,7 +27,7 @@ def held_minimum(records: RestingRecords, cluster: ClusterName, ref: ObjectRef, 
     return _raised_to(record) if record is not None else 0
 
 
-def _raised_to(record: RestingRecord) -> int:
+def _raised_to(record: BaselineRecord) -> int:
     if record.limits is not None:
         return record.limits.minimum_set
     return record.set_to if record.set_to > record.resting.replicas and not record.at_rest else 0

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from failover.execution.runs.step_gate import MOMENTARY, TARGET_ERROR, Blocked, BlockedStep
+from failover.execution.runs.step_gate import MOMENTARY_REFUSALS, TARGET_ERROR, Blocked, BlockedStep
 from failover.model.ids import RunId, StepId
 from failover.model.reasons import Refusal
 
@@ -21,7 +21,7 @@ class BlockedSteps:
         """Note why a step could not go."""
         steps = self._blocked.setdefault(run, {})
         before = steps.get(step)
-        if refusal.code in MOMENTARY:  # it keeps its place among the others
+        if refusal.code in MOMENTARY_REFUSALS:  # it keeps its place among the others
             if before is not None:
                 steps[step] = before.again(refusal, now_mono)
             return

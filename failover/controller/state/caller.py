@@ -32,6 +32,6 @@ class Caller:
         """The entry that goes with a command's change; none for a local command."""
         return [("", replace(self.blank_receipt, answer=json.dumps(answer)))] if self.blank_receipt else []
 
-    def means(self, named_hash: str, plan_hash: str) -> bool:
+    def confirms_plan(self, named_hash: str, plan_hash: str) -> bool:
         """Whether the request names this plan. Only a local command may leave out the hash."""
         return named_hash == plan_hash or (self.user is None and not named_hash)

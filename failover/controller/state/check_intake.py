@@ -4,7 +4,7 @@ Also stores requests `by name`, which go through DNS as a client's do, for drill
 connections are counted separately, so that they affect neither `stopAt` nor `rto`.
 """
 
-from failover.controller.drills.kept import order_id
+from failover.controller.drills.kept_connections import order_id
 from failover.controller.state.context import Context
 from failover.model.checks import host_of
 from failover.model.ids import ApplicationName, ClusterName

@@ -14,8 +14,9 @@ from failover.controller.state.journal_state import JournalState
 from failover.controller.state.receipts import Receipts
 from failover.controller.state.run_history import Folded
 from failover.execution.drills.fold import DrillHistory
-from failover.execution.runs.baseline_copies import Recovered
+from failover.execution.runs.baseline_copies import RecoveredBaseline
 from failover.execution.runs.object_ledger import ObjectLedger
+from failover.model.baseline_records import BaselineRecord
 from failover.model.changes import Intent
 from failover.model.codec import canonical_json, from_plain
 from failover.model.ids import ClusterName, RunId
@@ -24,7 +25,6 @@ from failover.model.objects import OwnedObject
 from failover.model.policy import WorkloadRef
 from failover.model.records import OwnedName
 from failover.model.replication import WriterRecord
-from failover.model.resting import RestingRecord
 
 CHECKPOINT_KEY = "checkpoint"
 FORMAT = "checkpoint 1"
@@ -41,9 +41,9 @@ class SavedJournal:
     epoch: int
     marks: tuple[tuple[int, str], ...]
     clock: tuple[str, datetime | None]
-    resting: tuple[RestingRecord, ...]
+    resting: tuple[BaselineRecord, ...]
     folded_runs: frozenset[RunId]
-    recovered: tuple[Recovered, ...]
+    recovered: tuple[RecoveredBaseline, ...]
     owned: frozenset[OwnedName]
     receipts: tuple[tuple[RequestAnswered, datetime], ...]
     jobs: tuple[tuple[str, JournalEntry], ...]
@@ -120,7 +120,7 @@ def state_in(text: str) -> JournalState | None:
         ledgers: list[ClusterLedger] = [from_plain(ClusterLedger, item) for item in items]
     except (ValueError, TypeError, StopIteration):
         return None
-    records: dict[WorkloadRef, dict[ClusterName, RestingRecord]] = {}
+    records: dict[WorkloadRef, dict[ClusterName, BaselineRecord]] = {}
     for one in rest.resting:
         records.setdefault(one.resting.workload, {})[one.resting.cluster] = one
     owned = {name: {row.ref: row for row in rows} for name, rows in ledgers}

@@ -8,9 +8,9 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from failover.health.checks.chance import VANTAGES_MIN
-from failover.health.checks.meaning import STRENGTH, meaning_of, passed_with
-from failover.health.checks.series import LASTING_S, CheckSeries
+from failover.health.checks.interpretation import PASS_STRENGTHS, interpret_answer, pass_strength
+from failover.health.checks.series import PAGE_AFTER_S, CheckSeries
+from failover.health.checks.significance import VANTAGES_MIN
 from failover.model.checks import BY_HTTPS, Answer, Certificate, CheckFinding, ServiceState
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeKind, ProbeResult, Signal
@@ -44,7 +44,7 @@ class _DNSAnswer(NamedTuple):
 
 
 @dataclass(slots=True)
-class _OfApplication:
+class _ApplicationChecks:
     """The check state of one application.
 
     `passed`: by host and cluster, the strongest certificate level with which a request has ever passed. `passes`: the latest
@@ -72,7 +72,7 @@ class Checks:
 
     def __init__(self, mono: Callable[[], float]) -> None:
         self._mono = mono
-        self._applications: dict[ApplicationName, _OfApplication] = {}
+        self._applications: dict[ApplicationName, _ApplicationChecks] = {}
         self._troubled: set[ApplicationName] = set()
         """Applications that have had a failure or a wrong certificate. Snapshots look only at these."""
         self._vantages = VANTAGES_MIN
@@ -85,7 +85,7 @@ class Checks:
         for application in policy.applications:
             known, has_probe = before.get(application.name), application.data_probe is not None
             if known is None or not application.checked or known.has_probe != has_probe:
-                known = _OfApplication(has_probe=has_probe)
+                known = _ApplicationChecks(has_probe=has_probe)
             duty = duties.get(application.name, NOT_READ_YET)
             self._applications[application.name] = replace(known, duty=duty, definitions={}, at_cluster={})
         for one in definitions:
@@ -96,7 +96,7 @@ class Checks:
                 if not (key.by_name or one.certificate_only):
                     known.at_cluster.setdefault(key.cluster, []).append(key)
         for known in self._applications.values():
-            known.series = {key: one for key, one in known.series.items() if _counts(known, key)}
+            known.series = {key: one for key, one in known.series.items() if _is_relevant(known, key)}
             known.passes = {at: one for at, one in known.passes.items() if at[1] in known.duty.serving}
 
     def forget_outage(self, subject: Subject) -> None:
@@ -111,7 +111,7 @@ class Checks:
     # -- answers -------------------------------------------------------------------------------------------------------
 
     def take(self, observation: Observation, host: str, at_mono: float, *, counts: bool) -> bool | None:
-        """Records one result, and returns what it means for clients (see `meaning_of`).
+        """Records one result, and returns what it means for clients (see `interpret_answer`).
 
         `counts` is false if the vantage has its own network problem in reaching the cluster.
         """
@@ -123,7 +123,7 @@ class Checks:
         if definition.certificate_only:
             self._take_certificate(name, key, observation, at_mono)
             return None
-        meaning = self._meaning(known, key, definition, observation)
+        meaning = self._interpret_result(known, key, definition, observation)
         if by_name:
             heard_until = at_mono + 1.5 * definition.interval_s + definition.timeout_s
             ttl_s, took_s = observation.answer_ttl_s, observation.started_age_s - observation.age_s
@@ -131,12 +131,12 @@ class Checks:
             clusters = (*observation.leads_to, key.cluster)
             known.led_to[host, observation.vantage] = _DNSAnswer(clusters, heard_until, cached_until)
         if counts or meaning:
-            _remember(known, key, definition, observation, meaning, at_mono)
-        if (counts or meaning) and _counts(known, key):
+            _update_passes(known, key, definition, observation, meaning, at_mono)
+        if (counts or meaning) and _is_relevant(known, key):
             series = known.series.get(key) or known.series.setdefault(key, CheckSeries())
             was = (series.failing, series.lasting)
             detail = self._detail(known, key, observation) if not meaning else ""
-            fresh_s = _fresh_s(definition, len(known.duty.serving) if by_name else 1)
+            fresh_s = _max_age_s(definition, len(known.duty.serving) if by_name else 1)
             series.add(
                 at_mono, observation.vantage, meaning, detail, vantages=self._vantages, fresh_s=fresh_s
             )
@@ -147,7 +147,9 @@ class Checks:
             self._end_old_failures_by_name(known, key.cluster, at_mono)
         return meaning
 
-    def _end_old_failures_by_name(self, known: _OfApplication, cluster: ClusterName, at_mono: float) -> None:
+    def _end_old_failures_by_name(
+        self, known: _ApplicationChecks, cluster: ClusterName, at_mono: float
+    ) -> None:
         """Clears a failure seen through DNS after a minute without failures, if the cluster's direct checks pass.
 
         A cluster with a small DNS weight gets so few requests through DNS that those alone would take many minutes to clear it.
@@ -156,8 +158,8 @@ class Checks:
             (known.series.get(key), known.definitions[key]) for key in known.at_cluster.get(cluster, ())
         ]
         for key in [key for key, one in known.series.items() if one.failing and key.by_name]:
-            if key.cluster == cluster and known.series[key].has_passed_since(at_mono - LASTING_S):
-                states = {one and one.finding(at_mono, _fresh_s(asked)).state for one, asked in direct}
+            if key.cluster == cluster and known.series[key].has_passed_since(at_mono - PAGE_AFTER_S):
+                states = {one and one.finding(at_mono, _max_age_s(asked)).state for one, asked in direct}
                 if states == {ServiceState.SERVING}:
                     del known.series[key]
                     self.changes += 1
@@ -166,16 +168,16 @@ class Checks:
         """Judges one request that the controller has sent itself: serving, failing or unverified."""
         known = self._applications[ApplicationName(definition.subject.application or "")]
         key = CheckKey(definition.host if definition.inferred else "", definition.subject.cluster)
-        meaning = self._meaning(known, key, definition, result)
+        meaning = self._interpret_result(known, key, definition, result)
         if meaning:
-            _remember(known, key, definition, result, meaning, self._mono())
+            _update_passes(known, key, definition, result, meaning, self._mono())
             return CheckFinding(state=ServiceState.SERVING, sentence="the check passes")
         state = ServiceState.UNVERIFIED if meaning is None else ServiceState.FAILING
         at_ingress = result.outcome is Outcome.TLS or "HTTP 404" in result.detail
         return CheckFinding(state=state, sentence=self._detail(known, key, result), at_ingress=at_ingress)
 
-    def _meaning(
-        self, known: _OfApplication, key: CheckKey, definition: ProbeDefinition, result: CheckResult
+    def _interpret_result(
+        self, known: _ApplicationChecks, key: CheckKey, definition: ProbeDefinition, result: CheckResult
     ) -> bool | None:
         if not definition.inferred:
             # A probe may use a port or path that the public name does not offer.
@@ -185,38 +187,40 @@ class Checks:
             return True if result.outcome.is_success else False if proves else None
         before, elsewhere = (
             known.passed.get((key.host, key.cluster)),
-            self._elsewhere(known, key, definition)[1],
+            self._passing_elsewhere(known, key, definition)[1],
         )
         if key.cluster == NO_CLUSTER and before is None:
             elsewhere = None  # a proxy in front of the clusters may answer `/` in its own way
         if result.outcome is Outcome.LOCAL and result.answer is not Answer.INCONCLUSIVE:
             return None  # the vantage's own trouble
-        return meaning_of(_answer_of(result), result.certificate, before=before, elsewhere=elsewhere)
+        return interpret_answer(_answer_of(result), result.certificate, before=before, elsewhere=elsewhere)
 
-    def _elsewhere(
-        self, known: _OfApplication, key: CheckKey, definition: ProbeDefinition
+    def _passing_elsewhere(
+        self, known: _ApplicationChecks, key: CheckKey, definition: ProbeDefinition
     ) -> tuple[str, Certificate | None]:
         """Another cluster in which the check passes now, and how."""
         direct = next(
             (one for at, one in known.definitions.items() if not at.by_name and not one.certificate_only),
             definition,
         )
-        since = self._mono() - _fresh_s(direct)
+        since = self._mono() - _max_age_s(direct)
         found = [
-            (STRENGTH.index(how), cluster)
+            (PASS_STRENGTHS.index(how), cluster)
             for (host, cluster), (at_mono, how) in known.passes.items()
             if host == key.host and cluster != key.cluster and at_mono >= since
         ]
         strength, cluster = max(found, default=(None, ""))
-        return cluster, None if strength is None else STRENGTH[strength]
+        return cluster, None if strength is None else PASS_STRENGTHS[strength]
 
-    def _detail(self, known: _OfApplication, key: CheckKey, result: CheckResult) -> str:
+    def _detail(self, known: _ApplicationChecks, key: CheckKey, result: CheckResult) -> str:
         """For example `shop.example.com: HTTP 404, while west passes`."""
         detail = result.detail or str(result.outcome)
         if not any(host == key.host and how.covers_name for (host, _), how in known.passed.items()):
             detail = detail.partition(BY_HTTPS)[0] or detail  # nothing says that the application uses HTTPS
         definition = known.definition(key)
-        other = self._elsewhere(known, key, definition)[0] if definition and definition.inferred else ""
+        other = (
+            self._passing_elsewhere(known, key, definition)[0] if definition and definition.inferred else ""
+        )
         asked = f"{key.host} through DNS" if key.by_name else key.host or "the application's probe"
         return f"{asked}: {detail}{f', while {other} passes' if other else ''}"
 
@@ -244,14 +248,14 @@ class Checks:
 
     def finding(self, application: ApplicationName, cluster: ClusterName) -> CheckFinding:
         """The worst finding of the application's checks in a cluster."""
-        known, now = self._applications.get(application) or _OfApplication(), self._mono()
+        known, now = self._applications.get(application) or _ApplicationChecks(), self._mono()
         if known.duty.unchecked or cluster not in known.duty.serving:
             return CheckFinding(
                 state=ServiceState.UNVERIFIED,
                 sentence=known.duty.unchecked or "this cluster is not expected to serve the application now",
             )
         found = [
-            (known.series.get(key) or CheckSeries()).finding(now, _fresh_s(known.definitions[key]))
+            (known.series.get(key) or CheckSeries()).finding(now, _max_age_s(known.definitions[key]))
             for key in known.at_cluster.get(cluster, ())
         ]
         found += [one for at, one in self.failures_by_name(application) if at == cluster]
@@ -264,7 +268,7 @@ class Checks:
 
         `lost`: clusters that are down. They are taken out of DNS, so an answer with them counts only for its TTL.
         """
-        known, now = self._applications.get(application) or _OfApplication(), self._mono()
+        known, now = self._applications.get(application) or _ApplicationChecks(), self._mono()
         for key, series in known.series.items():
             if key.by_name and series.failing and (definition := known.definition(key)) is not None:
                 led = (one for (host, _), one in known.led_to.items() if host == key.host)
@@ -273,7 +277,7 @@ class Checks:
                     for one in led
                     if key.cluster in one.clusters
                 ):
-                    found = series.finding(now, _fresh_s(definition, len(known.duty.serving)))
+                    found = series.finding(now, _max_age_s(definition, len(known.duty.serving)))
                     yield from [(key.cluster, found)] if found.state is ServiceState.FAILING else ()
 
     def of_application(self, application: ApplicationName) -> ServiceState:
@@ -301,7 +305,12 @@ class Checks:
             }
             for (host, cluster), (at_mono, sentence) in known.uncovered.items():
                 asked = known.definitions.get(CheckKey(host, cluster))
-                if host in secured and asked and asked.certificate_only and now - at_mono <= _fresh_s(asked):
+                if (
+                    host in secured
+                    and asked
+                    and asked.certificate_only
+                    and now - at_mono <= _max_age_s(asked)
+                ):
                     found[name, cluster] = sentence
         return found
 
@@ -309,14 +318,14 @@ class Checks:
 
     def passes_of(self, application: ApplicationName) -> list[list[str]]:
         """Host, cluster and certificate of every check that has ever passed. The status document keeps them."""
-        known = self._applications.get(application) or _OfApplication()
+        known = self._applications.get(application) or _ApplicationChecks()
         return sorted([host, cluster, how.value] for (host, cluster), how in known.passed.items())
 
     def restore(self, application: ApplicationName, passes: Iterable[Iterable[str]]) -> None:
         """Restores the earlier passes. Otherwise, after a restart, a failing check would look like a check that has never passed."""
         known = self._applications.get(application)
         for host, cluster, how in passes:
-            if known is not None and how in STRENGTH:
+            if known is not None and how in PASS_STRENGTHS:
                 known.passed.setdefault((host, ClusterName(cluster)), Certificate(how))
 
 
@@ -324,13 +333,13 @@ def worst_of(findings: Iterable[CheckFinding]) -> CheckFinding | None:
     return min(findings, key=lambda one: (WORST_FIRST.index(one.state), not one.lasting), default=None)
 
 
-def _counts(known: _OfApplication, key: CheckKey) -> bool:
+def _is_relevant(known: _ApplicationChecks, key: CheckKey) -> bool:
     """A request by name counts wherever it arrives. A probe does not count in a cluster that is meant to be empty."""
     serving = known.duty.serving
     return known.definition(key) is not None and (bool(serving) if key.by_name else key.cluster in serving)
 
 
-def _fresh_s(definition: ProbeDefinition, addresses: int = 1) -> float:
+def _max_age_s(definition: ProbeDefinition, addresses: int = 1) -> float:
     """How long an answer counts. Requests by name take the addresses in turn."""
     return (1.5 + max(1, addresses)) * definition.interval_s + definition.timeout_s + LATE_S
 
@@ -345,8 +354,8 @@ def _answer_of(result: CheckResult) -> Answer:
     return result.answer or by_outcome.get(result.outcome, Answer.INCONCLUSIVE)
 
 
-def _remember(
-    known: _OfApplication,
+def _update_passes(
+    known: _ApplicationChecks,
     key: CheckKey,
     definition: ProbeDefinition,
     result: CheckResult,
@@ -359,8 +368,8 @@ def _remember(
             known.passes.pop(place, None)
         return
     verified = not definition.inferred and definition.probe is ProbeKind.HTTPS
-    how = Certificate.TRUSTED if verified else passed_with(result.certificate)
+    how = Certificate.TRUSTED if verified else pass_strength(result.certificate)
     if key.cluster != NO_CLUSTER:
         known.passes[place] = (at_mono, how)
     for at in {place, (key.host, NO_CLUSTER)} if key.by_name else {place} if key.host else ():
-        known.passed[at] = max(how, known.passed.get(at, how), key=STRENGTH.index)
+        known.passed[at] = max(how, known.passed.get(at, how), key=PASS_STRENGTHS.index)

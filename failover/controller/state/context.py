@@ -23,21 +23,22 @@ from failover.controller.state.leadership import Leadership
 from failover.controller.state.name_samples import NameSamples
 from failover.controller.state.notices import Notices
 from failover.controller.state.observed import ObservedFleet
-from failover.controller.state.operator_state import PEOPLE_KEY, People
+from failover.controller.state.operator_state import OPERATOR_STATE_KEY, OperatorState
 from failover.controller.state.releases import Releases
 from failover.controller.state.run_history import RunHistory
 from failover.controller.state.steady_clock import SLEW, JumpFreeWallClock
 from failover.controller.state.store_space import StoreSpace
 from failover.controller.state.versions import NEVER, LiveDigests, OtherVersions, other_versions, unpromoted
-from failover.execution.guards.guard_context import NO_READING, GuardContext, ReadinessReading
-from failover.execution.guards.velocity import room
+from failover.execution.guards.guard_context import NO_READINESS, GuardContext, ReadinessSnapshot
+from failover.execution.guards.rate_limit import changes_allowed_now
 from failover.execution.runs.external_changes import with_later_scales
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.execution.runs.reservations import busy_applications, reservations
-from failover.execution.runs.step_gate import May, may_go
+from failover.execution.runs.step_gate import StepClearance, may_go
 from failover.health import HealthState, after_clock_jump
+from failover.model.baseline_records import Spares
 from failover.model.errors import Conflict, StoreError
-from failover.model.fitness import LivingController
+from failover.model.fitness import LiveControllerState
 from failover.model.ids import ApplicationName, ClusterName, Domain, Epoch, RunId, StepId
 from failover.model.journal import (
     ClockJumped,
@@ -52,7 +53,6 @@ from failover.model.observation import ProbeDefinition
 from failover.model.plan import RunKind
 from failover.model.policy import Policy
 from failover.model.reasons import Refusal
-from failover.model.resting import Spares
 from failover.model.snapshot import Snapshot
 from failover.model.telemetry import TelemetryEvent
 from failover.model.time import Now
@@ -60,7 +60,7 @@ from failover.model.verdict import Judgement
 from failover.planner import Survivability, survivability
 from failover.planner.target.cluster_replicas import spare_replicas
 from failover.policy.released import with_releases
-from failover.policy.windows import active
+from failover.policy.windows import active_window
 
 
 @dataclass(slots=True, kw_only=True)
@@ -75,7 +75,7 @@ class Context:
     observed: ObservedFleet
     leadership: Leadership
     demand: DemandTracker = field(default_factory=DemandTracker)
-    operator_state: People = field(default_factory=People)
+    operator_state: OperatorState = field(default_factory=OperatorState)
     people_version: int = 0
     journal: JournalState = field(default_factory=JournalState)
     claims: dict[ApplicationName, RunId] = field(default_factory=dict)
@@ -114,7 +114,7 @@ class Context:
     changes: ChangeRate = field(default_factory=ChangeRate)
     survives: tuple[datetime, Survivability] | None = None
     """The latest survivability report of the calendar, with its time."""
-    controllers: Callable[[], Sequence[LivingController]] = tuple
+    controllers: Callable[[], Sequence[LiveControllerState]] = tuple
     """Returns the controllers that share a store on etcd."""
     journal_changed: asyncio.Event = field(default_factory=asyncio.Event)
     databases: DatabaseWatch = field(init=False)
@@ -156,7 +156,7 @@ class Context:
     def use_policy(self, policy: Policy | None = None) -> None:
         """Put a written policy in force, or complete the last one anew after a release has changed."""
         self._written = policy or self._written or self.policy
-        found = with_releases(self._written, self.releases.meant(self.deploying()))
+        found = with_releases(self._written, self.releases.effective_releases(self.deploying()))
         if policy is not None or found != self.policy:
             self.policy = found
 
@@ -177,13 +177,13 @@ class Context:
         epoch = self.leadership.epoch
         if epoch is None:
             raise StoreError("this controller is not the leader: it must not write to the journal")
-        if not self._unsettled_jump():
+        if not self._unjournaled_jump():
             return await self._append(epoch, entries)  # those that wait share the store's next transaction
         async with self._append_lock:
             # The store stamps entries by the machine's wall clock: a jump of it is journaled first, in the same batch.
-            jumps = self._unsettled_jump()
+            jumps = self._unjournaled_jump()
             told = any(isinstance(one, ClockJumped) for _, one in entries)
-            if jumps and not told and (missed := self._jumped_unseen()):
+            if jumps and not told and (missed := self._missed_clock_jump()):
                 jumps.insert(0, missed)  # the new jump's origin would hide the earlier one
             return await self._append(epoch, [*(("", entry) for entry in jumps), *entries])
 
@@ -201,7 +201,7 @@ class Context:
         for entry in written:  # no await since the runs' times were shifted: both must change together
             if isinstance(entry.entry, ClockJumped) and entry.entry.origin is not None:
                 self.wall_clock.origin = entry.entry.origin
-                self._tell_jump(entry.entry.by_s)
+                self._report_clock_jump(entry.entry.by_s)
         return written
 
     async def begin_to_lead(self) -> None:
@@ -212,7 +212,7 @@ class Context:
         leads = LeaderChanged(
             holder=identity.holder, epoch=epoch, boot_id=identity.boot_id, origin=self.wall_clock.origin
         )
-        missed = self._jumped_unseen()
+        missed = self._missed_clock_jump()
         self.observed.zones_changed(self.ports.zones)  # the last leader may have written until now
         self.add_later_scales()
         forget_outdated(self.observed.inventories, self.runs.values(), self.now())
@@ -228,13 +228,13 @@ class Context:
         if self.leadership.acting(now):
             if jump:
                 await self.append([])
-            elif missed := self._jumped_unseen():
+            elif missed := self._missed_clock_jump():
                 await self.append([("", missed)])
         elif jump:
             self.wall_clock.accept(now)
-            self._tell_jump(jump.total_seconds())
+            self._report_clock_jump(jump.total_seconds())
 
-    def _jumped_unseen(self) -> ClockJumped | None:
+    def _missed_clock_jump(self) -> ClockJumped | None:
         """A jump that this machine's clock made while it was not leading: the times in the journal are still the old ones."""
         boot_id, origin = self.journal.clock
         if not boot_id or boot_id != self.ports.identity.boot_id:
@@ -242,18 +242,18 @@ class Context:
         if origin is None or self.wall_clock.origin is None:
             return None
         by = self.wall_clock.origin - origin
-        return self._jumped(by, self.wall_clock.origin) if abs(by) >= SLEW else None
+        return self._clock_jump_entry(by, self.wall_clock.origin) if abs(by) >= SLEW else None
 
-    def _tell_jump(self, by_s: float) -> None:
+    def _report_clock_jump(self, by_s: float) -> None:
         sentence = f"the wall clock jumped by {by_s:+.1f} s: automation repeats its warm-up; waits in progress keep their original duration"
         self.notice("clock.jump", sentence)
 
-    def _unsettled_jump(self) -> list[ClockJumped]:
+    def _unjournaled_jump(self) -> list[ClockJumped]:
         now = self.ports.clock.now()
         jump = self.wall_clock.jump(now)
-        return [self._jumped(jump, now.wall - timedelta(seconds=now.mono))] if jump else []
+        return [self._clock_jump_entry(jump, now.wall - timedelta(seconds=now.mono))] if jump else []
 
-    def _jumped(self, by: timedelta, origin: datetime | None) -> ClockJumped:
+    def _clock_jump_entry(self, by: timedelta, origin: datetime | None) -> ClockJumped:
         return ClockJumped(by_s=by.total_seconds(), boot_id=self.ports.identity.boot_id, origin=origin)
 
     def apply_entries(self, entries: Iterable[JournalEntry]) -> None:
@@ -278,22 +278,22 @@ class Context:
         self.demand.note_rollouts(run for run in self.runs.values() if run.plan.run_kind is RunKind.DEPLOY)
         self.use_policy()
 
-    async def save_people(self, people: People) -> None:
+    async def save_operator_state(self, people: OperatorState) -> None:
         """Save operator state. The caller journals who changed it."""
         try:
             text = people.to_json(self._people_text)
-            self.people_version = await self.ports.store.cas(PEOPLE_KEY, self.people_version, text)
+            self.people_version = await self.ports.store.cas(OPERATOR_STATE_KEY, self.people_version, text)
         except Conflict:
-            await self.load_people()
+            await self.load_operator_state()
             raise
         self.operator_state, self._people_text = people, text
 
-    async def load_people(self) -> None:
+    async def load_operator_state(self) -> None:
         """Load operator state. A command without a controller may have changed it."""
-        found = await self.ports.store.get(PEOPLE_KEY)
+        found = await self.ports.store.get(OPERATOR_STATE_KEY)
         if found is not None and found[0] != self.people_version:
             self.people_version, self._people_text = found
-            self.operator_state = People.from_json(self._people_text)
+            self.operator_state = OperatorState.from_json(self._people_text)
             self.doubt = self.doubt or self.operator_state.doubt
 
     def require_operator_review(self, sentence: str, *, run: str = "") -> None:
@@ -304,10 +304,10 @@ class Context:
             self.doubt = sentence
             self.emit_event("doubt", sentence, run=run)
 
-    async def keep_doubt(self) -> None:
+    async def save_required_review(self) -> None:
         """Save a required review, so that it also binds the next process."""
         if self.doubt and self.operator_state.doubt != self.doubt:
-            await self.save_people(replace(self.operator_state, doubt=self.doubt))
+            await self.save_operator_state(replace(self.operator_state, doubt=self.doubt))
 
     # -- input for planner and guards ----------------------------------------------------------------------------------
 
@@ -328,7 +328,7 @@ class Context:
         """How many changes the rate limit allows to this target now (I12)."""
         now = self.now().mono
         last = self.changes.last_sent(now).get(target)
-        return room(
+        return changes_allowed_now(
             self.policy.guards.changes_per_second,
             sent_last_second=self.changes.last_second(now).get(target, 0),
             since_last_s=None if last is None else now - last,
@@ -347,7 +347,7 @@ class Context:
             for run in self.open_runs()
             if (blocked := self.blocked_steps.of(run.id))
             for step, answer in may_go(run, self.now().wall, blocked).items()
-            if answer.may is May.WAIT and answer.until is None and answer.reason is not None
+            if answer.may is StepClearance.WAIT and answer.until is None and answer.reason is not None
         }
 
     @property
@@ -366,7 +366,7 @@ class Context:
     def windows(self) -> tuple[tuple[ApplicationName, str], ...]:
         """The time windows in force now, by application."""
         at = self.now().wall
-        held = ((one.name, active(one, at)) for one in self.policy.applications if one.windows)
+        held = ((one.name, active_window(one, at)) for one in self.policy.applications if one.windows)
         return tuple((name, window.name) for name, window in held if window is not None)
 
     def note_demand(self, policy: Policy) -> None:
@@ -397,7 +397,7 @@ class Context:
             owned=self.journal.owned,
             busy=self.busy(),
             away=history.away,
-            reserved=reservations(self.open_runs(), self.observed.asked_at),
+            reserved=reservations(self.open_runs(), self.observed.requested_replicas),
             windows=self.windows(),
             deployed_limits=deployed_limits(history.moves.records, self.releases, self.ledger),
             releases=self.releases.in_force(),
@@ -442,7 +442,7 @@ class Context:
         return await self.ports.compute.run(ask, self.snapshot(judgement), self.policy, tuple(domains))
 
     def guard_context(
-        self, judgement: Judgement | None = None, *, readiness: ReadinessReading = NO_READING
+        self, judgement: Judgement | None = None, *, readiness: ReadinessSnapshot = NO_READINESS
     ) -> GuardContext:
         """Everything that the guards need, as of now."""
         now = self.now()

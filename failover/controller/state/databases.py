@@ -19,8 +19,8 @@ from failover.model.errors import LocalFault, TargetError
 from failover.model.ids import ClusterName, DatabaseName
 from failover.model.policy import Policy
 from failover.model.replication import (
-    LOOK_EVERY_S,
-    LOOK_TIMEOUT_S,
+    MEMBER_POLL_EVERY_S,
+    MEMBER_POLL_TIMEOUT_S,
     DatabaseState,
     MemberRole,
     MemberState,
@@ -31,9 +31,9 @@ from failover.model.time import Now
 from failover.supervision import cancel_and_wait, start_task
 
 DATABASES_KEY = "databases"
-PROOF_LOOKS, PROOF_PAUSE_S = 4, 0.5
+PROOF_POLLS, PROOF_PAUSE_S = 4, 0.5
 """A command that has just started polling needs several answers to see that a standby database replicates."""
-COPY_AFTER_S = 0.6
+STANDBY_POLL_DELAY_S = 0.6
 """Time for the primary's answer to arrive, and for its log to be replayed in another region."""
 NOT_ASKED = "it has not answered since this controller started"
 
@@ -74,17 +74,19 @@ class DatabaseWatch:
         ]
         for key in self._tasks.keys() - set(wanted):
             self._tasks.pop(key).cancel()
-        turns = {one.name: LOOK_EVERY_S * number / len(databases) for number, one in enumerate(databases)}
+        turns = {
+            one.name: MEMBER_POLL_EVERY_S * number / len(databases) for number, one in enumerate(databases)
+        }
         for key in (key for key in wanted if key not in self._tasks):
             self._tasks[key] = start_task(
-                partial(self._keep_looking, *key, turns[key[0]]), self._report_defect, restart=True
+                partial(self._poll_forever, *key, turns[key[0]]), self._report_defect, restart=True
             )
 
     async def stop(self) -> None:
         await cancel_and_wait(*self._tasks.values())
         self._tasks, self._followed = {}, None
 
-    async def _keep_looking(self, name: DatabaseName, cluster: ClusterName, turn_s: float) -> None:
+    async def _poll_forever(self, name: DatabaseName, cluster: ClusterName, turn_s: float) -> None:
         """Polls one database member forever.
 
         `turn_s` staggers the databases. Simultaneous polls would queue for connections, which would then close before the next
@@ -96,18 +98,18 @@ class DatabaseWatch:
         while True:
             began = clock.now().mono
             await self.look(name, cluster)
-            await clock.sleep(max(0.05, self._next_look(name, cluster, began) - clock.now().mono))
+            await clock.sleep(max(0.05, self._next_poll_time(name, cluster, began) - clock.now().mono))
 
-    def _next_look(self, name: DatabaseName, cluster: ClusterName, began_mono: float) -> float:
+    def _next_poll_time(self, name: DatabaseName, cluster: ClusterName, began_mono: float) -> float:
         """Returns the next poll time. A standby database is polled just after the primary, so the primary's sample counts in the
         same round.
         """
         _, seen = self._seen.get(name, ("", Replication()))
-        due = began_mono + LOOK_EVERY_S
+        due = began_mono + MEMBER_POLL_EVERY_S
         if seen.wrote_mono is None or seen.writer == cluster:
             return due
-        half = LOOK_EVERY_S / 2
-        return due + (seen.wrote_mono + COPY_AFTER_S - due + half) % LOOK_EVERY_S - half
+        half = MEMBER_POLL_EVERY_S / 2
+        return due + (seen.wrote_mono + STANDBY_POLL_DELAY_S - due + half) % MEMBER_POLL_EVERY_S - half
 
     async def look(self, name: DatabaseName, cluster: ClusterName) -> MemberState:
         """Asks one member now. A failure is part of the result."""
@@ -117,17 +119,20 @@ class DatabaseWatch:
         if database is None:
             return MemberState(cluster=cluster, error="the database member is no longer in the policy")
         asked, driver = self._ports.clock.now().mono, self._ports.databases.get(name)
-        before = self._of(database)
+        before = self._replication_of(database)
         self._keep(database, before if before.began_mono is not None else replace(before, began_mono=asked))
         try:
             if driver is None:
                 raise LocalFault(
                     self._ports.closed_databases.get(name, "the database driver is not initialised")
                 )
-            async with asyncio.timeout(LOOK_TIMEOUT_S):
+            async with asyncio.timeout(MEMBER_POLL_TIMEOUT_S):
                 look = await driver.look(cluster)
         except (TargetError, TimeoutError) as error:
-            sentence, seen = str(error) or f"no answer within {LOOK_TIMEOUT_S:g} s", self._of(database)
+            sentence, seen = (
+                str(error) or f"no answer within {MEMBER_POLL_TIMEOUT_S:g} s",
+                self._replication_of(database),
+            )
             if (seen.member(cluster).asked_mono or asked) <= asked:
                 self._keep(
                     database, after_failure(seen, cluster, sentence, our_fault=isinstance(error, LocalFault))
@@ -137,14 +142,19 @@ class DatabaseWatch:
             self._keep(
                 database,
                 after_answer(
-                    self._of(database), cluster, look, asked_mono=asked, when_asked=before, deposed=deposed
+                    self._replication_of(database),
+                    cluster,
+                    look,
+                    asked_mono=asked,
+                    when_asked=before,
+                    deposed=deposed,
                 ),
             )
-        return self._of(database).member(cluster)
+        return self._replication_of(database).member(cluster)
 
-    async def look_at_all(self, database: Database, *, silent_too: bool) -> None:
+    async def poll_all_members(self, database: Database, *, silent_too: bool) -> None:
         """Polls the database's members. `silent_too`: also wait for those whose last poll failed."""
-        seen = self._of(database)
+        seen = self._replication_of(database)
         names = [one for one in database.clusters if silent_too or seen.member(one).error in ("", NOT_ASKED)]
         await asyncio.gather(
             *(self.look(database.name, one) for one in names if database.driver is not Driver.MANUAL)
@@ -154,9 +164,9 @@ class DatabaseWatch:
         """Polls all databases before planning a person's command."""
 
         async def until_proven(database: Database) -> None:
-            await self.look_at_all(database, silent_too=not self._tasks)
-            for _ in range(PROOF_LOOKS):
-                members = [one for one in self._of(database).members if not one.error]
+            await self.poll_all_members(database, silent_too=not self._tasks)
+            for _ in range(PROOF_POLLS):
+                members = [one for one in self._replication_of(database).members if not one.error]
                 unproven = any(
                     one.look.role is MemberRole.COPY
                     and not (one.follows and one.safe)
@@ -166,13 +176,13 @@ class DatabaseWatch:
                 if not (unproven and any(one.look.role is MemberRole.WRITER for one in members)):
                     return
                 await self._ports.clock.sleep(PROOF_PAUSE_S)
-                await self.look_at_all(database, silent_too=False)
+                await self.poll_all_members(database, silent_too=False)
 
         if databases := self._policy().databases:
             await asyncio.gather(*map(until_proven, databases))
 
     def state(self, database: Database, now: Now) -> DatabaseState:
-        return state_of(database, self._of(database), self._record(database.name), now)
+        return state_of(database, self._replication_of(database), self._record(database.name), now)
 
     def states(self, now: Now) -> dict[DatabaseName, DatabaseState]:
         return {one.name: self.state(one, now) for one in self._policy().databases}
@@ -188,7 +198,7 @@ class DatabaseWatch:
             known = self._identities[database.name] = database, digest((database.driver, members))[:12]
         return known[1]
 
-    def _of(self, database: Database) -> Replication:
+    def _replication_of(self, database: Database) -> Replication:
         identity, seen = self._seen.get(database.name, ("", Replication()))
         return seen if identity == self._identity(database) else Replication()
 
@@ -202,7 +212,7 @@ class DatabaseWatch:
         rows = tuple(
             (one.name, self._identity(one), replace(seen, samples=(), began_mono=None, still=None))
             for one in self._policy().databases
-            if (seen := self._of(one)).members
+            if (seen := self._replication_of(one)).members
         )
         return canonical_json(SavedDatabases(at=now.wall, mono=now.mono, databases=rows)) if rows else ""
 

@@ -4,9 +4,9 @@ import json
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 
+from failover.execution.runs.interrupted_deploys import InterruptedDeploy
 from failover.execution.runs.object_ledger import ObjectLedger
-from failover.execution.runs.silent_deploys import Unfinished
-from failover.model.codec import from_newer, keeping_unknown
+from failover.model.codec import encode_keeping_unknown, from_newer
 from failover.model.deletion import Deletion
 from failover.model.ids import ApplicationName, ClusterName, Epoch
 from failover.model.objects import OwnedObject
@@ -52,7 +52,7 @@ class Deletions:
     async def _save(
         self, store: Store, ordered: Mapping[ApplicationName, Deletion], epoch: Epoch | None
     ) -> None:
-        text = keeping_unknown(
+        text = encode_keeping_unknown(
             tuple[Deletion, ...], self._stored, tuple(ordered[name] for name in sorted(ordered))
         )
         self._version = await store.cas(DELETIONS_KEY, self._version, text, epoch=epoch)
@@ -63,7 +63,10 @@ class Deletions:
         return application in self.ordered and self.ordered[application].whole
 
     def owed(
-        self, ledger: ObjectLedger, identities: Mapping[ClusterName, str], silent: Collection[Unfinished]
+        self,
+        ledger: ObjectLedger,
+        identities: Mapping[ClusterName, str],
+        silent: Collection[InterruptedDeploy],
     ) -> Iterator[tuple[Deletion, ClusterName, tuple[OwnedObject, ...]]]:
         """The objects left to remove from clusters that were unreachable at the order, or during its run (`silent`)."""
         for name, deletion in sorted(self.ordered.items()):

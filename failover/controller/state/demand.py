@@ -9,15 +9,15 @@ from datetime import datetime, timedelta
 from typing import TypeAlias
 
 from failover.controller.state.usual_replicas import UsualReplicas
+from failover.model.baseline_records import OUTSIDE
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import ClusterInventory, Demand, WaitCause
 from failover.model.journal import Run, StepState
 from failover.model.policy import Policy, Workload, WorkloadRef
 from failover.model.replicas import ReplicaMode
-from failover.model.resting import OUTSIDE
 from failover.model.steps import WaitReadyStep
 from failover.model.time import Now
-from failover.planner.target.cluster_replicas import OpenMoves, replicas_by_cluster
+from failover.planner.target.cluster_replicas import MovesAwaitingFailback, replicas_by_cluster
 
 DEMAND_WINDOW = timedelta(hours=24)
 DEMAND_BUCKET = timedelta(minutes=30)
@@ -34,19 +34,23 @@ class ReadyTotals:
     A large fleet has a new inventory every tenth of a second: only the clusters that were read again are counted again.
     """
 
-    def __init__(self, policy: Policy, moves: OpenMoves) -> None:
+    def __init__(self, policy: Policy, moves: MovesAwaitingFailback) -> None:
         self._policy, self._moves = policy, moves
         self._placed: defaultdict[ClusterName, list[Key]] = defaultdict(list)
         self.totals: dict[Key, int] = {}
         self._seen: dict[ClusterName, tuple[ClusterInventory, list[int]]] = {}
         for application in policy.applications:
             for workload in application.workloads:
-                self.totals[application.name, workload.ref] = -_spare(moves, application.name, workload.ref)
+                self.totals[application.name, workload.ref] = -_surplus_replicas(
+                    moves, application.name, workload.ref
+                )
                 for rule in workload.placement:
                     if (rule.cluster, application.name) not in moves.away:
                         self._placed[rule.cluster].append((application.name, workload.ref))
 
-    def is_about(self, policy: Policy, inventories: Collection[ClusterName], moves: OpenMoves) -> bool:
+    def is_about(
+        self, policy: Policy, inventories: Collection[ClusterName], moves: MovesAwaitingFailback
+    ) -> bool:
         """Whether the totals can be updated incrementally, because only inventories have changed."""
         same = moves is self._moves or moves == self._moves
         return policy is self._policy and same and self._seen.keys() <= set(inventories)
@@ -65,7 +69,7 @@ class ReadyTotals:
             self._seen[cluster] = (inventory, ready)
 
 
-def _spare(moves: OpenMoves, application: ApplicationName, ref: WorkloadRef) -> int:
+def _surplus_replicas(moves: MovesAwaitingFailback, application: ApplicationName, ref: WorkloadRef) -> int:
     """Returns the replicas that failover has added beyond the baseline total.
 
     Replacement replicas count as such a surplus until traffic has left the cluster that they replace.
@@ -99,7 +103,7 @@ class DemandTracker:
         self,
         policy: Policy,
         inventories: Mapping[ClusterName, ClusterInventory],
-        moves: OpenMoves,
+        moves: MovesAwaitingFailback,
         now: Now,
     ) -> None:
         """Count the replicas that are ready now, at most those that clients need."""
@@ -117,7 +121,7 @@ class DemandTracker:
         self,
         policy: Policy,
         inventories: Mapping[ClusterName, ClusterInventory],
-        moves: OpenMoves,
+        moves: MovesAwaitingFailback,
         now: Now,
     ) -> tuple[Demand, ...]:
         """Demand of every workload."""
@@ -136,7 +140,7 @@ class DemandTracker:
         application: ApplicationName,
         workload: Workload,
         inventories: Mapping[ClusterName, ClusterInventory],
-        moves: OpenMoves,
+        moves: MovesAwaitingFailback,
         now: Now,
     ) -> int:
         """The peak, at most the replicas that the fleet is asked to run now.
@@ -146,7 +150,7 @@ class DemandTracker:
         peak = max(self._peaks.get((application, workload.ref), {}).values(), default=0)
         for at, total in self._rolled_out.get((application, workload.ref), ()):
             peak = max(peak, total) if now.wall - at < DEMAND_WINDOW else peak
-        wanted = _wanted(application, workload, inventories, moves, now)
+        wanted = _desired_total(application, workload, inventories, moves, now)
         if wanted is None:
             return max(peak, self._with_unread_clusters(application, workload, inventories, moves, now))
         if 0 < peak < wanted:
@@ -158,7 +162,7 @@ class DemandTracker:
         application: ApplicationName,
         workload: Workload,
         inventories: Mapping[ClusterName, ClusterInventory],
-        moves: OpenMoves,
+        moves: MovesAwaitingFailback,
         now: Now,
     ) -> int:
         """The baseline replicas, plus the usual ones of clusters that returned into the placement while they were down.
@@ -227,11 +231,11 @@ def _lost_while_starting(
     )
 
 
-def _wanted(
+def _desired_total(
     application: ApplicationName,
     workload: Workload,
     inventories: Mapping[ClusterName, ClusterInventory],
-    moves: OpenMoves,
+    moves: MovesAwaitingFailback,
     now: Now,
 ) -> int | None:
     """Returns the baseline replicas of all clusters, plus those that autoscalers added. None if unknown for any cluster.

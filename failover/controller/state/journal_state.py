@@ -9,8 +9,8 @@ from itertools import accumulate
 from failover.controller.state.receipts import Receipts
 from failover.controller.state.run_history import Folded, RunHistory
 from failover.execution.drills.fold import DrillHistory
-from failover.execution.guards.owned_names import owned_by
-from failover.execution.runs.fold import apply, drafted, finished, shifted
+from failover.execution.guards.owned_names import newly_managed_names
+from failover.execution.runs.fold import apply, as_draft, freeze_draft, shift_run_times
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.execution.runs.writer_records import WriterRecords, note_rejoined, note_step
 from failover.model.drills import DRILLS
@@ -81,7 +81,7 @@ class JournalState:
                     entry.entry, RunOpened | RunClosed
                 )
         for name in changed:
-            self.runs[name] = finished(self.runs[name])
+            self.runs[name] = freeze_draft(self.runs[name])
         return deploys
 
     def _note(self, entry: JournalEntry) -> None:
@@ -107,18 +107,18 @@ class JournalState:
             self.clock = (event.boot_id, event.origin)
         if isinstance(event, ClockJumped):
             by = timedelta(seconds=event.by_s)
-            self.runs = {name: shifted(run, by) for name, run in self.runs.items()}
+            self.runs = {name: shift_run_times(run, by) for name, run in self.runs.items()}
 
     def _apply_to_run(self, entry: JournalEntry) -> Run | None:
         before, event = self.runs.get(RunId(entry.run)), entry.entry
-        if (run := apply(before and drafted(before), entry)) is None:
+        if (run := apply(before and as_draft(before), entry)) is None:
             return None
         self.runs[run.id] = run
         if isinstance(event, IntentRecorded | StepDone):
             note_step(self.writers, run, event, entry.at)
         if isinstance(event, EffectRecorded):
             self.ledger.note(run, event)
-            if not self.owned >= (written := owned_by(run, event)):
+            if not self.owned >= (written := newly_managed_names(run, event)):
                 self.owned |= written
         elif isinstance(event, StepDone):
             self.ledger.note_done(run, event)

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from failover.execution.drills.kept import KeptSeries
+from failover.execution.drills.keep_alive import KeptSeries
 from failover.model.drills import DrillBegan
 from failover.model.observation import Observation, Outcome
 

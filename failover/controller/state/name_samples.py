@@ -6,7 +6,7 @@ from itertools import takewhile
 from failover.model.ids import ApplicationName
 from failover.model.name_samples import NameSample
 
-KEPT = 1200
+SAMPLES_KEPT = 1200
 """The number of samples kept per DNS name and vantage."""
 
 
@@ -17,7 +17,7 @@ class NameSamples:
     def add(self, sample: NameSample) -> None:
         """Appends a sample. Each vantage's samples for a DNS name must arrive in order, and only once."""
         series = self._series[sample.application]
-        series.setdefault((sample.vantage, sample.name), deque(maxlen=KEPT)).append(sample)
+        series.setdefault((sample.vantage, sample.name), deque(maxlen=SAMPLES_KEPT)).append(sample)
 
     def since(self, application: ApplicationName, mono: float) -> list[NameSample]:
         """Returns the application's samples after `mono`, oldest first."""

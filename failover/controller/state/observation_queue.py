@@ -18,16 +18,16 @@ INBOX_MAX = 20_000
 LEADER_HEARD_S = 5.0
 BOOTS_REMEMBERED = 32
 REPORT_AGE_MAX_S = 3600.0
-TWICE_S, TURNS_MIN = 60.0, 3
+DUPLICATE_WINDOW_S, ALTERNATIONS_MIN = 60.0, 3
 """Thresholds for detecting two processes with one name. A restart never reuses a boot id, so alternating ids mean two processes."""
 
 
-class Numbered:
+class ReportSequence:
     """Tells new reports from repeated ones, by boot id and sequence number."""
 
     def __init__(self) -> None:
         self._boots: OrderedDict[str, int] = OrderedDict()
-        self._turns: deque[float] = deque(maxlen=TURNS_MIN)
+        self._turns: deque[float] = deque(maxlen=ALTERNATIONS_MIN)
         """The times at which an earlier boot id reported again after a later one."""
 
     def newer(self, boot_id: str, sequence: int, now_mono: float) -> bool:
@@ -46,7 +46,7 @@ class Numbered:
 
     def twice(self, now_mono: float) -> bool:
         """Whether two processes have used the same name lately."""
-        return len(self._turns) == TURNS_MIN and now_mono - self._turns[0] <= TWICE_S
+        return len(self._turns) == ALTERNATIONS_MIN and now_mono - self._turns[0] <= DUPLICATE_WINDOW_S
 
 
 class Inbox:
@@ -67,7 +67,7 @@ class Inbox:
         self.leader_seen: dict[VantageName, float] = {}
         """When each vantage last reported that another controller is the leader."""
         self.heartbeats: dict[ClusterName, float] = {}
-        self._numbered: dict[tuple[str, str], Numbered] = defaultdict(Numbered)
+        self._numbered: dict[tuple[str, str], ReportSequence] = defaultdict(ReportSequence)
         self.dropped = 0
 
     def put(self, observation: Observation, now: Now) -> None:

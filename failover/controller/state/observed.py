@@ -28,7 +28,7 @@ from failover.model.observation import ProbeKind, ProbeResult
 from failover.model.policy import Application, FenceMode, Policy, WorkloadRef
 from failover.model.ports import Followable, InventoryFreshness
 from failover.model.records import OwnedName, ServerAnswer, ZoneState
-from failover.probes.cluster_state import nodes_result, result_of, workloads_result
+from failover.probes.cluster_state import nodes_result, read_error_result, workloads_result
 from failover.supervision import start_task
 
 FENCE_EVERY_S = 60.0
@@ -59,7 +59,7 @@ def workloads_signal(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> Pro
     """An application's workload signal (W). If a workload is unreadable, gives the cause and no replicas."""
     for ref in refs if seen.unread else ():
         if why := seen.why_unread(ref):
-            return result_of(LocalFault(f"the state of {ref} is unknown: {why}"))
+            return read_error_result(LocalFault(f"the state of {ref} is unknown: {why}"))
     return workloads_result(refs, seen)
 
 
@@ -195,16 +195,16 @@ class ObservedFleet:
         while True:
             # First lists queue in the adapter, in another order. A second queue would hold back the clusters whose list is complete.
             queued = proofs is not None and name not in self.read_at
-            async with nullcontext() if queued else self._gate(policy, name):
+            async with nullcontext() if queued else self._read_semaphore(policy, name):
                 seen = await self.read_cluster(policy, name, anew=proofs is None)
             if seen is not None and policy.fleet.cluster(name).fence is FenceMode.POLICY:
-                await self._ask_fence(name, seen)
+                await self._check_fence(name, seen)
             if seen is not None and proofs is not None:
                 await proofs.wait_for_proof(seen.taken_mono)
             else:
                 await self._ports.clock.sleep(interval * self._ports.random.uniform(0.9, 1.1))
 
-    async def _ask_fence(self, name: ClusterName, seen: ClusterInventory) -> None:
+    async def _check_fence(self, name: ClusterName, seen: ClusterInventory) -> None:
         """Ask now and then whether the cluster would refuse a stale controller."""
         now, ref = self._ports.clock.now().mono, next((one.ref for one in seen.workloads if one.exists), None)
         if ref is None or now - self._asked_fence.get(name, NEVER) < FENCE_EVERY_S:
@@ -214,7 +214,7 @@ class ObservedFleet:
         if holds is not None:
             (self.unfenced.discard if holds else self.unfenced.add)(name)
 
-    def _gate(self, policy: Policy, name: ClusterName) -> asyncio.Semaphore:
+    def _read_semaphore(self, policy: Policy, name: ClusterName) -> asyncio.Semaphore:
         key = (policy.fleet.region_of.get(name, ""), name in self.read_at)
         return self._gates.setdefault(key, asyncio.Semaphore(READS_PER_REGION))
 
@@ -239,9 +239,9 @@ class ObservedFleet:
             if ended - began >= SILENT_AFTER_S:
                 self._silent_at[name] = ended
             self.inventory_errors[name] = str(error)
-            _mark(self.refused_clusters, name, isinstance(error, NEEDS_A_PERSON))
-            _mark(self.throttling, name, isinstance(error, Throttled))
-            self._note_workload_signals(policy, name, None, result_of(error))
+            _add_or_discard(self.refused_clusters, name, isinstance(error, NEEDS_A_PERSON))
+            _add_or_discard(self.throttling, name, isinstance(error, Throttled))
+            self._note_workload_signals(policy, name, None, read_error_result(error))
             return None
         self.throttling.discard(name)
         if not self._is_known(name, seen):
@@ -339,7 +339,7 @@ class ObservedFleet:
                 if self.zone_errors.get(name) != sentence:  # report it once, not at every reading
                     self.on_defect(error)
             self.zone_errors[name] = sentence
-            _mark(self.refused_zones, name, isinstance(error, NEEDS_A_PERSON))
+            _add_or_discard(self.refused_zones, name, isinstance(error, NEEDS_A_PERSON))
             self.zones.pop(name, None)
             return None
         self.zone_reading_s[name] = self._ports.clock.now().mono - state.read_mono
@@ -379,7 +379,7 @@ class ObservedFleet:
         state = seen.workload(workload) if seen is not None else None
         return state.ready if state is not None and state.exists else None
 
-    def asked_at(self, cluster: ClusterName, workload: WorkloadRef) -> int | None:
+    def requested_replicas(self, cluster: ClusterName, workload: WorkloadRef) -> int | None:
         """Replicas that the workload asks for in the latest inventory; None if there is none, or no such workload."""
         seen = self.inventories.get(cluster)
         state = seen.workload(workload) if seen is not None else None
@@ -464,7 +464,7 @@ class ObservedFleet:
         self._folded[cluster] = (self.inventories[cluster], whole)
 
 
-def _mark(marked: set[Name], name: Name, holds: bool) -> None:
+def _add_or_discard(marked: set[Name], name: Name, holds: bool) -> None:
     """Adds the name to the set if `holds`, else removes it."""
     (marked.add if holds else marked.discard)(name)
 

@@ -5,11 +5,11 @@ reviews.
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from failover.model.codec import from_newer, keeping_unknown, later
+from failover.model.codec import encode_keeping_unknown, from_newer, later
 from failover.model.ids import VantageName
 from failover.model.snapshot import Cordon, cordoned_vantages
 
-PEOPLE_KEY = "people"
+OPERATOR_STATE_KEY = "people"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,7 +26,7 @@ class Pause:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class People:
+class OperatorState:
     """Pause and cordons. `doubt`: why a person must review before anything is changed (I28), or "". `patience_from`: failed
     runs before this time no longer delay automation. `doubt_resolved_at`: the store may lack deploys from before this time.
     """
@@ -38,11 +38,11 @@ class People:
     patience_from: datetime | None = None
     doubt_resolved_at: datetime | None = later(None)
 
-    def with_cordon(self, cordon: Cordon) -> "People":
+    def with_cordon(self, cordon: Cordon) -> "OperatorState":
         """Add or replace the cordon of a target."""
         return replace(self, cordons=(*(c for c in self.cordons if c.target != cordon.target), cordon))
 
-    def without_cordon(self, target: str) -> "People":
+    def without_cordon(self, target: str) -> "OperatorState":
         return replace(self, cordons=tuple(c for c in self.cordons if c.target != target))
 
     @property
@@ -51,10 +51,10 @@ class People:
 
     def to_json(self, stored: str = "") -> str:
         """The document that takes the place of `stored`."""
-        return keeping_unknown(People, stored, self)
+        return encode_keeping_unknown(OperatorState, stored, self)
 
     @classmethod
-    def from_json(cls, text: str) -> "People":
+    def from_json(cls, text: str) -> "OperatorState":
         import json
 
         return from_newer(cls, json.loads(text))

@@ -7,7 +7,7 @@ from datetime import datetime
 from failover.model.objects import ObjectRef, Release
 
 DEPLOYS_KEPT = 20
-NAMED = 3
+NAMED_MAX = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,10 +57,10 @@ def reverted_deploys(
     return tuple(found)
 
 
-def sentence_of(deploy: PastDeploy, undone: Sequence[str]) -> str:
+def describe_revert(deploy: PastDeploy, undone: Sequence[str]) -> str:
     """Names the reverted deploy and its author."""
-    more = f" and {len(undone) - NAMED} more" if len(undone) > NAMED else ""
-    return f"this reverts what {deploy.by} deployed at {deploy.at:%Y-%m-%d %H:%M} UTC, in {', '.join(undone[:NAMED])}{more}"
+    more = f" and {len(undone) - NAMED_MAX} more" if len(undone) > NAMED_MAX else ""
+    return f"this reverts what {deploy.by} deployed at {deploy.at:%Y-%m-%d %H:%M} UTC, in {', '.join(undone[:NAMED_MAX])}{more}"
 
 
 def _contents(release: Release) -> PastDigests:

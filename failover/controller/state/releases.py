@@ -15,7 +15,7 @@ from random import Random
 
 from failover.controller.state.deletions import Deletions
 from failover.controller.state.past_deploys import PastDeploy, after_deploy
-from failover.model.codec import digest, from_newer, keeping_unknown, later
+from failover.model.codec import digest, encode_keeping_unknown, from_newer, later
 from failover.model.errors import Conflict
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import Manifest, Manifests, ObjectRef, Release, WantedObject
@@ -32,7 +32,7 @@ DIGEST_KEY = "object-key"
 PREVIOUS_MAX = 20_000
 """The version before the last is kept for `failover deploy --previous` if it has at most so many objects in all clusters."""
 
-NONE_OWED: Mapping[ClusterName, str] = {}
+NONE_PENDING: Mapping[ClusterName, str] = {}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -160,9 +160,9 @@ class Releases:
         release: Release,
         by: str,
         at: datetime,
-        owed: Mapping[ClusterName, str] = NONE_OWED,
+        pending: Mapping[ClusterName, str] = NONE_PENDING,
     ) -> Deployed:
-        """Returns the record of a deploy, which must be saved before the first change. `owed`: see `Deployed`.
+        """Returns the record of a deploy, which must be saved before the first change. `pending`: see `Deployed`.
 
         A version whose rollout did not succeed, or was never fully promoted, does not become the rollback target.
         """
@@ -180,7 +180,9 @@ class Releases:
             previous = None
         names = _digests_of(release) | (_digests_of(previous) if previous is not None else set())
         bodies = {name: self._bodies[name] for name in sorted(names - self._secret) if name in self._bodies}
-        return Deployed(release=release, by=by, at=at, bodies=bodies, owed=owed, past=past, previous=previous)
+        return Deployed(
+            release=release, by=by, at=at, bodies=bodies, owed=pending, past=past, previous=previous
+        )
 
     @property
     def unproven(self) -> frozenset[tuple[ApplicationName, str]]:
@@ -219,7 +221,9 @@ class Releases:
             return release
         usual = next(iter(before.clusters.values()))
         clusters = {
-            name: _as_before(items, before.clusters.get(name, usual)) if name in lacking else items
+            name: _with_previous_contents(items, before.clusters.get(name, usual))
+            if name in lacking
+            else items
             for name, items in release.clusters.items()
         }
         return replace(release, clusters=clusters)
@@ -243,7 +247,7 @@ class Releases:
         )
         return list(dict.fromkeys(once))
 
-    def meant(self, deploying: Collection[ApplicationName] = ()) -> tuple[Release, ...]:
+    def effective_releases(self, deploying: Collection[ApplicationName] = ()) -> tuple[Release, ...]:
         """Returns the release that describes each application: the one that it is `deploying`, else the desired one, else that of
         its manifests.
         """
@@ -320,7 +324,9 @@ def _with_new_clusters(deployed: Release, wanted: Release | None) -> Release:
     return replace(deployed, clusters={**deployed.clusters, **more})
 
 
-def _as_before(items: tuple[WantedObject, ...], before: tuple[WantedObject, ...]) -> tuple[WantedObject, ...]:
+def _with_previous_contents(
+    items: tuple[WantedObject, ...], before: tuple[WantedObject, ...]
+) -> tuple[WantedObject, ...]:
     """The earlier objects, with the workloads and replicas of the later ones."""
     later_ = {item.ref: item for item in items}
     kept = {
@@ -343,7 +349,7 @@ def _digests(items: Iterable[WantedObject]) -> tuple[str, ...]:
 
 def deployed_json(found: Deployed, stored: str = "") -> str:
     """The document that the store keeps in the place of `stored`."""
-    return keeping_unknown(Deployed, stored, found)
+    return encode_keeping_unknown(Deployed, stored, found)
 
 
 def deployed_of(text: str) -> Deployed:

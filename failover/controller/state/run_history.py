@@ -6,30 +6,35 @@ from datetime import datetime
 from functools import cached_property
 from operator import is_
 
-from failover.execution.guards.open_losses import evacuated_regions
-from failover.execution.runs.baseline_copies import Recovered, after_recovery, recovered_by, with_recovered
+from failover.execution.guards.ongoing_outages import evacuated_regions
+from failover.execution.runs.baseline_copies import (
+    RecoveredBaseline,
+    after_recovery,
+    recovered_by,
+    with_recovered,
+)
+from failover.execution.runs.baseline_records import active_baselines, fold_baselines
 from failover.execution.runs.displaced import (
     RunSummary,
+    active_prescaling_runs,
     displacements,
     former_ttls,
     moved_away,
-    standing_preparations,
     summarise,
     written_records,
 )
 from failover.execution.runs.external_changes import ScaleChanges
+from failover.execution.runs.interrupted_deploys import InterruptedDeploy, interrupted_deploys
 from failover.execution.runs.proven_versions import proving_runs
-from failover.execution.runs.resting_records import fold_resting, in_force
-from failover.execution.runs.silent_deploys import Unfinished, fell_silent
+from failover.model.baseline_records import RestingRecords
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, ZoneName
 from failover.model.inventory import ClusterInventory
 from failover.model.journal import BaselinesRecovered, Run
 from failover.model.policy import Policy
 from failover.model.records import RecordSet
-from failover.model.resting import RestingRecords
 from failover.model.snapshot import Displacement
 from failover.model.time import Now
-from failover.planner.target.cluster_replicas import OpenMoves, unexplained
+from failover.planner.target.cluster_replicas import MovesAwaitingFailback, has_unrecorded_count
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,13 +45,13 @@ class Folded:
 
     records: RestingRecords = field(default_factory=dict)
     runs: frozenset[RunId] = frozenset()
-    recovered: tuple[Recovered, ...] = ()
+    recovered: tuple[RecoveredBaseline, ...] = ()
     """The workloads whose records a restored journal has taken from the clusters."""
 
     def after(self, oldest: Sequence[Run], kept: Collection[RunId]) -> "Folded":
         """Returns a copy that also includes the runs in `oldest`. `kept`: the runs that stay in memory."""
         new = self.pending(oldest)
-        records = fold_resting(new, self.records) if new else self.records
+        records = fold_baselines(new, self.records) if new else self.records
         runs = self.runs.union(run.id for run in oldest).intersection(kept)
         return replace(self, records=records, runs=runs)
 
@@ -98,9 +103,11 @@ class RunHistory:
         return moved_away(self.runs)
 
     @cached_property
-    def moves(self) -> OpenMoves:
+    def moves(self) -> MovesAwaitingFailback:
         away, open_ = self.away, {run.id for run in self.runs if not run.state.final}
-        return OpenMoves(away=away, records=in_force(self._records, {name for _, name in away}, open_))
+        return MovesAwaitingFailback(
+            away=away, records=active_baselines(self._records, {name for _, name in away}, open_)
+        )
 
     @cached_property
     def displacements(self) -> tuple[Displacement, ...]:
@@ -114,7 +121,9 @@ class RunHistory:
     def former_ttls(self) -> dict[tuple[ZoneName, str, str], int]:
         return former_ttls(self.runs)
 
-    def moves_as_read(self, inventories: Mapping[ClusterName, ClusterInventory], now: Now) -> OpenMoves:
+    def moves_as_read(
+        self, inventories: Mapping[ClusterName, ClusterInventory], now: Now
+    ) -> MovesAwaitingFailback:
         """Returns `moves`, plus the dropped baseline records that the inventories show are still needed."""
         moves, records = self.moves, self._records
         again = {
@@ -122,7 +131,7 @@ class RunHistory:
             for application in (self.policy.applications if len(records) > len(moves.records) else ())
             for one in application.workloads
             if one.ref in records and one.ref not in moves.records
-            if unexplained(records[one.ref], one, inventories, now)
+            if has_unrecorded_count(records[one.ref], one, inventories, now)
         }
         return replace(moves, records={**moves.records, **again}) if again else moves
 
@@ -136,9 +145,9 @@ class RunHistory:
         while end + 1 < len(runs) and (at := runs[end].closed_at) and at <= runs[end + 1].opened_at:
             end += 1
         if end > len(first):
-            records = fold_resting(runs[len(first) : end], records)
+            records = fold_baselines(runs[len(first) : end], records)
         self._settled = (runs[:end], records)
-        return fold_resting(runs[end:], records)
+        return fold_baselines(runs[end:], records)
 
     @cached_property
     def changed_at(self) -> dict[ApplicationName, datetime]:
@@ -155,7 +164,7 @@ class RunHistory:
     @cached_property
     def preparations(self) -> dict[ApplicationName, tuple[Run, ...]]:
         """The pre-scaling runs whose replicas still exist, by application."""
-        return standing_preparations(self.runs)
+        return active_prescaling_runs(self.runs)
 
     @cached_property
     def summaries(self) -> tuple[RunSummary, ...]:
@@ -168,9 +177,9 @@ class RunHistory:
         return known[1]
 
     @cached_property
-    def unfinished_deploys(self) -> frozenset[Unfinished]:
+    def unfinished_deploys(self) -> frozenset[InterruptedDeploy]:
         """The deploys that clusters missed because they became unreachable."""
-        return fell_silent(self.runs)
+        return interrupted_deploys(self.runs)
 
     @cached_property
     def proofs(self) -> dict[ApplicationName, tuple[str, RunId, bool]]:

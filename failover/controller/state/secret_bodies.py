@@ -76,7 +76,7 @@ async def require_secrets(
                 )
 
 
-async def lacking_secret(context: Context, run: Run, cluster: ClusterName) -> Refusal | None:
+async def refuse_if_secret_missing(context: Context, run: Run, cluster: ClusterName) -> Refusal | None:
     """Returns a refusal that halts a person's deploy before it changes a cluster, if pushed Secret values were lost with the last
     leader.
     """

@@ -1,6 +1,6 @@
 """Remembers each workload's `usual` replicas: those that served its clients when the fleet was last in a normal state.
 
-`planner/intended/overload.py` compares with these to detect an overload.
+`planner/desired/overload.py` compares with these to detect an overload.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -8,7 +8,7 @@ from typing import TypeAlias
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import WorkloadRef
-from failover.planner.intended.overload import Load
+from failover.planner.desired.overload import Load
 
 OVERLOAD_MAX_S = 24 * 3600.0
 """Replicas that have looked overloaded for this long become the usual ones, as the demand follows the last 24 hours too."""

@@ -28,18 +28,18 @@ def live_digests(
 
     `owned`: the ledger's rows when the read began. An object with another UID counts if it has the desired version.
     """
-    intended = {item.digest for release in releases for item in release.clusters.get(reading.cluster, ())}
+    desired = {item.digest for release in releases for item in release.clusters.get(reading.cluster, ())}
     rows = ((owned.get(state.ref), state) for state in reading.states if state.exists and state.digest)
     return tuple(
         (row, state.digest)
         for row, state in rows
         if row is not None
         and row.digest != state.digest
-        and (row.uid == state.uid or state.digest in intended)
+        and (row.uid == state.uid or state.digest in desired)
     )
 
 
-def _as_read(
+def _with_live_digests(
     owned: Mapping[ObjectRef, OwnedObject], live: Iterable[tuple[OwnedObject, str]]
 ) -> Mapping[ObjectRef, OwnedObject]:
     read = {row.ref: replace(row, digest=digest) for row, digest in live if owned.get(row.ref) is row}
@@ -59,9 +59,9 @@ def other_versions(
         name, last = release.application, releases.deployed[release.application].release
         is_dated = complete_from is not None and releases.deployed[name].at < complete_from
         for cluster, items in release.clusters.items() if name not in besides else ():
-            owned = _as_read(ledger.owned.get(cluster, {}), live.get(cluster, ()))
-            rows = _other_rows(name, items, owned)
-            if is_dated and (newer := _newer(rows, cluster, releases, ledger)):
+            owned = _with_live_digests(ledger.owned.get(cluster, {}), live.get(cluster, ()))
+            rows = _mismatched_rows(name, items, owned)
+            if is_dated and (newer := _unrecorded_version(rows, cluster, releases, ledger)):
                 found[cluster, name] = newer
             elif rows:
                 tried = (
@@ -74,13 +74,15 @@ def other_versions(
                     objects=(refs := tuple(row.ref for row in rows)),
                     unproven=unproven,
                     unknown=tuple(
-                        item.ref for item in items if item.ref in refs and _is_unknown(item, releases, ledger)
+                        item.ref
+                        for item in items
+                        if item.ref in refs and _is_secret_unavailable(item, releases, ledger)
                     ),
                 )
     return found
 
 
-def _newer(
+def _unrecorded_version(
     rows: list[OwnedObject], cluster: ClusterName, releases: Releases, ledger: ObjectLedger
 ) -> OtherVersion | None:
     """Among `rows`, as they were read, the objects of a version that this store has neither applied nor deployed."""
@@ -121,7 +123,7 @@ def unpromoted(
     return found
 
 
-def _is_unknown(item: WantedObject, releases: Releases, ledger: ObjectLedger) -> bool:
+def _is_secret_unavailable(item: WantedObject, releases: Releases, ledger: ObjectLedger) -> bool:
     rows = (owned.get(item.ref) for owned in ledger.owned.values())
     return (
         item.ref.kind == "Secret"
@@ -130,7 +132,7 @@ def _is_unknown(item: WantedObject, releases: Releases, ledger: ObjectLedger) ->
     )
 
 
-def _other_rows(
+def _mismatched_rows(
     name: ApplicationName, items: Iterable[WantedObject], owned: Mapping[ObjectRef, OwnedObject]
 ) -> list[OwnedObject]:
     """Returns the rows with another digest. Skips namespaces, which are shared, and Jobs and hooks, which run only at certain

@@ -13,7 +13,7 @@ from failover.model.errors import TargetError, Throttled, Unavailable
 from failover.model.ids import ClusterName
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.workload_kinds import ROLLOUT
-from failover.planner.intended.policy_updates import Unlisted, unlisted_workloads
+from failover.planner.desired.policy_updates import Unlisted, unlisted_workloads
 
 EVERY_S = 60.0
 ROUND_S, LISTS_PER_ROUND = 10.0, 20

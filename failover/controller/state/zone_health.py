@@ -61,7 +61,7 @@ class ZoneHealth:
         self.differs_since[name] = {
             one.server: since.get(one.server, now) for one in answers if not one.matches
         }
-        return [answer for answer in answers if _has_turned(before.get(answer.server), answer)]
+        return [answer for answer in answers if _state_changed(before.get(answer.server), answer)]
 
     async def ask_provider(self, name: ZoneName, names: Sequence[tuple[str, str]], changed: float) -> None:
         """Ask a provider's API now and then for quotas, expiring credentials and lame servers.
@@ -92,6 +92,6 @@ class ZoneHealth:
         return outdated and now - changed >= ZONE_QUIET_S and now - asked >= HEALTH_AGAIN_S
 
 
-def _has_turned(was: ServerAnswer | None, answer: ServerAnswer) -> bool:
+def _state_changed(was: ServerAnswer | None, answer: ServerAnswer) -> bool:
     """Whether a name server's state has changed. Its first answer counts as a change only if it differs from the primary's."""
     return (was.answered, was.matches) != (answer.answered, answer.matches) if was else not answer.matches

@@ -17,10 +17,10 @@ from failover.status.service_texts import service_of
 from failover.status.table import BLIND_SPOT, NOTICES
 from failover.status.times import seconds_of
 
-AGAIN_S = 60.0
+REPAGE_AFTER_S = 60.0
 """A condition that recurs within this time does not page again. Neither does another monitoring gap of the same kind."""
-REST_FACTOR, REST_MAX_S = 5.0, 5.0
-OF_A_STANDBY = frozenset({"journal", *NOTICES})
+PAUSE_FACTOR, PAUSE_MAX_S = 5.0, 5.0
+STANDBY_CONDITIONS = frozenset({"journal", *NOTICES})
 """A standby controller reports only its own problems. The leader reports on the fleet."""
 
 
@@ -51,11 +51,11 @@ class ConditionWatch:
         """Checks the status if something has changed that may page, or if none was built lately."""
         now = self._context.now().mono
         if now >= self._rests_until and (
-            now - self._checked_at >= self._every_s or self._seen != self._marks()
+            now - self._checked_at >= self._every_s or self._seen != self._change_fingerprint()
         ):
             self.fresh_status()
 
-    def _marks(self) -> object:
+    def _change_fingerprint(self) -> object:
         context, judgement = self._context, self._context.judgement
         return (
             context.leadership.acting(context.now()),
@@ -70,13 +70,13 @@ class ConditionWatch:
     def fresh_status(self) -> Status:
         """Builds the status, and emits what has changed since the last one."""
         context = self._context
-        began, self._seen = context.now(), self._marks()
+        began, self._seen = context.now(), self._change_fingerprint()
         status, acting = self._status(), context.leadership.acting(began)
         found = conditions_of(status, began.wall.timestamp())
         self._observe(status, found)
         before, self.conditions = (
             self.conditions,
-            {one.key: one for one in found if acting or one.code in OF_A_STANDBY},
+            {one.key: one for one in found if acting or one.code in STANDBY_CONDITIONS},
         )
         for key, old in before.items():
             if key not in self.conditions:
@@ -84,14 +84,16 @@ class ConditionWatch:
         for key, new in self.conditions.items():
             if key not in before or before[key].severity is not new.severity:
                 commands = "".join(f" `{command}`" for command in new.commands if command not in new.sentence)
-                self._emit(BEGAN, new, f"{new.sentence}{commands}", page=self._pages(new, began.mono))
-        self._tell_figures(status, acting=acting)
+                self._emit(BEGAN, new, f"{new.sentence}{commands}", page=self._should_page(new, began.mono))
+        self._emit_metrics(status, acting=acting)
         self._checked_at = context.now().mono
-        self._rests_until = self._checked_at + min(REST_MAX_S, REST_FACTOR * (self._checked_at - began.mono))
+        self._rests_until = self._checked_at + min(
+            PAUSE_MAX_S, PAUSE_FACTOR * (self._checked_at - began.mono)
+        )
         return status
 
-    def _pages(self, condition: Condition, now: float) -> bool:
-        self._paged = {key: at for key, at in self._paged.items() if now - at < AGAIN_S}
+    def _should_page(self, condition: Condition, now: float) -> bool:
+        self._paged = {key: at for key, at in self._paged.items() if now - at < REPAGE_AFTER_S}
         key = (condition.code, "") if condition.kind.counts_as == BLIND_SPOT else condition.key
         if condition.severity is not Severity.PAGE or key in self._paged:
             return False
@@ -115,7 +117,7 @@ class ConditionWatch:
         )
         self._context.ports.telemetry.emit(event)
 
-    def _tell_figures(self, status: Status, *, acting: bool) -> None:
+    def _emit_metrics(self, status: Status, *, acting: bool) -> None:
         applications = status["applications"] if acting else []
         figures = (
             ("acting:", str(int(acting))),
@@ -125,13 +127,13 @@ class ConditionWatch:
             *((f"quota:{name}", f"{one.share:.3f}") for name, one in quotas_of(status).items()),
             *((f"ready:{one['name']}", str(one["ready"])) for one in applications),
             *((f"wanted:{one['name']}", str(one["wanted"])) for one in applications),
-            *(figure for one in applications for figure in _of_service(one)),
+            *(figure for one in applications for figure in _service_metrics(one)),
             *(
                 figure
                 for one in (status.get("databases", ()) if acting else ())
-                for figure in _of_database(one)
+                for figure in _database_metrics(one)
             ),
-            *(_of_drills(status["drills"]) if acting and "drills" in status else ()),
+            *(_drill_metrics(status["drills"]) if acting and "drills" in status else ()),
         )
         if figures != self._figures:
             self._figures = figures
@@ -140,30 +142,30 @@ class ConditionWatch:
             )
 
 
-def _of_service(application: ApplicationRow) -> Iterator[tuple[str, str]]:
+def _service_metrics(application: ApplicationRow) -> Iterator[tuple[str, str]]:
     name = application["name"]
     yield f"service:{name}/{service_of(application)}", "1"
     for one in application["clusters"]:
         yield f"cluster_service:{name}/{one['cluster']}/{service_of(one)}", "1"
 
 
-def _of_drills(drills: Drills) -> Iterator[tuple[str, str]]:
+def _drill_metrics(drills: Drills) -> Iterator[tuple[str, str]]:
     """Yields drill metrics, omitting unknown times. A drill that never passed has the success time 0, so that an age alert fires."""
     for drill in drills["schedule"]:
         yield f"drill_success:{drill['name']}", str(int(seconds_of(drill["last_success_at"])))
         if drill["last"] is not None:
             yield f"drill_outcome:{drill['name']}/{drill['last']['outcome']}", "1"
-    for promise in drills["promises"]:
-        kind, name = promise["kind"], promise["name"]
-        if promise["promised_s"] is not None:
-            yield f"{kind}_promised:{name}", str(promise["promised_s"])
-        for one in (one for one in promise["measured"] if one["seconds"] is not None):
+    for objective in drills["promises"]:
+        kind, name = objective["kind"], objective["name"]
+        if objective["promised_s"] is not None:
+            yield f"{kind}_promised:{name}", str(objective["promised_s"])
+        for one in (one for one in objective["measured"] if one["seconds"] is not None):
             yield f"{kind}_measured:{name}/{one['source']}", str(one["seconds"])
             if kind == "rto":
                 yield f"rto_predicted:{name}/{one['source']}", str(one["predicted_s"])
 
 
-def _of_database(database: DatabaseRow) -> Iterator[tuple[str, str]]:
+def _database_metrics(database: DatabaseRow) -> Iterator[tuple[str, str]]:
     """Yields each database member's role and recovery point as metrics, omitting unknown values."""
     for one in database["members"]:
         name = f"{database['name']}/{one['cluster']}"

@@ -13,9 +13,9 @@ from failover.model.journal import RunState, StepState
 from failover.model.replication import MemberRole
 from failover.model.steps import ChangeRecordsStep
 from failover.planner.databases.deciding import situations_of
-from failover.planner.databases.deposed import owed_fences
+from failover.planner.databases.deposed import pending_fences
 from failover.planner.databases.findings import findings_of
-from failover.planner.databases.situation import Situation
+from failover.planner.databases.situation import DatabaseSituation
 from failover.status import database_rows as rows
 
 FENCING_S = 30.0
@@ -29,7 +29,7 @@ def database_rows(context: Context) -> list[rows.DatabaseRow]:
         for run in context.open_runs()
         if run.state is RunState.RUNNING and any(part.database for part in run.plan.applications)
         for step in run.plan.steps
-        if _is_at_work(step, run.steps[step.id].state, committed=run.role_written)
+        if _is_move_in_progress(step, run.steps[step.id].state, committed=run.role_written)
     }
     reasons = {
         one.application: text.removeprefix("why=")
@@ -54,7 +54,7 @@ def database_rows(context: Context) -> list[rows.DatabaseRow]:
                 writes=None if one.manual else one.writes(writer),
                 moving=moving,
                 returns_to=next(iter(one.state.record.homes), None),
-                members=[_member(one, name) for name in database.clusters],
+                members=[_member_row(one, name) for name in database.clusters],
                 findings=to_plain(
                     findings_of(one, snapshot, moving=moving, fencing=fencing, why=reasons.get(part, ""))
                 ),
@@ -63,7 +63,7 @@ def database_rows(context: Context) -> list[rows.DatabaseRow]:
     return found
 
 
-def _is_being_fenced(context: Context, found: Situation) -> bool:
+def _is_being_fenced(context: Context, found: DatabaseSituation) -> bool:
     """Whether an old primary is being fenced or is about to be, and the last attempt has not failed."""
     part, record = fence_part_name(found.database.name), found.state.record
     if not record.deposed or context.doubt or context.operator_state.pause is not None:
@@ -76,11 +76,11 @@ def _is_being_fenced(context: Context, found: Situation) -> bool:
     if any(run.state in (RunState.FAILED, RunState.PARTIAL) for run in runs[-2:]):
         return False
     running = (run for run in runs if run.state is RunState.RUNNING)
-    opened = next((run.opened_at for run in running), found.now.wall if owed_fences(found) else None)
+    opened = next((run.opened_at for run in running), found.now.wall if pending_fences(found) else None)
     return opened is not None and (found.now.wall - opened).total_seconds() < FENCING_S
 
 
-def _is_at_work(step: object, state: StepState, *, committed: bool) -> bool:
+def _is_move_in_progress(step: object, state: StepState, *, committed: bool) -> bool:
     """Whether the step is part of a database move in progress.
 
     A planned move that still waits for replicas has not touched the primary, so it does not explain a failure of the primary.
@@ -91,7 +91,7 @@ def _is_at_work(step: object, state: StepState, *, committed: bool) -> bool:
     return committed and isinstance(step, ChangeRecordsStep)
 
 
-def _member(found: Situation, cluster: ClusterName) -> rows.MemberRow:
+def _member_row(found: DatabaseSituation, cluster: ClusterName) -> rows.MemberRow:
     state, now = found.state, found.now
     member, answers = found.member(cluster), found.member(cluster).answers(found.now)
     role = (

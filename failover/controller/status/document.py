@@ -10,8 +10,8 @@ from typing import Any
 
 from failover.controller.state.context import Context
 from failover.controller.state.observed import ObservedFleet
-from failover.controller.state.operator_state import People
-from failover.controller.status.differences import DriftRows, move_rows, unlisted_rows
+from failover.controller.state.operator_state import OperatorState
+from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows
 from failover.controller.status.not_returned import not_returned
 from failover.controller.status.placement import placement_of, survives_row
 from failover.controller.status.prepared import preparation_rows, without_prepared
@@ -21,8 +21,9 @@ from failover.controller.status.run_rows import run_row
 from failover.controller.status.unserved import Unserved, has_never_answered, is_reached
 from failover.controller.status.waiting import rollout_rows, waiting_rows
 from failover.controller.status.zone_rows import zone_rows
-from failover.controller.watches.debts import debts, owed_row
+from failover.controller.watches.pending_changes import find_pending_changes, pending_row
 from failover.execution.runs.external_changes import OverwrittenScale, find_overwritten_scales
+from failover.model.baseline_records import Spares
 from failover.model.codec import to_plain
 from failover.model.endpoints import is_reachable
 from failover.model.ids import ApplicationName, ClusterName, Subject, VantageName
@@ -31,7 +32,6 @@ from failover.model.journal import Run, RunState
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Application, Mode, Policy, VantageEntry, WorkloadRef
 from failover.model.reasons import Problem, Refusal
-from failover.model.resting import Spares
 from failover.model.snapshot import Displacement
 from failover.model.steps import ScaleStep
 from failover.model.time import Now
@@ -70,11 +70,11 @@ def build_status(
 ) -> rows.Status:
     """The whole document. Every list is sorted, and nothing in it is secret."""
     now, policy, judgement, observed = context.now(), context.policy, context.judgement, context.observed
-    people, history, owed = context.operator_state, context.history, debts(context)
+    people, history, pending = context.operator_state, context.history, find_pending_changes(context)
     runs, windows, held = history.runs, dict(context.windows()), context.blocked_reasons()
-    intended, differences = comparison.rows()
+    desired, differences = comparison.rows()
     unserved_since = unserved.since(judgement, now)
-    torn = {one["application"]: one["sentence"] for one in differences if one["code"] == "torn"}
+    incomplete = {one["application"]: one["sentence"] for one in differences if one["code"] == "torn"}
     published = published_clusters(policy, history.written, observed.zones)
     in_use = used_again(history, published)
     moves = _moves(context, history.away - in_use, now)
@@ -85,7 +85,7 @@ def build_status(
         "generation": policy.generation,
         "stable_s": policy.fleet.timing.stable_s,
         "policy_problems": [str(problem) for problem in problems],
-        "leader": _leader(context),
+        "leader": _leader_row(context),
         "doubt": context.doubt,
         "pause": to_plain(people.pause) if people.pause else None,
         "cordons": to_plain(people.cordons),
@@ -97,7 +97,7 @@ def build_status(
         "recommendations": [_recommendation(plan) for plan in recommendations],
         "clusters": [
             {
-                **_cluster(policy, entry.name, judgement, observed, people, moves, now),
+                **_cluster_row(policy, entry.name, judgement, observed, people, moves, now),
                 "unserved_since": unserved_since.get(entry.name),
                 "not_returned": not_returned(policy, entry.name, judgement, history, published),
             }
@@ -105,23 +105,29 @@ def build_status(
         ],
         "applications": [
             {
-                **_application(item, judgement, observed, moves, published[item.name], now),
-                "torn": torn.get(item.name, ""),
-                "intended": intended.get(item.name),
+                **_application_row(item, judgement, observed, moves, published[item.name], now),
+                "torn": incomplete.get(item.name, ""),
+                "intended": desired.get(item.name),
                 "stopped": comparison.is_stopped(item),
                 "placement": placement_of(item, runs, windows.get(item.name, "")),
-                "owed": [owed_row(debt) for debt in owed if debt.application == item.name],
+                "owed": [
+                    pending_row(pending_change)
+                    for pending_change in pending
+                    if pending_change.application == item.name
+                ],
             }
             for item in policy.applications
         ],
         "differences": differences,
         "unlisted": unlisted_rows(context),
         "moves": move_rows(context, in_use),
-        "owed": [owed_row(debt) for debt in owed],
+        "owed": [pending_row(pending_change) for pending_change in pending],
         "survivability": survives_row(
             context.survives, {name for name, _ in (*context.checks.failing(), *context.checks.uncovered())}
         ),
-        "vantages": [_vantage(item, vantages_seen, judgement, people, now) for item in policy.fleet.vantages],
+        "vantages": [
+            _vantage_row(item, vantages_seen, judgement, people, now) for item in policy.fleet.vantages
+        ],
         "zones": zone_rows(context, runs[-RECENT_RUNS:], now),
         "preparations": preparation_rows(history, moves.prepared, observed),
         "runs": [run_row(run, observed, held) for run in runs[-RECENT_RUNS:]],
@@ -144,7 +150,7 @@ def _moves(context: Context, away: frozenset[tuple[ClusterName, ApplicationName]
     )
 
 
-def _leader(context: Context) -> rows.Leader:
+def _leader_row(context: Context) -> rows.Leader:
     leadership = context.leadership
     return {
         "holder": context.ports.identity.holder,
@@ -160,12 +166,12 @@ def _refusal_rows(refusals: Mapping[str, Iterable[Refusal]]) -> list[rows.Refusa
     return [to_plain(item) | {"about": about} for about, found in refusals.items() for item in found]
 
 
-def _cluster(
+def _cluster_row(
     policy: Policy,
     name: ClusterName,
     judgement: Judgement,
     observed: ObservedFleet,
-    people: People,
+    people: OperatorState,
     moves: Moves,
     now: Now,
 ) -> rows.ClusterRow:
@@ -189,7 +195,7 @@ def _cluster(
         "cordoned": sorted(cordon.target for cordon in people.cordons if cordon.target in domains),
         "fence": entry.fence.value if entry.fence else None,
         "inventory_at": to_plain(now.wall_of(seen.taken_mono)) if seen else None,
-        "inventory_fresh": _fresh(policy, observed, name, now),
+        "inventory_fresh": _is_inventory_fresh(policy, observed, name, now),
         "inventory_error": observed.inventory_errors.get(name, ""),
         "nodes_ready": seen.nodes_ready if seen else None,
         "nodes_total": seen.nodes_total if seen else None,
@@ -204,7 +210,7 @@ def _cluster(
         "replicas_last_seen": ready,
         "replicas_wanted": sum(state.wanted for state in seen.workloads) if seen else None,
         "nodes": _signal_row(observed, Subject(cluster=name), now),
-        "duplicates": _duplicates(policy, name, judgement, observed, moves, now),
+        "duplicates": _duplicate_replicas(policy, name, judgement, observed, moves, now),
         "taken_back": [str(item) for item in moves.overwritten if item.cluster == name],
         "odd": list(seen.odd) if seen else [],
         "unread": [str(ref) for ref, _ in seen.unread] if seen else [],
@@ -254,13 +260,13 @@ def _signal_row(observed: ObservedFleet, subject: Subject, now: Now) -> dict[str
     }
 
 
-def _fresh(policy: Policy, observed: ObservedFleet, name: ClusterName, now: Now) -> bool:
+def _is_inventory_fresh(policy: Policy, observed: ObservedFleet, name: ClusterName, now: Now) -> bool:
     """Whether the inventory of a cluster is young enough to plan with."""
     seen = observed.inventories.get(name)
     return seen is not None and now.mono - seen.taken_mono <= policy.fleet.timing.inventory_max_age_s
 
 
-def _duplicates(
+def _duplicate_replicas(
     policy: Policy,
     name: ClusterName,
     judgement: Judgement,
@@ -274,7 +280,7 @@ def _duplicates(
     terminate are no duplicates. Each replica is reported once, for the last run that moved it.
     """
     verdict, seen = judgement.of_cluster(name), observed.inventories.get(name)
-    fresh = _fresh(policy, observed, name, now)
+    fresh = _is_inventory_fresh(policy, observed, name, now)
     if seen is None or not fresh or verdict is None or verdict.kind.no_longer_serves:
         return []
     found: list[rows.Duplicates] = []
@@ -292,7 +298,7 @@ def _duplicates(
             for part in item.plan.applications
             if (name, part.application) in moves.away
             for row in part.placements
-            if row.before < min(row.after, observed.asked_at(row.cluster, row.workload) or 0)
+            if row.before < min(row.after, observed.requested_replicas(row.cluster, row.workload) or 0)
         }
         moved -= told
         told |= moved
@@ -310,7 +316,7 @@ def _duplicates(
     return found[::-1]
 
 
-def _application(
+def _application_row(
     application: Application,
     judgement: Judgement,
     observed: ObservedFleet,
@@ -323,7 +329,7 @@ def _application(
         verdict = judgement.of(Subject(cluster=name, application=application.name))
         whole = judgement.of_cluster(name)
         serves = not any(item is not None and item.kind.no_longer_serves for item in (verdict, whole))
-        states = _states(application, name, observed)
+        states = _workload_states(application, name, observed)
         ready = None if states is None else sum(state.ready for state in states)
         clusters.append(
             {
@@ -353,14 +359,14 @@ def _application(
         "wanted": wanted,
         "clusters": clusters,
         "records": [record_row(application, item, observed, moves.prepared) for item in application.dns],
-        "fences": _fences(application.name, observed),
+        "fences": _fence_rows(application.name, observed),
         "unread": [
             name for name in application.clusters if observed.unread(name, application.workloads_at(name))
         ],
     }
 
 
-def _states(
+def _workload_states(
     application: Application, name: ClusterName, observed: ObservedFleet
 ) -> list[WorkloadState] | None:
     """The application's workloads in the last inventory of a cluster; None without an inventory, or if one is unread."""
@@ -404,7 +410,7 @@ def _ready_and_needed(
     return ready, max(needed, wanted) if run.state is RunState.PARTIAL else needed or wanted
 
 
-def _fences(application: ApplicationName, observed: ObservedFleet) -> list[dict[str, Any]]:
+def _fence_rows(application: ApplicationName, observed: ObservedFleet) -> list[dict[str, Any]]:
     return [
         {
             "zone": name,
@@ -418,8 +424,12 @@ def _fences(application: ApplicationName, observed: ObservedFleet) -> list[dict[
     ]
 
 
-def _vantage(
-    entry: VantageEntry, seen: Mapping[VantageName, float], judgement: Judgement, people: People, now: Now
+def _vantage_row(
+    entry: VantageEntry,
+    seen: Mapping[VantageName, float],
+    judgement: Judgement,
+    people: OperatorState,
+    now: Now,
 ) -> rows.VantageRow:
     last = seen.get(entry.name)
     state = "ok"

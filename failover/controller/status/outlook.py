@@ -9,7 +9,7 @@ from failover.status.document import Details
 
 EVERY_S = 30.0
 AFTER_CHANGE_S = 3.0
-REST_FACTOR, REST_FACTOR_AFTER_CHANGE = 100.0, 20.0
+PAUSE_FACTOR, PAUSE_FACTOR_AFTER_CHANGE = 100.0, 20.0
 """The computation can delay a plan, so it uses at most 1/100 of the time, or 1/20 while there is no result."""
 
 
@@ -39,13 +39,13 @@ class Outlook:
             known = self.row() is not None and all(
                 one["survives"] is not None for one in (self._row or {})["regions"]
             )
-            factor = REST_FACTOR_AFTER_CHANGE if self.row() is None else REST_FACTOR
+            factor = PAUSE_FACTOR_AFTER_CHANGE if self.row() is None else PAUSE_FACTOR
             due = now.mono - computed_at >= max(EVERY_S if known else AFTER_CHANGE_S, factor * took_s)
-            if due and context.leadership.acting(now) and self._is_calm():
+            if due and context.leadership.acting(now) and self._is_idle():
                 await self._compute()
                 computed_at, took_s = now.mono, context.now().mono - now.mono
 
-    def _is_calm(self) -> bool:
+    def _is_idle(self) -> bool:
         """No plan is about to be made."""
         judgement = self._context.judgement
         falling = any(one.kind.no_longer_serves and not one.confirmed for one in judgement.verdicts)

@@ -21,18 +21,18 @@ ROWS_MAX = 200
 def placement_of(application: Application, runs: Sequence[Run], window: str) -> dict[str, Any]:
     """The rules in force now, and the reason that the latest run gave for the place of each replica."""
     held = in_window(application, window)
-    why = _why(application, runs)
+    why = _reason_rows(application, runs)
     return {
         "tier": application.tier,
         "survives": str(application.survives) if application.survives else None,
         "window": window or None,
-        "workloads": [_workload(workload) for workload in held.workloads[:ROWS_MAX]],
+        "workloads": [_workload_row(workload) for workload in held.workloads[:ROWS_MAX]],
         "why": why,
         "why_run": why[0]["run"] if why else None,
     }
 
 
-def _workload(workload: Workload) -> dict[str, Any]:
+def _workload_row(workload: Workload) -> dict[str, Any]:
     return {
         "workload": to_plain(workload.ref),
         "strategy": workload.strategy.value,
@@ -54,7 +54,7 @@ def _workload(workload: Workload) -> dict[str, Any]:
     }
 
 
-def _why(application: Application, runs: Sequence[Run]) -> list[dict[str, Any]]:
+def _reason_rows(application: Application, runs: Sequence[Run]) -> list[dict[str, Any]]:
     """For each workload and cluster the reason of the latest run that placed or shed replicas there.
 
     A run that ended before it changed anything there is left out. At most `ROWS_MAX` rows.
@@ -64,7 +64,9 @@ def _why(application: Application, runs: Sequence[Run]) -> list[dict[str, Any]]:
         if not any(_concerns(application, part) for part in run.plan.applications):
             continue
         scaled = _scaled(run, application)
-        for reason in chain(_given(application, run, scaled), _placed(application, run, scaled)):
+        for reason in chain(
+            _shed_reasons(application, run, scaled), _placement_reasons(application, run, scaled)
+        ):
             key = (reason.workload, reason.cluster)
             if key not in found:
                 found[key] = _row(reason, run)
@@ -101,7 +103,7 @@ def _scaled(run: Run, application: Application) -> _Scaled:
     )
 
 
-def _placed(application: Application, run: Run, scaled: _Scaled) -> Iterator[_Reason]:
+def _placement_reasons(application: Application, run: Run, scaled: _Scaled) -> Iterator[_Reason]:
     for part in run.plan.applications:
         if part.application != application.name or part.left_out is not None:
             continue
@@ -114,7 +116,7 @@ def _placed(application: Application, run: Run, scaled: _Scaled) -> Iterator[_Re
                 yield _Reason(row.workload, row.cluster, row.before, row.after, row.reason, row.would_change)
 
 
-def _given(application: Application, run: Run, scaled: _Scaled) -> Iterator[_Reason]:
+def _shed_reasons(application: Application, run: Run, scaled: _Scaled) -> Iterator[_Reason]:
     """Yields the replicas that the application gave up, or got back, in a run for another application."""
     for part in run.plan.applications:
         for row in part.sheds:

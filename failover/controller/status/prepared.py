@@ -2,8 +2,8 @@
 
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.run_history import RunHistory
+from failover.model.baseline_records import Spares
 from failover.model.ids import ApplicationName
-from failover.model.resting import Spares
 from failover.status import document
 
 

@@ -3,10 +3,10 @@
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from failover.controller.state.run_history import RunHistory
-from failover.execution.runs.displaced import MOVING
+from failover.execution.runs.displaced import DISPLACING_RUN_KINDS
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ApplicationName, ClusterName, ZoneName
-from failover.model.plan import counts_on
+from failover.model.plan import clusters_relied_on
 from failover.model.policy import Application, Policy
 from failover.model.records import RecordSet, RecordType, ZoneState
 from failover.model.snapshot import Displacement
@@ -15,14 +15,14 @@ from failover.planner.presence import Presence
 
 
 def published_clusters(
-    policy: Policy, intended: Iterable[RecordSet], zones: Mapping[ZoneName, ZoneState]
+    policy: Policy, desired: Iterable[RecordSet], zones: Mapping[ZoneName, ZoneState]
 ) -> dict[ApplicationName, frozenset[ClusterName]]:
     """Returns the clusters to which each application's DNS names point.
 
-    Uses what runs wrote last (`intended`), or else the zone. Weights that a record's owner sets always come from the zone. If
+    Uses what runs wrote last (`desired`), or else the zone. Weights that a record's owner sets always come from the zone. If
     neither source is available, all clusters of the DNS name count.
     """
-    written = {item.key: item for item in intended}
+    written = {item.key: item for item in desired}
     values = published_values(policy.fleet.clusters)
     return {item.name: _published(item, written, values, zones) for item in policy.applications}
 
@@ -61,10 +61,10 @@ def used_again(
         later = (
             run.plan
             for run in history.runs
-            if run.plan.run_kind in MOVING and run.opened_at >= move.finished_at
+            if run.plan.run_kind in DISPLACING_RUN_KINDS and run.opened_at >= move.finished_at
         )
         has_clients = cluster in published.get(name, ()) and any(
-            cluster in counts_on(plan, name) for plan in later
+            cluster in clusters_relied_on(plan, name) for plan in later
         )
         return Presence.of(moved_away=name in move.moved, has_clients=has_clients)
 

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from failover.controller.state.observed import ObservedFleet
+from failover.model.baseline_records import Spares
 from failover.model.policy import Application
-from failover.model.resting import Spares
 from failover.model.zones import DNSName
 from failover.status.document import RecordRow
 
@@ -27,7 +27,7 @@ def record_row(
     if found is not None and found.weights:
         replicas = {
             str(cluster): sum(
-                (observed.asked_at(cluster, ref) or 0)
+                (observed.requested_replicas(cluster, ref) or 0)
                 - (more.replicas if (more := prepared.get((cluster, ref))) else 0)
                 for ref in application.workloads_at(cluster)
             )

@@ -18,11 +18,11 @@ if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
 BlockedReasons = Mapping[tuple[RunId, StepId], str]
 """The reason why each blocked step may not go yet."""
 
-NOTHING_HELD: Final[BlockedReasons] = {}
+NOTHING_BLOCKED: Final[BlockedReasons] = {}
 
 
 def run_row(
-    run: Run, world: "ObservedFleet | None" = None, held: BlockedReasons = NOTHING_HELD
+    run: Run, world: "ObservedFleet | None" = None, held: BlockedReasons = NOTHING_BLOCKED
 ) -> document.RunRow:
     """One run's row. An active controller passes `world` and `held`, so that the row says how far a wait is and why a step is
     blocked.

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 from failover.controller.state.checks import NO_CLUSTER
 from failover.controller.state.context import Context
-from failover.controller.status.beginning import Beginning
-from failover.health.checks.series import LASTING_S
+from failover.controller.status.start_time import StableStartTime
+from failover.health.checks.series import PAGE_AFTER_S
 from failover.model.checks import CheckFinding, ServiceState
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.time import Now
@@ -19,7 +19,7 @@ CHECK_WORDS = {
     ServiceState.FAILING: "fails",
     ServiceState.UNVERIFIED: "unknown",
 }
-STARVED_GAP_S = 20.0
+SHORTAGE_GAP_S = 20.0
 """A shortage of replicas that is not seen for a moment, as between two runs, keeps its age."""
 HIDDEN_S = 120.0
 """A shortage also keeps its age if it cannot be observed for up to this long: there is no leader, or a zone or cluster is
@@ -44,7 +44,7 @@ class ServiceRows:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._began: dict[tuple[str, str, str], tuple[Beginning, float, float]] = {}
+        self._began: dict[tuple[str, str, str], tuple[StableStartTime, float, float]] = {}
         """By application, cluster and cause: its beginning, as text and in monotonic seconds, and when it was last seen."""
         self._lasting: set[tuple[str, str, str]] = set()
         self._shortages: dict[str, _Shortage] = {}
@@ -58,9 +58,9 @@ class ServiceRows:
         for row in stored.get("applications", ()):
             for one in (one for one in row.get("failures", ()) if one["cause"] == "too-few-replicas"):
                 mono = now.mono - max(0.0, now.wall.timestamp() - seconds_of(one["since"]))
-                began = Beginning(Now(wall=now.wall_of(mono), mono=mono))
+                began = StableStartTime(Now(wall=now.wall_of(mono), mono=mono))
                 # It shows again only after the clusters and zones were read.
-                shown_at = now.mono + STARVED_GAP_S
+                shown_at = now.mono + SHORTAGE_GAP_S
                 self._began[row["name"], one["cluster"], one["cause"]] = (began, mono, shown_at)
                 shortage = self._shortages.setdefault(
                     row["name"], _Shortage(began_at=mono, seen_at=now.mono - old_s, possible_at=shown_at)
@@ -72,8 +72,8 @@ class ServiceRows:
         for one in status.get("differences", ()):
             empty[one["application"]].update(one["failing"])
         for row in status["applications"]:
-            self._add(row, empty[row["name"]], now)
-        self._began = {key: one for key, one in self._began.items() if now.mono - one[2] <= STARVED_GAP_S}
+            self._add_service_state(row, empty[row["name"]], now)
+        self._began = {key: one for key, one in self._began.items() if now.mono - one[2] <= SHORTAGE_GAP_S}
         self._lasting &= {key for key, one in self._began.items() if one[2] == now.mono}
         self._forget_shortages(status, now.mono)
 
@@ -88,7 +88,7 @@ class ServiceRows:
         self._shortages = {
             name: one
             for name, one in self._shortages.items()
-            if mono - one.possible_at <= STARVED_GAP_S and mono - one.seen_at <= HIDDEN_S
+            if mono - one.possible_at <= SHORTAGE_GAP_S and mono - one.seen_at <= HIDDEN_S
         }
 
     def _shortage_began_at(self, application: str, mono: float) -> float:
@@ -98,7 +98,7 @@ class ServiceRows:
         self._shortages[application] = _Shortage(began_at=began_at, seen_at=mono, possible_at=mono)
         return began_at
 
-    def _add(self, row: ApplicationRow, empty: Collection[str], now: Now) -> None:
+    def _add_service_state(self, row: ApplicationRow, empty: Collection[str], now: Now) -> None:
         checks, name = self._context.checks, ApplicationName(row["name"])
         failures, with_clients = list[FailureRow](), list[PlaceRow]()
         for place in row["clusters"]:
@@ -123,7 +123,7 @@ class ServiceRows:
             )
             with_clients += [place] if has_clients and place["service"] else []
             failures += [failure] if has_clients and failure else []
-        failures += self._of_resolvers(row, {one["cluster"] for one in failures}, now)
+        failures += self._failures_through_dns(row, {one["cluster"] for one in failures}, now)
         row["failures"], row["checks_passed"] = failures, checks.passes_of(name)
         unverified = next((one for one in with_clients if one["service"] == ServiceState.UNVERIFIED), None)
         if failures:
@@ -146,36 +146,40 @@ class ServiceRows:
     def _failure(
         self, row: ApplicationRow, place: PlaceRow, found: CheckFinding, empty: bool, now: Now
     ) -> FailureRow | None:
-        cluster, intended = place["cluster"], row.get("intended")
+        cluster, desired = place["cluster"], row.get("intended")
         expected = cluster in self._context.checks.duty(ApplicationName(row["name"])).serving
         starved = next(
-            (one for one in (intended.get("starved", ()) if intended else ()) if one["cluster"] == cluster),
+            (one for one in (desired.get("starved", ()) if desired else ()) if one["cluster"] == cluster),
             None,
         )
         if not place["serves"] and (expected or empty):
-            return self._row(row, cluster, "verdict", "vantages agree that the application is down", now)
+            return self._failure_row(
+                row, cluster, "verdict", "vantages agree that the application is down", now
+            )
         if empty:
-            return self._row(
+            return self._failure_row(
                 row, cluster, "no-replica", "DNS sends clients there, and no replica is ready", now
             )
         if found.state is ServiceState.FAILING:
-            return self._row(row, cluster, "check", found.sentence, now, found)
+            return self._failure_row(row, cluster, "check", found.sentence, now, found)
         if starved is not None and expected:
             sentence = (
                 f"only {starved['ready']} of the {starved['needed']} replicas that its clients need are ready"
             )
-            return self._row(row, cluster, "too-few-replicas", sentence, now)
+            return self._failure_row(row, cluster, "too-few-replicas", sentence, now)
         return None
 
-    def _of_resolvers(self, row: ApplicationRow, told: Collection[str], now: Now) -> Iterator[FailureRow]:
+    def _failures_through_dns(
+        self, row: ApplicationRow, told: Collection[str], now: Now
+    ) -> Iterator[FailureRow]:
         """Yields failures behind a proxy, or at a cluster that was removed from DNS but is still cached by resolvers."""
         lost = {one["cluster"] for one in row["clusters"] if not one["serves"]}
         for cluster, found in self._context.checks.failures_by_name(ApplicationName(row["name"]), lost):
             if cluster not in told and not (cluster == NO_CLUSTER and told):
                 cause = "old-answers" if cluster in lost else "check"
-                yield self._row(row, cluster, cause, found.sentence, now, found)
+                yield self._failure_row(row, cluster, cause, found.sentence, now, found)
 
-    def _row(
+    def _failure_row(
         self,
         row: ApplicationRow,
         cluster: str,
@@ -192,7 +196,7 @@ class ServiceRows:
             self._began.get(key)
             or earlier
             or (
-                Beginning(Now(wall=now.wall_of(first), mono=first)),
+                StableStartTime(Now(wall=now.wall_of(first), mono=first)),
                 first,
                 0.0,
             )
@@ -200,7 +204,7 @@ class ServiceRows:
         self._began[key] = (began, mono, now.mono)
         if cause == "too-few-replicas":
             mono = self._shortage_began_at(row["name"], now.mono)
-        lasting = found.lasting if found else now.mono - mono >= LASTING_S
+        lasting = found.lasting if found else now.mono - mono >= PAGE_AFTER_S
         # Another cause, such as an empty cluster, may have hidden the failing check until the requests passed again.
         lasting &= found is None or found.recent or key in self._lasting
         (self._lasting.add if lasting else self._lasting.discard)(key)

@@ -11,33 +11,35 @@ from failover.model.ids import ApplicationName, Domain
 from failover.model.telemetry import TelemetryEvent
 from failover.planner import Survivability
 from failover.planner.what_if.survival import LossOutcome
-from failover.planner.what_if.witnesses import needed_vantages, unseen_losses
+from failover.planner.what_if.witnesses import needed_vantages, undetectable_losses
 from failover.status.drill_rows import Allowance
 
 SURVIVES = "survivability"
 """Name of the event that metrics are made from; `domains`, `broken` and the least headroom travel in its fields."""
 SURVIVES_PREFIX = "survives:"
 UNKNOWN = "unknown"
-PROMISES_TOLD = 5
-DOMAINS_TOLD = 8
+OBJECTIVES_LISTED = 5
+DOMAINS_LISTED = 8
 
 
 def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> dict[str, Any]:
     """Returns plain data: one outcome per loss, the objectives that are missed (`broken`) or unproven (`unshown`), and what is
     unknown.
 
-    `unseen_losses`: sentences about regions whose loss too few vantages would see. `needed_vantages`: about regions with no
+    `undetectable_losses`: sentences about regions whose loss too few vantages would see. `needed_vantages`: about regions with no
     vantage to spare. `idle`: workloads that run in no cluster. `rto`: present only if the policy sets one.
 
     A missed objective has `by_check` if a failing check or a certificate is the only cause.
     """
     by_checks = found.broken_by_checks
     return {
-        "outcomes": [_outcome(item) for item in found.outcomes],
-        "broken": [_promise(*one) | ({"by_check": True} if one in by_checks else {}) for one in found.broken],
-        "unshown": [_promise(name, domain) for name, domain in found.unshown],
+        "outcomes": [_outcome_row(item) for item in found.outcomes],
+        "broken": [
+            _objective_row(*one) | ({"by_check": True} if one in by_checks else {}) for one in found.broken
+        ],
+        "unshown": [_objective_row(name, domain) for name, domain in found.unshown],
         "unknown": list(found.unknown),
-        "unseen_losses": list(unseen_losses(found.witnesses)),
+        "unseen_losses": list(undetectable_losses(found.witnesses)),
         "needed_vantages": list(needed_vantages(found.witnesses)),
         "idle": [to_plain(item) for item in found.idle],
         **({"notes": list(found.notes)} if found.notes else {}),
@@ -50,11 +52,11 @@ def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> di
     }
 
 
-def _promise(application: ApplicationName, domain: Domain) -> dict[str, Any]:
+def _objective_row(application: ApplicationName, domain: Domain) -> dict[str, Any]:
     return {"application": application, "domain": str(domain), "promise": f"survives: {domain.kind}"}
 
 
-def _outcome(item: LossOutcome) -> dict[str, Any]:
+def _outcome_row(item: LossOutcome) -> dict[str, Any]:
     """`survives`: null if unknown."""
     return {
         "domains": [str(domain) for domain in item.domains],
@@ -85,47 +87,49 @@ def _outcome(item: LossOutcome) -> dict[str, Any]:
 
 def sentence_of(found: Survivability) -> str:
     """One sentence for the journal and for who is paged."""
-    return "; ".join((*unseen_losses(found.witnesses), _promises(found)))
+    return "; ".join((*undetectable_losses(found.witnesses), _summarise_objectives(found)))
 
 
-def _promises(found: Survivability) -> str:
+def _summarise_objectives(found: Survivability) -> str:
     if found.broken:
-        return f"`survives` objectives are not met: {_told(found.broken, 'would not survive the loss of')}"
+        return f"`survives` objectives are not met: {_list_objectives(found.broken, 'would not survive the loss of')}"
     if found.unshown:
-        told = _told(found.unshown, "may not survive the loss of")
-        return f"`survives` objectives may not be met: {told}; {_doubts(found)}"
+        told = _list_objectives(found.unshown, "may not survive the loss of")
+        return f"`survives` objectives may not be met: {told}; {_describe_unknowns(found)}"
     if idle := [f"{item.workload} of {item.application}" for item in found.idle if item.promised]:
-        return f"`survives` objectives cannot be met: {', '.join(idle[:PROMISES_TOLD])} runs in no cluster"
+        return (
+            f"`survives` objectives cannot be met: {', '.join(idle[:OBJECTIVES_LISTED])} runs in no cluster"
+        )
     lost = [str(item.domains[0]) for item in found.outcomes if item.survives is False]
     unknown = [str(item.domains[0]) for item in found.outcomes if item.survives is None]
-    told = f"; the effect of losing {', '.join(unknown[:DOMAINS_TOLD])} is unknown" if unknown else ""
+    told = f"; the effect of losing {', '.join(unknown[:DOMAINS_LISTED])} is unknown" if unknown else ""
     if stuck := [one.sentence for item in found.outcomes for one in item.names if one.certain]:
         return (
             "all `survives` objectives are met, but clients would not be moved after the "
-            f"loss of {', '.join(lost[:DOMAINS_TOLD])}: {stuck[0]}"
+            f"loss of {', '.join(lost[:DOMAINS_LISTED])}: {stuck[0]}"
         )
     if waiting := [one.sentence for item in found.outcomes for one in item.databases if not one.automatic]:
         return (
             "all `survives` objectives are met, but the loss of "
-            f"{', '.join(lost[:DOMAINS_TOLD])} needs manual action: {waiting[0]}"
+            f"{', '.join(lost[:DOMAINS_LISTED])} needs manual action: {waiting[0]}"
         )
     if lost:
         return (
             "all `survives` objectives are met, but replicas would be missing after "
-            f"the loss of {', '.join(lost[:DOMAINS_TOLD])}{told}"
+            f"the loss of {', '.join(lost[:DOMAINS_LISTED])}{told}"
         )
     if unknown:
-        return f"all `survives` objectives are met{told}: {_doubts(found)}"
+        return f"all `survives` objectives are met{told}: {_describe_unknowns(found)}"
     return f"any one of {len(found.outcomes)} domains can be lost without missing replicas"
 
 
-def _told(promises: Sequence[tuple[ApplicationName, Domain]], verb: str) -> str:
-    told = "; ".join(f"{name} {verb} {domain}" for name, domain in promises[:PROMISES_TOLD])
-    more = len(promises) - PROMISES_TOLD
+def _list_objectives(objectives: Sequence[tuple[ApplicationName, Domain]], verb: str) -> str:
+    told = "; ".join(f"{name} {verb} {domain}" for name, domain in objectives[:OBJECTIVES_LISTED])
+    more = len(objectives) - OBJECTIVES_LISTED
     return told + (f"; and {more} more" if more > 0 else "")
 
 
-def _doubts(found: Survivability) -> str:
+def _describe_unknowns(found: Survivability) -> str:
     unseen = sorted({str(name) for item in found.outcomes for name in item.unseen})
     names = [one.sentence for item in found.outcomes for one in item.names if not one.certain]
     return "; ".join([*([f"{', '.join(unseen)} could not be read recently"] if unseen else []), *names[:1]])

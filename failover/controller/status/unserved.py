@@ -1,6 +1,6 @@
 """Remembers since when each cluster has not been seen to serve. Its verdict may change several times meanwhile."""
 
-from failover.controller.status.beginning import Beginning
+from failover.controller.status.start_time import StableStartTime
 from failover.model.ids import ClusterName
 from failover.model.time import Now
 from failover.model.timing import Timing
@@ -37,7 +37,7 @@ class Unserved:
     """Tracks the clusters that are not seen to serve. Sees verdicts only when a status is built."""
 
     def __init__(self) -> None:
-        self._since: dict[ClusterName, Beginning] = {}
+        self._since: dict[ClusterName, StableStartTime] = {}
         self._failed: set[ClusterName] = set()
         self._lost_at: dict[ClusterName, float] = {}
         """When each cluster was last seen with a confirmed loss, in monotonic seconds."""
@@ -62,5 +62,5 @@ class Unserved:
         self._lost_at = {name: at for name, at in self._lost_at.items() if name in unseen}
         self._failed = {name for name, one in unseen.items() if _is_voted_down(one) or name in self._failed}
         counted = unseen if judgement.warm_up is None else self._failed
-        self._since = {name: self._since.get(name) or Beginning(now) for name in counted}
+        self._since = {name: self._since.get(name) or StableStartTime(now) for name in counted}
         return {name: one.text(now) for name, one in self._since.items()}

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from failover.controller.state.context import Context
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.quotas import quota_row
-from failover.controller.watches.drift import drifted, record_warnings, unprobed_names
+from failover.controller.watches.drift import find_dns_drift, record_warnings, unprobed_names
 from failover.execution.runs.resolver_checks import old_answers_until
 from failover.model.codec import to_plain
-from failover.model.expiry import expiry
+from failover.model.expiry import expiry_warnings
 from failover.model.journal import Run
 from failover.model.time import Now
 from failover.model.zones import Zone
@@ -18,11 +18,11 @@ from failover.status import document as rows
 def zone_rows(context: Context, recent: Sequence[Run], now: Now) -> list[rows.ZoneRow]:
     """Returns one status row for each zone. `recent`: the runs whose previous DNS answers may still be cached by resolvers."""
     policy, observed, runs = context.policy, context.observed, context.history.runs
-    drift = drifted(policy, runs, observed.zones_since_changes())
+    drift = find_dns_drift(policy, runs, observed.zones_since_changes())
     warnings = record_warnings(policy, context.journal.owned, observed.zones)
     return [
         {
-            **_zone(zone, observed, drift.get(zone.name, ()), warnings.get(zone.name, ()), now),
+            **_zone_row(zone, observed, drift.get(zone.name, ()), warnings.get(zone.name, ()), now),
             "unprobed": unprobed_names(
                 policy, context.journal.owned, zone.name, observed.zones.get(zone.name)
             ),
@@ -32,11 +32,11 @@ def zone_rows(context: Context, recent: Sequence[Run], now: Now) -> list[rows.Zo
     ]
 
 
-def _zone(
+def _zone_row(
     zone: Zone, observed: ObservedFleet, drift: tuple[str, ...], warnings: tuple[str, ...], now: Now
 ) -> rows.ZoneRow:
     state, error = observed.zones.get(zone.name), observed.zone_errors.get(zone.name, "")
-    ends = expiry(zone.credentials_expire, now.wall.date())
+    ends = expiry_warnings(zone.credentials_expire, now.wall.date())
     differing = observed.zone_health.differs_since.get(zone.name, {})
     return {
         "name": zone.name,

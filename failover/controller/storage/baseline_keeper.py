@@ -7,9 +7,9 @@ from contextlib import suppress
 from failover.controller.state.context import Context
 from failover.controller.storage.copy_keeper import CopyContent, CopyKeeper
 from failover.execution.guards.permits import grant_baseline_copy
-from failover.execution.runs.baseline_copies import to_recover, wanted_copies
-from failover.model.baselines import COPY_BYTES_MAX, BaselineCopy, WorkloadBaselines, copy_in
-from failover.model.fence_copies import CopyKey, text_of_copy
+from failover.execution.runs.baseline_copies import recovery_entry, wanted_copies
+from failover.model.baselines import COPY_BYTES_MAX, BaselineCopy, WorkloadBaselines, parse_baseline_copy
+from failover.model.fence_copies import CopyKey, encode_copy
 from failover.model.ids import ClusterName
 from failover.model.permit import Permit
 from failover.model.reasons import Refusal
@@ -57,7 +57,7 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
         return None if self._context.doubt else self._contents[1].get(name)
 
     async def _take(self, name: ClusterName, text: str) -> Baselines | None:
-        if (copy := copy_in(text)) is None:
+        if (copy := parse_baseline_copy(text)) is None:
             return None
         if copy.fleet != self._context.policy.fleet.name:
             return ((), 0)
@@ -75,7 +75,9 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
             if copy.head <= journal.head and journal.marks.get(copy.head, copy.mark) == copy.mark:
                 return
             self._require_review(name, copy)
-            event = to_recover(name, copy, context.policy, journal.runs.values(), journal.folded.recovered)
+            event = recovery_entry(
+                name, copy, context.policy, journal.runs.values(), journal.folded.recovered
+            )
             if event is not None:
                 await context.append([("", event)])
                 context.emit_event("baselines.recovered", event.sentence, cluster=name)
@@ -96,7 +98,7 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
 
     def _text(self, content: Baselines) -> str:
         context, journal = self._context, self._context.journal
-        return text_of_copy(
+        return encode_copy(
             BaselineCopy(
                 fleet=context.policy.fleet.name,
                 written_at=context.now().wall,

@@ -29,8 +29,8 @@ USERS_KEY = "users"
 INVENTORY_KEY = "inventory/"
 OBJECTS_KEY = "objects/"
 """The key prefix of each cluster's object ledger, for readers without a controller. A controller derives it from the journal."""
-REST_FACTOR, REST_MAX_S = 5.0, 5.0
-"""After a slow save, wait REST_FACTOR times its duration. Otherwise saving the status would delay a run of 100,000 steps."""
+BACKOFF_FACTOR, BACKOFF_MAX_S = 5.0, 5.0
+"""After a slow save, wait BACKOFF_FACTOR times its duration. Otherwise saving the status would delay a run of 100,000 steps."""
 LEDGERS_MAX = 10
 """The maximum number of ledgers per save. A deploy changes every cluster's ledger, and must not wait for them all."""
 STANDALONE_STATUS_KEYS = ("pause", "cordons", "owed", "runs", "moves")
@@ -38,7 +38,7 @@ STANDALONE_STATUS_KEYS = ("pause", "cordons", "owed", "runs", "moves")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class KeptInventory:
+class StoredInventory:
     """The last inventory of a cluster as it is stored (`inventory.taken_mono` is meaningless there)."""
 
     taken_at: datetime
@@ -77,8 +77,8 @@ class StatePersistence:
         if saved is not None:
             previous: DurableHealth = from_newer(DurableHealth, json.loads(saved))
             context.health = restore(previous, context.now(), boot_id=context.ports.identity.boot_id)
-        await self.learn_demand()
-        await self.learn_identities()
+        await self.load_demand()
+        await self.load_identities()
         await self._load_inventories()
         if kept := await self._read(DATABASES_KEY):
             context.databases.restore(kept, context.now())
@@ -94,7 +94,7 @@ class StatePersistence:
         status: Status | None = json.loads(text) if text else None
         return status
 
-    async def learn_demand(self) -> None:
+    async def load_demand(self) -> None:
         """Load the demand that the last leader knew. A standby's own count is wrong: it does not follow the journal, so it
         does not know which replicas runs have moved since it started.
         """
@@ -102,7 +102,7 @@ class StatePersistence:
         if demand is not None:
             self._context.demand.restore(json.loads(demand))
 
-    async def learn_identities(self) -> None:
+    async def load_identities(self) -> None:
         """Loads the identities of all clusters. A person may have accepted a new one while this controller was a standby."""
         await self._read(USERS_KEY)  # so that ours replace those of the last leader
         identities = await self._read(IDENTITIES_KEY)
@@ -114,7 +114,7 @@ class StatePersistence:
         if found is None:
             return None
         self._versions[key], text = found
-        self._written[key] = _mark(text)
+        self._written[key] = _digest(text)
         return text
 
     async def _load_inventories(self) -> None:
@@ -124,7 +124,7 @@ class StatePersistence:
             found = await self._read(INVENTORY_KEY + entry.name)
             if found is None:
                 continue
-            kept: KeptInventory = from_newer(KeptInventory, json.loads(found))
+            kept: StoredInventory = from_newer(StoredInventory, json.loads(found))
             age_s = max(0.0, (now.wall - kept.taken_at).total_seconds())
             seen = replace(kept.inventory, taken_mono=now.mono - age_s)
             self._context.observed.inventories.setdefault(entry.name, seen)
@@ -147,7 +147,7 @@ class StatePersistence:
         return (
             self._is_due("status", now, pace.status_every_s)
             or self._is_due("rest", now, pace.save_every_s)
-            or self._holds(now) != self._held
+            or self._hold_downs(now) != self._held
             or context.demand.usual.has_new_workloads
             or context.doubt != context.operator_state.doubt
             or context.observed.identities != self._identities
@@ -157,7 +157,7 @@ class StatePersistence:
         """Write the status document and health at once, after a person's command."""
         try:
             await self._write_health(self._context.now())
-            await self._context.keep_doubt()
+            await self._context.save_required_review()
             await self._write_identities()
             await self._write_status()
         except (StoreError, Conflict) as error:
@@ -182,13 +182,13 @@ class StatePersistence:
         self._watch_disk()
         try:
             if self._due("status", now, self._pace.status_every_s):
-                await context.load_people()
+                await context.load_operator_state()
                 await self._write_users()
                 await self._write_status()
                 self._took_s["status"] = context.now().mono - now.mono
-            if self._holds(now) != self._held:
+            if self._hold_downs(now) != self._held:
                 await self._write_health(now)
-            await context.keep_doubt()
+            await context.save_required_review()
             await self._write_identities()
             if self._due("rest", now, self._pace.save_every_s):
                 await self._write_health(now)
@@ -212,7 +212,7 @@ class StatePersistence:
             )
             context.emit_event("journal.reserve", sentence)
 
-    def _holds(self, now: Now) -> frozenset[tuple[Subject, float]]:
+    def _hold_downs(self, now: Now) -> frozenset[tuple[Subject, float]]:
         """All hold-downs with their ends. A new one is saved at once, so that no crash shortens it."""
         return frozenset(
             (subject, history.hold_until)
@@ -233,12 +233,12 @@ class StatePersistence:
             await self._write(USERS_KEY, canonical_json(users))
 
     async def _write_health(self, now: Now) -> None:
-        self._held = self._holds(now)
+        self._held = self._hold_downs(now)
         health = durable(self._context.health, now, boot_id=self._context.ports.identity.boot_id)
         await self._write(HEALTH_KEY, canonical_json(health))
 
     def _is_due(self, what: str, now: Now, every_s: float) -> bool:
-        rest_s = min(REST_MAX_S, REST_FACTOR * self._took_s.get(what, 0.0))
+        rest_s = min(BACKOFF_MAX_S, BACKOFF_FACTOR * self._took_s.get(what, 0.0))
         return not self._only_urgent and now.mono - self._last.get(what, float("-inf")) >= every_s + rest_s
 
     def _due(self, what: str, now: Now, every_s: float) -> bool:
@@ -254,7 +254,7 @@ class StatePersistence:
             if self._saved_at.get(name) == seen.taken_mono:
                 continue
             self._saved_at[name] = seen.taken_mono
-            kept = KeptInventory(
+            kept = StoredInventory(
                 taken_at=now.wall_of(seen.taken_mono), inventory=replace(seen, taken_mono=0.0)
             )
             await self._write(INVENTORY_KEY + name, canonical_json(kept))
@@ -270,7 +270,7 @@ class StatePersistence:
             try:
                 await self._write(key, text)
             finally:
-                if self._written.get(key) != _mark(text):
+                if self._written.get(key) != _digest(text):
                     ledger.changed.add(cluster)  # it is tried again
 
     async def _write_status(self) -> None:
@@ -282,7 +282,7 @@ class StatePersistence:
         await self._write(STATUS_KEY, canonical_json(document))
 
     async def _write(self, key: str, text: str) -> None:
-        mark = _mark(text)
+        mark = _digest(text)
         async with self._writing:
             if self._written.get(key) == mark:
                 return
@@ -298,5 +298,5 @@ class StatePersistence:
             self._context.clear_store_error()
 
 
-def _mark(text: str) -> bytes:
+def _digest(text: str) -> bytes:
     return hashlib.blake2b(text.encode(), digest_size=16).digest()

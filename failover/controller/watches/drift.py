@@ -9,12 +9,12 @@ from dataclasses import dataclass, field
 from functools import cache, partial
 
 from failover.controller.state.context import Context
-from failover.execution.guards.owned_names import not_ours
+from failover.execution.guards.owned_names import unmanaged_record_sets
 from failover.execution.runs.displaced import moved_away, written_records
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ZoneName
 from failover.model.journal import Run
-from failover.model.owned_names import not_adopted
+from failover.model.owned_names import not_adopted_refusal
 from failover.model.policy import Policy
 from failover.model.records import OwnedName, RecordChange, RecordSet, ZoneState
 from failover.model.zones import DNSName
@@ -25,7 +25,7 @@ DRIFT_EVERY_S = 20.0
 """Longer than a zone takes to be read again: an edit that somebody undoes at once is not reported."""
 
 
-def drifted(
+def find_dns_drift(
     policy: Policy, runs: Iterable[Run], zones: Mapping[ZoneName, ZoneState]
 ) -> dict[ZoneName, tuple[str, ...]]:
     """One sentence for each record set that differs, by zone. A zone that could not be read is left out.
@@ -44,29 +44,29 @@ def drifted(
             state = zones.get(name.zone)
             if state is not None:
                 held = state.find(absolute_name(name.name), name.record_type)
-                intended = wanted.get((absolute_name(name.name), name.record_type.value))
-                if intended is not None and not intended.same_data(held):
-                    copies = (zone.find(intended.name, name.record_type) for zone in zones.values())
+                desired = wanted.get((absolute_name(name.name), name.record_type.value))
+                if desired is not None and not desired.same_data(held):
+                    copies = (zone.find(desired.name, name.record_type) for zone in zones.values())
                     at_providers = [record for record in copies if record is not None]
-                    intended = expected_set(intended, at_providers, policy.fleet, application.name, away())
+                    desired = expected_set(desired, at_providers, policy.fleet, application.name, away())
                 said = (
                     f"{sentence} ({application.name}; `failover dns plan {name.zone}`)"
-                    for sentence in _of(name, held, intended)
+                    for sentence in _describe_drift(name, held, desired)
                 )
                 found[name.zone] = (*found.get(name.zone, ()), *said)
     return {zone: sentences for zone, sentences in found.items() if sentences}
 
 
-def _of(name: DNSName, held: RecordSet | None, intended: RecordSet | None) -> Iterator[str]:
+def _describe_drift(name: DNSName, held: RecordSet | None, desired: RecordSet | None) -> Iterator[str]:
     """Describes how a record set differs from the last write and from the policy's TTL. Skips `steer` records, which another tool
     owns.
     """
     if name.steered or (held is not None and held.unwritable):
         return
     what = name.label
-    if intended is not None and (held is None or _is_edited(name, held, intended)):
+    if desired is not None and (held is None or _is_edited(name, held, desired)):
         yield (
-            f"{what} contains {_held(held)}, but the last run wrote {_held(intended)}: "
+            f"{what} contains {_format_values(held)}, but the last run wrote {_format_values(desired)}: "
             "somebody edited the record, or the provider missed the change"
         )
     if held is not None and held.ttl != name.ttl:
@@ -89,13 +89,13 @@ def record_warnings(
     policy: Policy, owned: frozenset[OwnedName], zones: Mapping[ZoneName, ZoneState]
 ) -> dict[ZoneName, tuple[str, ...]]:
     """Returns warnings by zone: DNS names that failover does not manage, and addresses that belong to no cluster."""
-    found = _unadopted(policy, owned, zones)
-    for zone, sentences in _of_no_cluster(policy, zones).items():
+    found = _unadopted_warnings(policy, owned, zones)
+    for zone, sentences in _unknown_address_warnings(policy, zones).items():
         found[zone] = (*found.get(zone, ()), *sentences)
     return found
 
 
-def _unadopted(
+def _unadopted_warnings(
     policy: Policy, owned: frozenset[OwnedName], zones: Mapping[ZoneName, ZoneState]
 ) -> dict[ZoneName, tuple[str, ...]]:
     """One sentence for each application with DNS names that failover may not change, because it did not write them; by zone."""
@@ -113,8 +113,8 @@ def _unadopted(
                 and not item.unwritable
             ]
             fence = state.fence(application.name)
-            if strange := not_ours(held, zone.name, application.name, fence, owned):
-                sentence = not_adopted(application.name, zone.name, strange).sentence
+            if strange := unmanaged_record_sets(held, zone.name, application.name, fence, owned):
+                sentence = not_adopted_refusal(application.name, zone.name, strange).sentence
                 found[zone.name] = (
                     *found.get(zone.name, ()),
                     f"failover will not change these DNS records: {sentence}",
@@ -122,7 +122,9 @@ def _unadopted(
     return found
 
 
-def _of_no_cluster(policy: Policy, zones: Mapping[ZoneName, ZoneState]) -> dict[ZoneName, tuple[str, ...]]:
+def _unknown_address_warnings(
+    policy: Policy, zones: Mapping[ZoneName, ZoneState]
+) -> dict[ZoneName, tuple[str, ...]]:
     """Returns, by zone, a warning for each served address that belongs to no cluster of the policy. A failover would not remove
     it.
     """
@@ -159,7 +161,7 @@ def unprobed_names(
     ]
 
 
-def _held(record_set: RecordSet | None) -> str:
+def _format_values(record_set: RecordSet | None) -> str:
     if record_set is None:
         return "nothing"
     if not record_set.weights:
@@ -179,7 +181,7 @@ class DriftWatch:
     def check(self) -> None:
         """Compare the zones that were read last with what runs wrote."""
         context, before = self.context, self.seen
-        found = drifted(context.policy, context.runs.values(), context.observed.zones_since_changes())
+        found = find_dns_drift(context.policy, context.runs.values(), context.observed.zones_since_changes())
         self.seen = {}
         for zone, sentences in found.items():
             for sentence in sentences:

@@ -66,10 +66,12 @@ class JournalHeadWatch:
         )
         self._claims[report.vantage] = _Claim(head=head, holds=holds)
         if proven:
-            self._doubt(f"vantage {report.vantage} has seen", head, holds)
+            self._require_review(f"vantage {report.vantage} has seen", head, holds)
         elif len(self._claims) >= self._vantages_needed():
             context.proven_head = max(context.proven_head, self._agreed_head())
-            self._doubt(f"vantages {', '.join(sorted(self._claims))} have seen", self._agreed_head(), holds)
+            self._require_review(
+                f"vantages {', '.join(sorted(self._claims))} have seen", self._agreed_head(), holds
+            )
 
     def causes(self) -> Iterator[Cause]:
         """Vantages whose claim is no proof, and that no other vantage shares."""
@@ -82,7 +84,7 @@ class JournalHeadWatch:
                 remedy="If the journal was not replaced, somebody else may have this vantage's token: give the vantage a new token.",
             )
 
-    def _doubt(self, who: str, head: int, holds: str) -> None:
+    def _require_review(self, who: str, head: int, holds: str) -> None:
         self._context.require_operator_review(
             f"{who} journal entry {head}, but this journal has {holds}: the journal was restored "
             "or replaced; check what was lost, then run `failover resume`"

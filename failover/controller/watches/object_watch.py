@@ -6,27 +6,27 @@ from contextlib import suppress
 from datetime import datetime
 
 from failover.controller.state.context import Context
-from failover.controller.state.heirs import for_incidents, rows_with_moved
+from failover.controller.state.object_transfers import rows_with_moved, with_shared_ownership
 from failover.controller.state.observed import ObjectTrouble
 from failover.controller.state.secret_bodies import with_bodies
 from failover.controller.state.unanswered_objects import read_back_unanswered
 from failover.controller.state.versions import live_digests
 from failover.kube.connection.responses import Forbidden
-from failover.kube.reading.questions import concerns_all
+from failover.kube.reading.query_runner import affects_all_requests
 from failover.model.errors import StoreError, TargetError
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.inventory import missing_right
+from failover.model.inventory import missing_permission
 from failover.model.journal import Run, RunState, StepState
 from failover.model.objects import ClusterObjects, ObjectRef, ObjectState, Release, WantedObject
 from failover.model.plan import RunKind
 from failover.model.time import EPOCH_START
 from failover.supervision import cancel_and_wait, start_task
 
-READ_S = 30.0
+READ_TIMEOUT_S = 30.0
 """How long one cluster may take to answer about its objects."""
 
-LOST_S, LOST_AGAIN_S = 15.0, 5.0
-"""Once errors have cost this much time, no further release is read: the answers so far would grow old. `LOST_AGAIN_S` holds
+ERROR_BUDGET_S, REPEAT_ERROR_BUDGET_S = 15.0, 5.0
+"""Once errors have cost this much time, no further release is read: the answers so far would grow old. `REPEAT_ERROR_BUDGET_S` holds
 for releases that failed the last time too."""
 
 TARGETS_S = 5.0
@@ -55,26 +55,26 @@ async def _read_cluster_objects(
     states: list[ObjectState] = []
     forbidden: dict[ObjectRef, ObjectState] = {}
     failed, answered, lost_s = 0, 0, 0.0
-    for release in _in_turn(context, releases, cluster):
+    for release in _in_read_order(context, releases, cluster):
         key, asked = (cluster, release.application), context.now().mono
-        if lost_s >= (LOST_AGAIN_S if key in troubles else LOST_S) or not context.observed.may_answer(
-            cluster
-        ):
+        if lost_s >= (
+            REPEAT_ERROR_BUDGET_S if key in troubles else ERROR_BUDGET_S
+        ) or not context.observed.may_answer(cluster):
             failed += 1
             break
         try:
-            async with asyncio.timeout(began + READ_S - asked):
+            async with asyncio.timeout(began + READ_TIMEOUT_S - asked):
                 wanted = await with_bodies(context, release, cluster)
                 states += await port.compare_objects(release.application, wanted, owned) if wanted else ()
         except Forbidden as error:
-            why = missing_right(error.right, release.application)
+            why = missing_permission(error.right, release.application)
             _note_trouble(context, key, why, right=error.right)
             for item in release.clusters[cluster]:
                 forbidden[item.ref] = ObjectState(ref=item.ref, exists=False, refused=why)
         except (TargetError, TimeoutError) as error:
             _note_trouble(context, key, str(error) or "the request timed out")
             failed, lost_s = failed + 1, lost_s + context.now().mono - asked
-            if isinstance(error, TargetError) and not concerns_all(error):
+            if isinstance(error, TargetError) and not affects_all_requests(error):
                 continue
             break
         else:
@@ -89,7 +89,7 @@ async def _read_cluster_objects(
     )
 
 
-def _in_turn(context: Context, releases: Iterable[Release], cluster: ClusterName) -> list[Release]:
+def _in_read_order(context: Context, releases: Iterable[Release], cluster: ClusterName) -> list[Release]:
     """The releases that have objects there. Those that got no answer last time come last, the longest wait first."""
 
     def failed_at(release: Release) -> float:
@@ -117,7 +117,7 @@ async def read_target_objects(context: Context, sources: Collection[ClusterName]
     async def read(cluster: ClusterName) -> None:
         for found in await read_objects(context, releases, [cluster]):
             if found.taken_mono is not None:
-                context.seen_objects[cluster] = for_incidents(found, releases)
+                context.seen_objects[cluster] = with_shared_ownership(found, releases)
 
     with suppress(TimeoutError):
         async with asyncio.timeout(TARGETS_S):
@@ -164,7 +164,7 @@ class ObjectWatch:
             clusters = {
                 name for release in releases for name in release.clusters if self._lacks(release, name)
             }
-        filled = {name for name in clusters if self._is_being_filled(name)}
+        filled = {name for name in clusters if self._is_deploying_to(name)}
         known = {name: one for name, one in context.seen_objects.items() if name in filled}
         owned = {name: dict(context.ledger.owned.get(name, {})) for name in clusters - filled}
         found = await read_objects(context, releases, clusters - filled)
@@ -176,10 +176,10 @@ class ObjectWatch:
         context.live_digests = {name: rows for name, rows in {**context.live_digests, **read}.items() if rows}
         context.created = {key: at for key, at in context.created.items() if at >= now}
         context.seen_objects = known | {
-            one.cluster: for_incidents(one, releases) for one in found if one.taken_mono is not None
+            one.cluster: with_shared_ownership(one, releases) for one in found if one.taken_mono is not None
         }
 
-    def _is_being_filled(self, cluster: ClusterName) -> bool:
+    def _is_deploying_to(self, cluster: ClusterName) -> bool:
         """Whether to skip this cluster because a deploy is applying objects there, and each read would compare them all again.
         Always False during an outage or after a workload has disappeared.
         """
@@ -191,7 +191,7 @@ class ObjectWatch:
             return False
         seen = context.observed.inventories.get(cluster)
         read_at = context.now().wall_of(seen.taken_mono) if seen is not None else EPOCH_START
-        return any(_brings_objects(run, cluster, read_at) for run in context.open_runs())
+        return any(_is_applying_objects(run, cluster, read_at) for run in context.open_runs())
 
     def _lost_a_workload(self, reading: ClusterObjects) -> bool:
         """Whether the inventory shows that a workload has disappeared since the objects were last read."""
@@ -214,7 +214,7 @@ class ObjectWatch:
             or cluster in context.live_digests
         ):
             return True
-        lasting = [item for item in release.clusters[cluster] if _lasts(item)]
+        lasting = [item for item in release.clusters[cluster] if _is_permanent(item)]
         reading = context.seen_objects.get(cluster)
         absent = {state.ref for state in reading.states if not state.exists} if reading is not None else set()
         gone = {state.ref for state in seen.workloads if not state.exists}
@@ -226,12 +226,12 @@ class ObjectWatch:
         )
 
 
-def _lasts(item: WantedObject) -> bool:
+def _is_permanent(item: WantedObject) -> bool:
     """Whether an object is meant to stay. Jobs and hooks may clean themselves up."""
     return item.traits.job is None and item.traits.hook is None
 
 
-def _brings_objects(run: Run, cluster: ClusterName, read_at: datetime) -> bool:
+def _is_applying_objects(run: Run, cluster: ClusterName, read_at: datetime) -> bool:
     """Whether a deploy still has objects to change in a cluster, or has changed some since its inventory was read."""
     if run.plan.run_kind is not RunKind.DEPLOY or run.state is not RunState.RUNNING or run.abort is not None:
         return False

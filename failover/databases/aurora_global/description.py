@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Any
 
-from failover.model.replication import Look, MemberRole
+from failover.model.replication import MemberReport, MemberRole
 from failover.model.text import one_line
 
 STEADY = ("available", "backing-up", "storage-optimization")
@@ -12,7 +12,7 @@ OUT_OF_SERVICE = ("creating", "deleting", "fail", "inaccessible", "promoting", "
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Description:
+class AuroraDescription:
     """A member as RDS in its own region describes it. `whole`: the GlobalCluster. `own`: the DBCluster."""
 
     whole: dict[str, Any]
@@ -71,7 +71,7 @@ class Description:
         return (self.entry or {}).get("SynchronizationStatus") != "pending-resync"
 
 
-def look_of(found: Description, writers_version: str) -> Look:
+def member_state(found: AuroraDescription, writers_version: str) -> MemberReport:
     """The member's state, without lag estimate and replication source. `writers_version`: "" if the writer was never seen."""
     name, whole = found.own.get("DBClusterIdentifier"), found.whole.get("GlobalClusterIdentifier")
     if found.entry is None:
@@ -79,12 +79,14 @@ def look_of(found: Description, writers_version: str) -> Look:
             f"{name} is not a member of the global cluster {whole}: correct the "
             "policy, or add the DB cluster to the global cluster"
         )
-        return Look(obstacle=sentence, detail=sentence, history=found.arn, detached=found.takes_writes)
+        return MemberReport(
+            obstacle=sentence, detail=sentence, history=found.arn, detached=found.takes_writes
+        )
     status, instances = str(found.own.get("Status", "")), len(found.own.get("DBClusterMembers", ()))
     writes, will_write = found.arn == found.writer_arn, found.arn == found.next_writer_arn
     # A failover only tries to stop the old writer, so that one counts as a writer to the end.
     may_go_on = writes and not will_write and bool(found.move.get("IsDataLossAllowed"))
-    unsteady, role = _unsteady(found, status), MemberRole.WRITER if writes else MemberRole.COPY
+    unsteady, role = _why_unsteady(found, status), MemberRole.WRITER if writes else MemberRole.COPY
     detail = ""
     if not status or status.startswith(OUT_OF_SERVICE):
         detail = f"the DB cluster {name} is {status or 'without a status'}"
@@ -97,7 +99,7 @@ def look_of(found: Description, writers_version: str) -> Look:
         obstacle = f"{name} has no DB instance: add one"
     elif not writes and wanted and found.engine_version != wanted:
         obstacle = f"{name} has engine version {found.engine_version}, but the writer has {wanted}: bring both to the same version"
-    return Look(
+    return MemberReport(
         configured=MemberRole.WRITER if will_write or may_go_on else MemberRole.COPY,
         role=MemberRole.UNKNOWN if detail else role,
         system=str(found.whole.get("GlobalClusterResourceId", "")),
@@ -120,7 +122,7 @@ def pending_patches(answer: dict[str, Any]) -> frozenset[str]:
     )
 
 
-def _unsteady(found: Description, status: str) -> str:
+def _why_unsteady(found: AuroraDescription, status: str) -> str:
     if found.move:
         kind = "failover" if found.move.get("IsDataLossAllowed") else "switchover"
         return f"a {kind} of the global cluster is under way ({found.move['Status']})"

@@ -9,17 +9,17 @@ from datetime import datetime
 from functools import partial
 from typing import Generic, TypeVar
 
-from failover.databases.aurora_global.description import Description, look_of, pending_patches
-from failover.databases.aurora_global.lag import Estimate, Point, estimated, read_points
+from failover.databases.aurora_global.description import AuroraDescription, member_state, pending_patches
+from failover.databases.aurora_global.lag import LagPoint, RecoveryPointEstimate, read_points, update_estimate
 from failover.databases.aurora_global.region import RdsRegion
 from failover.model.changes import DatabaseChange
 from failover.model.databases import Database, DatabaseMember
 from failover.model.errors import Conflict, LocalFault, Rejected, TargetError, Throttled, Unavailable
 from failover.model.ids import ClusterName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.permit import Permit
 from failover.model.ports import Clock
-from failover.model.replication import ESTIMATE_AGE_MAX_S, Look, MemberRole
+from failover.model.replication import ESTIMATE_AGE_MAX_S, MemberReport, MemberRole
 
 DESCRIBE_EVERY_S, WHILE_MOVING_S = 5.0, 1.0
 """How long an RDS response is cached, because RDS rate-limits the whole account."""
@@ -27,12 +27,12 @@ MOVING_S = 30.0
 """How long a region may take to show a requested switchover or failover."""
 LAG_EVERY_S = 60.0
 """CloudWatch has one value a minute, and charges for each request."""
-LAG_PATIENCE_S = 1.0
+LAG_WAIT_S = 1.0
 
 Answer = TypeVar("Answer")
 
 
-class Paced(Generic[Answer]):
+class CachedRequest(Generic[Answer]):
     """Shares one request among callers and caches its result or error. A caller that gives up does not cancel the request."""
 
     def __init__(self, ask: Callable[[], Awaitable[Answer]], clock: Clock) -> None:
@@ -59,9 +59,9 @@ class Paced(Generic[Answer]):
 class WatchedMember:
     """One member's cached responses. `wrote_at`: when it last answered as the writer; earlier lag values are ignored."""
 
-    description: Paced[Description]
-    points: Paced[list[Point]]
-    estimate: Estimate | None = None
+    description: CachedRequest[AuroraDescription]
+    points: CachedRequest[list[LagPoint]]
+    estimate: RecoveryPointEstimate | None = None
     wrote_at: datetime | None = None
     moving: bool = False
 
@@ -74,15 +74,15 @@ class AuroraDriver:
         self._regions = {name: RdsRegion(database, name) for name in {one.region for one in database.members}}
         self._members = {
             one.cluster: WatchedMember(
-                description=Paced(partial(self._describe, one), clock),
-                points=Paced(partial(self._read_points, one), clock),
+                description=CachedRequest(partial(self._describe, one), clock),
+                points=CachedRequest(partial(self._read_points, one), clock),
             )
             for one in database.members
         }
         self._writers_version, self._versions = "", dict[ClusterName, str]()
         self._called_mono = float("-inf")
 
-    async def look(self, cluster: ClusterName) -> Look:
+    async def look(self, cluster: ClusterName) -> MemberReport:
         watched = self._members[cluster]
         moving = watched.moving or self._clock.now().mono - self._called_mono < MOVING_S
         watched.moving = False
@@ -94,7 +94,7 @@ class AuroraDriver:
             # Being throttled says nothing about the member. A new error, because a shared one would gather tracebacks.
             kind = LocalFault if isinstance(error, Throttled | LocalFault) else Unavailable
             raise kind(str(error), target=cluster) from None
-        look, watched.moving = look_of(found, self._writers_version), bool(found.move)
+        look, watched.moving = member_state(found, self._writers_version), bool(found.move)
         if look.role is MemberRole.WRITER:
             watched.estimate, watched.wrote_at = None, self._clock.now().wall
             self._writers_version = found.engine_version
@@ -108,18 +108,18 @@ class AuroraDriver:
             look, estimate=estimate.until, lag_s=estimate.lag_s, streaming=recent and found.connected
         )
 
-    async def _estimate(self, watched: WatchedMember) -> Estimate | None:
+    async def _estimate(self, watched: WatchedMember) -> RecoveryPointEstimate | None:
         """The member's estimated recovery point. If CloudWatch fails, returns the last estimate."""
         asking = watched.points.within(LAG_EVERY_S)
         if not asking.done():
-            await asyncio.wait([asking], timeout=LAG_PATIENCE_S)
+            await asyncio.wait([asking], timeout=LAG_WAIT_S)
         if asking.done() and not isinstance(asking.exception(), TargetError):
             points = [one for one in asking.result() if watched.wrote_at is None or one.at > watched.wrote_at]
             writer_seen = max((one.wrote_at for one in self._members.values() if one.wrote_at), default=None)
-            watched.estimate = estimated(watched.estimate, points, writer_seen)
+            watched.estimate = update_estimate(watched.estimate, points, writer_seen)
         return watched.estimate
 
-    async def _describe(self, member: DatabaseMember) -> Description:
+    async def _describe(self, member: DatabaseMember) -> AuroraDescription:
         region, name = self._regions[member.region], self._database.global_cluster
         own = await region.call("rds", "DescribeDBClusters", DBClusterIdentifier=member.name)
         whole = await region.call("rds", "DescribeGlobalClusters", GlobalClusterIdentifier=name)
@@ -127,11 +127,11 @@ class AuroraDriver:
             raise Unavailable(
                 f"{member.region}: RDS returned no description of the DB cluster {member.name} or of its global cluster {name}"
             )
-        found = Description(whole=whole["GlobalClusters"][0], own=own["DBClusters"][0])
+        found = AuroraDescription(whole=whole["GlobalClusters"][0], own=own["DBClusters"][0])
         self._versions[member.cluster] = found.engine_version
         return found
 
-    async def _read_points(self, member: DatabaseMember) -> list[Point]:
+    async def _read_points(self, member: DatabaseMember) -> list[LagPoint]:
         region, version = self._regions[member.region], self._versions.get(member.cluster, "")
         return await read_points(region, member.name.lower(), self._clock.now().wall, version)
 
@@ -153,9 +153,9 @@ class AuroraDriver:
             for watched in self._members.values():
                 watched.description.forget()
 
-    async def _move(self, permit: Permit, change: DatabaseChange, found: Description) -> None:
+    async def _move(self, permit: Permit, change: DatabaseChange, found: AuroraDescription) -> None:
         def check_permit() -> None:
-            if not permit.still_good(self._clock.now().mono):
+            if not permit.is_valid_at(self._clock.now().mono):
                 sentence = "the leader's permit expired before the request was sent; nothing was changed"
                 raise Conflict(f"{change.cluster}: {sentence}", target=change.cluster)
 
@@ -187,7 +187,7 @@ class AuroraDriver:
             "database during a switchover or after a failover"
         )
 
-    async def check(self) -> tuple[RightProblem, ...]:
+    async def check(self) -> tuple[PermissionProblem, ...]:
         """Finds setup problems. RDS has no dry run, so the switchover and failover permissions are not tested."""
         found = await asyncio.gather(*map(self._problem, self._database.members))
         problems = tuple(one for one in found if one is not None)
@@ -195,7 +195,7 @@ class AuroraDriver:
             problems if any(not one.warning for one in problems) else (*problems, *await self._patch_levels())
         )
 
-    async def _patch_levels(self) -> list[RightProblem]:
+    async def _patch_levels(self) -> list[PermissionProblem]:
         """Equal versions of Aurora PostgreSQL can differ in their patch level. RDS shows that only as a pending action."""
         pending: dict[ClusterName, frozenset[str]] = {}
         for member in self._database.members:
@@ -208,7 +208,7 @@ class AuroraDriver:
                 )
             except TargetError as error:
                 return [
-                    RightProblem(
+                    PermissionProblem(
                         target=member.cluster,
                         sentence=f"the DB cluster's patch level is unknown: {error}",
                         warning=True,
@@ -218,7 +218,7 @@ class AuroraDriver:
         common = frozenset.intersection(*pending.values())
         then = "AWS may refuse a switchover or a failover between different patch levels: apply the patch"
         return [
-            RightProblem(
+            PermissionProblem(
                 target=name,
                 sentence=f"the DB cluster has a pending patch that is not pending at every other member ({min(own - common)}). {then}",
                 warning=True,
@@ -227,11 +227,11 @@ class AuroraDriver:
             if own - common
         ]
 
-    async def _problem(self, member: DatabaseMember) -> RightProblem | None:
+    async def _problem(self, member: DatabaseMember) -> PermissionProblem | None:
         try:
             found, points = await self._describe(member), await self._read_points(member)
         except TargetError as error:
-            return RightProblem(target=member.cluster, sentence=str(error))
+            return PermissionProblem(target=member.cluster, sentence=str(error))
         if points or found.entry is None or found.arn == found.writer_arn:
             return None
         sentence = (
@@ -239,7 +239,7 @@ class AuroraDriver:
             "the last hour: without that data, a planned switchover to this member is refused, "
             "and its recovery point after an outage is unknown"
         )
-        return RightProblem(target=member.cluster, sentence=sentence, warning=True)
+        return PermissionProblem(target=member.cluster, sentence=sentence, warning=True)
 
     async def close(self) -> None:
         for watched in self._members.values():

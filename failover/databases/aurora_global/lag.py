@@ -13,7 +13,7 @@ PERIOD, WINDOW = timedelta(minutes=1), timedelta(hours=1)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Point:
+class LagPoint:
     """The highest lag of the minute that begins `at`."""
 
     at: datetime
@@ -21,7 +21,7 @@ class Point:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Estimate:
+class RecoveryPointEstimate:
     until: datetime
     lag_s: float
 
@@ -34,7 +34,7 @@ def metrics_of(engine_version: str) -> tuple[str, ...]:
     return METRICS[1:] if is_old else METRICS
 
 
-async def read_points(region: RdsRegion, cluster: str, now: datetime, engine_version: str) -> list[Point]:
+async def read_points(region: RdsRegion, cluster: str, now: datetime, engine_version: str) -> list[LagPoint]:
     """Reads the last hour's lag values from CloudWatch, oldest first. Raises TargetError."""
     for metric in metrics_of(engine_version):
         answer = await region.call(
@@ -49,7 +49,7 @@ async def read_points(region: RdsRegion, cluster: str, now: datetime, engine_ver
             Statistics=["Maximum"],
         )
         points = [
-            Point(at=one["Timestamp"].astimezone(now.tzinfo), lag=timedelta(milliseconds=one["Maximum"]))
+            LagPoint(at=one["Timestamp"].astimezone(now.tzinfo), lag=timedelta(milliseconds=one["Maximum"]))
             for one in answer.get("Datapoints", ())
             if "Timestamp" in one and one.get("Maximum", -1) >= 0
         ]
@@ -58,9 +58,9 @@ async def read_points(region: RdsRegion, cluster: str, now: datetime, engine_ver
     return []
 
 
-def estimated(
-    before: Estimate | None, points: Sequence[Point], writer_seen: datetime | None
-) -> Estimate | None:
+def update_estimate(
+    before: RecoveryPointEstimate | None, points: Sequence[LagPoint], writer_seen: datetime | None
+) -> RecoveryPointEstimate | None:
     """Updates the estimate. The recovery point never moves back. The lag is taken at the writer's last response, because lag only
     grows once the writer is dead.
     """
@@ -71,5 +71,5 @@ def estimated(
         one.lag.total_seconds() for one in points if writer_seen is None or one.at + PERIOD <= writer_seen
     ]
     if before is None:
-        return Estimate(until=until, lag_s=lags[-1] if lags else points[-1].lag.total_seconds())
-    return Estimate(until=max(until, before.until), lag_s=lags[-1] if lags else before.lag_s)
+        return RecoveryPointEstimate(until=until, lag_s=lags[-1] if lags else points[-1].lag.total_seconds())
+    return RecoveryPointEstimate(until=max(until, before.until), lag_s=lags[-1] if lags else before.lag_s)

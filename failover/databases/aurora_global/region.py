@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from failover.dnszones.http.sdk_errors import error_without_answer
-from failover.dnszones.route53.aws_errors import NO_CREDENTIALS, NOT_SENT, OURS, known_errors
+from failover.dnszones.route53.aws_errors import CREDENTIAL_REMEDIES, NO_CREDENTIALS, NOT_SENT, known_errors
 from failover.dnszones.route53.client import open_account
 from failover.dnszones.route53.sts import THROTTLED, StsFailed, use_sts_in
 from failover.model.databases import Database
@@ -25,7 +25,7 @@ from failover.model.errors import (
 CONNECT_S, READ_S = 3.0, 10.0
 THREADS = 3
 """One thread each for polling, lag and a change. Pools are per region, so a dead region delays no other."""
-MISSING = {
+NOT_FOUND_REMEDIES = {
     "GlobalClusterNotFoundFault": "the account has no such global cluster; check `globalCluster`",
     "DBClusterNotFoundFault": "the region has no such DB cluster; check the member's `name` and `region`",
 }
@@ -58,10 +58,10 @@ class RdsRegion:
         try:
             return dict(getattr(self._client(service), xform_name(action))(**arguments))
         except known_errors() as error:
-            ours = _translate(error, self.name, f"{service}:{action}", sent=self._request.changes)
-        if isinstance(ours, LocalFault):
+            managed = _translate(error, self.name, f"{service}:{action}", sent=self._request.changes)
+        if isinstance(managed, LocalFault):
             self._clients.pop(service, None)  # The next call reads the credentials anew.
-        raise ours
+        raise managed
 
     def _before_send(self, **_: Any) -> None:
         if self._request.before_change is not None:
@@ -95,7 +95,7 @@ def _translate(error: Exception, region: str, action: str, *, sent: bool) -> Tar
     if isinstance(error, StsFailed):
         return error.kind(f"{region}: {error}", target=region)
     if isinstance(response, dict) and "Error" in response:
-        return _answered(response, region, action, sent=sent)
+        return _translate_response(response, region, action, sent=sent)
     if name in NO_CREDENTIALS or isinstance(error, FileNotFoundError | PermissionError):
         said = NO_CREDENTIALS.get(name, "check the web identity token file or `credential_process`")
         return LocalFault(f"{region}: no usable AWS credentials: {said}", target=region)
@@ -112,7 +112,7 @@ def _translate(error: Exception, region: str, action: str, *, sent: bool) -> Tar
     )
 
 
-def _answered(response: dict[str, Any], region: str, action: str, *, sent: bool) -> TargetError:
+def _translate_response(response: dict[str, Any], region: str, action: str, *, sent: bool) -> TargetError:
     """Translates an AWS error response. Only RDS's own refusals are quoted: a signature error echoes the session token."""
     code = str(response["Error"].get("Code", ""))[:80]
     status = int(response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0))
@@ -121,7 +121,7 @@ def _answered(response: dict[str, Any], region: str, action: str, *, sent: bool)
         return Throttled(f"{head}: the account makes too many requests", target=region)
     if code.startswith("AccessDenied"):
         return LocalFault(f"{head}: grant that permission to failover's credentials", target=region)
-    if remedy := OURS.get(code) or MISSING.get(code):
+    if remedy := CREDENTIAL_REMEDIES.get(code) or NOT_FOUND_REMEDIES.get(code):
         return LocalFault(f"{head}: {remedy}", target=region)
     if not 400 <= status < 500 or not code:
         return (OutcomeUnknown if sent else Unavailable)(head, target=region)

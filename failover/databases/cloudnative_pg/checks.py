@@ -7,13 +7,13 @@ from failover.databases.cloudnative_pg.settings import CnpgSettings
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.responses import FenceUnreadable
 from failover.kube.database_roles import path_of
-from failover.kube.permissions.database_rights import PODS_NAMED, member_rights
-from failover.kube.permissions.rights import NO_DRY_RUN, NO_NUMBER
+from failover.kube.permissions.database_permissions import PODS_NAMED, member_permissions
+from failover.kube.permissions.permission_checks import MANAGER_WITHOUT_EPOCH, NO_DRY_RUN
 from failover.kube.workloads.delivery import tool_of
 from failover.model.databases import DatabaseMember, Driver
 from failover.model.delivery import Tool
 from failover.model.errors import TargetError
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 
 ROLE_IGNORED = "failover/role-ignored"
 """Annotation by which a team says, with "true", that its delivery tool leaves `spec.replica` alone."""
@@ -32,8 +32,10 @@ REMEDIES = {
     ),
     Tool.FLUX_HELM: (
         "Flux",
-        "make the chart keep the current `spec.replica` with Helm's `lookup` function, and list "
-        "/spec/replica in `driftDetection.ignore` of its HelmRelease",
+        (
+            "make the chart keep the current `spec.replica` with Helm's `lookup` function, and list "
+            "/spec/replica in `driftDetection.ignore` of its HelmRelease"
+        ),
     ),
     Tool.HELM: ("Helm", "make the chart keep the current `spec.replica` with Helm's `lookup` function"),
 }
@@ -41,7 +43,7 @@ REMEDIES = {
 
 async def problems_of(
     cluster: KubeCluster, member: DatabaseMember, settings: CnpgSettings, others: Sequence[str]
-) -> AsyncIterator[RightProblem]:
+) -> AsyncIterator[PermissionProblem]:
     """Yields one member's setup problems. `others`: the `replica.self` names of the other members. Raises TargetError."""
     api, name, pods = cluster.direct, cluster.name, settings.status.instance_names
     sentences = list(settings.obstacles(others))
@@ -49,22 +51,22 @@ async def problems_of(
         sentences.append(
             f"two database members use the name {settings.own_name}: give each its own `replica.self`"
         )
-    missing = await api.missing(member_rights(Driver.CLOUDNATIVE_PG, member, pods))
+    missing = await api.missing(member_permissions(Driver.CLOUDNATIVE_PG, member, pods))
     numbers = (pod.rpartition("-")[2] for pod in pods)
     if missing and any(one.isdecimal() and int(one) > PODS_NAMED for one in numbers):
         sentences.append(
             f"`failover rbac` covers the pods of {member.name} only up to number {PODS_NAMED}: "
             "grant access to the other pods with a Role of your own"
         )
-    for problem in (*missing, *(RightProblem(target=name, sentence=one) for one in sentences)):
+    for problem in (*missing, *(PermissionProblem(target=name, sentence=one) for one in sentences)):
         yield problem
     if not missing and (refused := await _dry_runs(cluster, member)):
         yield refused
     for sentence in _warnings(await api.get(path_of(member))):
-        yield RightProblem(target=name, sentence=sentence, warning=True)
+        yield PermissionProblem(target=name, sentence=sentence, warning=True)
 
 
-async def _dry_runs(cluster: KubeCluster, member: DatabaseMember) -> RightProblem | None:
+async def _dry_runs(cluster: KubeCluster, member: DatabaseMember) -> PermissionProblem | None:
     """Checks with dry runs that the operator's webhook accepts a patch, and that the fence rejects a former leader's."""
     name, path = cluster.name, path_of(member)
     try:
@@ -73,18 +75,18 @@ async def _dry_runs(cluster: KubeCluster, member: DatabaseMember) -> RightProble
         sentence = (
             f"would refuse a change of the Cluster {member.name}: {str(error).removeprefix(f'{name}: ')}"
         )
-        return RightProblem(target=name, sentence=sentence, warning=NO_DRY_RUN in sentence)
+        return PermissionProblem(target=name, sentence=sentence, warning=NO_DRY_RUN in sentence)
     if not cluster.fenced:
         return None
     try:
-        await cluster.direct.try_patch(path, {}, NO_NUMBER)
+        await cluster.direct.try_patch(path, {}, MANAGER_WITHOUT_EPOCH)
     except FenceUnreadable:
         return None
     sentence = (
         f"would allow a former leader to change the role of {member.name}: join the cluster again, or "
         f"apply the output of `failover rbac --fence --cluster {name}` there"
     )
-    return RightProblem(target=name, sentence=sentence)
+    return PermissionProblem(target=name, sentence=sentence)
 
 
 def _warnings(item: Mapping[str, Any]) -> Iterator[str]:

@@ -9,21 +9,21 @@ from typing import Any
 import msgspec
 
 from failover.databases.cloudnative_pg import checks
-from failover.databases.cloudnative_pg.instances import Instance, ask_all, ask_instance
+from failover.databases.cloudnative_pg.instances import Instance, ask_all_instances, ask_instance
 from failover.databases.cloudnative_pg.settings import ALL_INSTANCES, DECODER, HIBERNATED, CnpgSettings
 from failover.databases.postgres_settings import archive_timeout_s
 from failover.kube.cluster import KubeCluster
 from failover.kube.connection.responses import NoSuchPath
-from failover.kube.database_roles import FENCED_BY_US, FENCED_INSTANCES, path_of
+from failover.kube.database_roles import FENCED_BY_FAILOVER, FENCED_INSTANCES, path_of
 from failover.model.changes import DatabaseChange
-from failover.model.database_steps import DatabaseAction, Way
+from failover.model.database_steps import DatabaseAction, PromotionMethod
 from failover.model.databases import Database
 from failover.model.errors import Conflict, LocalFault, NotFound, Rejected, TargetError, Unavailable
 from failover.model.ids import ClusterName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.permit import Permit
 from failover.model.ports import Clock
-from failover.model.replication import LOOK_TIMEOUT_S, Look, MemberRole
+from failover.model.replication import MEMBER_POLL_TIMEOUT_S, MemberReport, MemberRole
 
 SPARE_S, INSTANCE_MIN_S = 0.6, 0.2
 """A request to an instance times out `SPARE_S` before the whole poll does."""
@@ -60,17 +60,17 @@ class CloudNativePGDriver:
 
     # -- looking -------------------------------------------------------------------------------------------------------
 
-    async def look(self, cluster: ClusterName) -> Look:
-        until = self._clock.now().mono + LOOK_TIMEOUT_S - SPARE_S
+    async def look(self, cluster: ClusterName) -> MemberReport:
+        until = self._clock.now().mono + MEMBER_POLL_TIMEOUT_S - SPARE_S
         settings = await self._read(cluster)
         if (configured := settings.configured) is MemberRole.STOPPED:
-            instance = await self._under_fence(cluster, settings, until)
+            instance = await self._poll_fenced(cluster, settings, until)
         else:
             instance = await self._primary(cluster, settings, until)
         # Only a writer is about to follow another member.
         others = self._names_of_others(cluster) if configured is MemberRole.WRITER else ()
         asleep = settings.is_hibernated and instance.role is MemberRole.UNKNOWN
-        return Look(
+        return MemberReport(
             configured=configured,
             role=instance.role,
             system=instance.system,
@@ -81,7 +81,7 @@ class CloudNativePGDriver:
             source=self._source(cluster, settings),
             handover=settings.handover,
             instances=0 if asleep else settings.spec.instances,
-            unsteady=self._unsteady(cluster, settings, instance),
+            unsteady=self._why_unsteady(cluster, settings, instance),
             obstacle=next(settings.obstacles(others), ""),
             detail=HIBERNATED if asleep else instance.detail if instance.role is MemberRole.UNKNOWN else "",
             version=settings.version,
@@ -121,7 +121,7 @@ class CloudNativePGDriver:
         self._own_names[cluster] = settings.own_name
         return settings
 
-    def _left_s(self, until: float) -> float:
+    def _remaining_s(self, until: float) -> float:
         return max(INSTANCE_MIN_S, until - self._clock.now().mono)
 
     async def _primary(self, cluster: ClusterName, settings: CnpgSettings, until: float) -> Instance:
@@ -131,19 +131,19 @@ class CloudNativePGDriver:
         if not (pod := settings.status.current_primary):
             return Instance(detail="the Cluster has no primary instance yet")
         api, namespace = self._cluster(cluster).direct, self._members[cluster].namespace
-        instance = await ask_instance(api, namespace, pod, self._left_s(until))
+        instance = await ask_instance(api, namespace, pod, self._remaining_s(until))
         return (
             replace(instance, role=MemberRole.UNKNOWN, is_down=True)
             if instance.role is MemberRole.STOPPED
             else instance
         )
 
-    async def _under_fence(self, cluster: ClusterName, settings: CnpgSettings, until: float) -> Instance:
+    async def _poll_fenced(self, cluster: ClusterName, settings: CnpgSettings, until: float) -> Instance:
         api, namespace = self._cluster(cluster).direct, self._members[cluster].namespace
-        instance = await ask_all(api, namespace, settings, self._left_s(until))
+        instance = await ask_all_instances(api, namespace, settings, self._remaining_s(until))
         if instance.role is MemberRole.STOPPED and self._stopped_in.get(cluster) != settings.version:
             await self._clock.sleep(STOPPED_FOR_S)
-            instance = await ask_all(api, namespace, settings, self._left_s(until))
+            instance = await ask_all_instances(api, namespace, settings, self._remaining_s(until))
         self._stopped_in[cluster] = settings.version if instance.role is MemberRole.STOPPED else ""
         return instance
 
@@ -165,7 +165,7 @@ class CloudNativePGDriver:
         )
         return found[0] if len(found) == 1 else None
 
-    def _unsteady(self, cluster: ClusterName, settings: CnpgSettings, instance: Instance) -> str:
+    def _why_unsteady(self, cluster: ClusterName, settings: CnpgSettings, instance: Instance) -> str:
         """Describes the change that the member is going through; "" if there is none.
 
         A promotion changes `archive_mode`, so PostgreSQL asks for a restart after its first checkpoint as a writer.
@@ -184,7 +184,7 @@ class CloudNativePGDriver:
     # -- changing ------------------------------------------------------------------------------------------------------
 
     async def fence(self, permit: Permit, change: DatabaseChange) -> None:
-        notes = {FENCED_INSTANCES: ALL_INSTANCES, FENCED_BY_US: "true"}
+        notes = {FENCED_INSTANCES: ALL_INSTANCES, FENCED_BY_FAILOVER: "true"}
         await self._patch(permit, change, lambda settings: {"metadata": {"annotations": notes}})
 
     async def demote(self, permit: Permit, change: DatabaseChange) -> None:
@@ -194,11 +194,11 @@ class CloudNativePGDriver:
         source = self._own_names.get(change.other) or (await self._read(change.other)).own_name
         # The webhook refuses a token on a copy.
         replica = {"primary": source, "source": source, "promotionToken": None}
-        patch = {"metadata": {"annotations": {FENCED_BY_US: None}}, "spec": {"replica": replica}}
+        patch = {"metadata": {"annotations": {FENCED_BY_FAILOVER: None}}, "spec": {"replica": replica}}
         await self._patch(permit, change, lambda settings: patch)
 
     async def promote(self, permit: Permit, change: DatabaseChange) -> None:
-        if change.way is Way.PLANNED and not change.token:
+        if change.way is PromotionMethod.PLANNED and not change.token:
             sentence = f"{change.cluster}: a planned promotion needs the former writer's demotion token; nothing was changed"
             raise Rejected(sentence, target=change.cluster)
 
@@ -206,7 +206,7 @@ class CloudNativePGDriver:
             if settings.is_being_demoted:
                 sentence = f"{change.cluster}: the CloudNativePG operator allows no role change until it has completed the demotion"
                 raise Unavailable(sentence, target=change.cluster)
-            lifted = {FENCED_BY_US: None} | ({FENCED_INSTANCES: None} if settings.is_fenced else {})
+            lifted = {FENCED_BY_FAILOVER: None} | ({FENCED_INSTANCES: None} if settings.is_fenced else {})
             replica = {"primary": settings.own_name, "promotionToken": change.token or None}
             return {
                 "metadata": {"annotations": lifted},
@@ -240,20 +240,22 @@ class CloudNativePGDriver:
 
     # -- checking ------------------------------------------------------------------------------------------------------
 
-    async def check(self) -> tuple[RightProblem, ...]:
+    async def check(self) -> tuple[PermissionProblem, ...]:
         names = [name for name in self._members if name in self._clusters]
         read = await asyncio.gather(*map(self._read, names), return_exceptions=True)
         found = await asyncio.gather(*(self._check(*pair) for pair in zip(names, read, strict=True)))
         return tuple(replace(one, sentence=_without_password(one.sentence)) for some in found for one in some)
 
-    async def _check(self, name: ClusterName, settings: CnpgSettings | BaseException) -> list[RightProblem]:
+    async def _check(
+        self, name: ClusterName, settings: CnpgSettings | BaseException
+    ) -> list[PermissionProblem]:
         try:
             if isinstance(settings, BaseException):
                 raise settings
             member, others = self._members[name], self._names_of_others(name)
             return [one async for one in checks.problems_of(self._cluster(name), member, settings, others)]
         except TargetError as error:
-            return [RightProblem(target=name, sentence=str(error).removeprefix(name).lstrip(": "))]
+            return [PermissionProblem(target=name, sentence=str(error).removeprefix(name).lstrip(": "))]
 
     async def close(self) -> None:
         """Does nothing, because the driver does not own the cluster connections."""

@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import msgspec
 
-from failover.databases.cloudnative_pg.settings import CnpgSettings, CnpgShape, position_of
+from failover.databases.cloudnative_pg.settings import CnpgSettings, CnpgShape, parse_lsn
 from failover.kube.connection.transport import ApiResponse
 from failover.kube.database_roles import STATUS_PORT
 from failover.kube.direct import DirectRequests, proxy_name, proxy_path
@@ -64,18 +64,18 @@ async def ask_instance(api: DirectRequests, namespace: str, pod: str, within_s: 
     """Reads one instance's status through the API server's pod proxy. Raises LocalFault."""
     path = proxy_path(namespace, proxy_name("https", quote(pod, safe=""), STATUS_PORT), "/pg/status")
     try:
-        answer = await api.ask_pod(path, timeout_s=within_s)
+        answer = await api.read_from_pod(path, timeout_s=within_s)
     except Unavailable:
         return Instance(detail=f"its instance {pod} does not answer")
     if answer.status != 200:
-        return _without_status(pod, answer)
+        return _from_error_response(pod, answer)
     try:
-        return _of_status(pod, DECODER.decode(answer.body))
+        return _from_status(pod, DECODER.decode(answer.body))
     except (msgspec.MsgspecError, ValueError):
         return Instance(detail=f"the status of its instance {pod} cannot be read")
 
 
-def _without_status(pod: str, answer: ApiResponse) -> Instance:
+def _from_error_response(pod: str, answer: ApiResponse) -> Instance:
     if answer.status == 404 and f'pods \\"{pod}\\" not found'.encode() in answer.body:
         return Instance(role=MemberRole.STOPPED, detail=f"its pod {pod} does not exist")
     if answer.status == 503 and b"connection refused" in answer.body:
@@ -87,7 +87,7 @@ def _without_status(pod: str, answer: ApiResponse) -> Instance:
     )
 
 
-def _of_status(pod: str, status: PgStatus) -> Instance:
+def _from_status(pod: str, status: PgStatus) -> Instance:
     """Interprets a status response. A stopped server still reports `isPrimary`, so only a WAL position proves that it runs."""
     if status.is_primary and status.current_lsn:
         timeline = int(status.log_file[:TIMELINE_DIGITS], 16)
@@ -95,7 +95,7 @@ def _of_status(pod: str, status: PgStatus) -> Instance:
             role=MemberRole.WRITER,
             system=status.system,
             history=f"{pod}/{timeline}/{status.session}",
-            position=position_of(status.current_lsn),
+            position=parse_lsn(status.current_lsn),
             just_promoted=status.checkpoint_timeline != timeline,
             awaits_restart=status.pending_restart,
         )
@@ -103,8 +103,8 @@ def _of_status(pod: str, status: PgStatus) -> Instance:
         return Instance(
             role=MemberRole.COPY,
             system=status.system,
-            position=position_of(status.replay_lsn),
-            received=position_of(status.received_lsn),
+            position=parse_lsn(status.replay_lsn),
+            received=parse_lsn(status.received_lsn),
             streaming=status.is_wal_receiver_active,
             awaits_restart=status.pending_restart,
         )
@@ -113,7 +113,9 @@ def _of_status(pod: str, status: PgStatus) -> Instance:
     return Instance(detail=f"PostgreSQL in its instance {pod} is starting or stopping", is_down=True)
 
 
-async def ask_all(api: DirectRequests, namespace: str, settings: CnpgSettings, within_s: float) -> Instance:
+async def ask_all_instances(
+    api: DirectRequests, namespace: str, settings: CnpgSettings, within_s: float
+) -> Instance:
     """Queries all instances and returns the most active: writer, then unknown, standby, stopped. Raises TargetError."""
     selector = quote(f"cnpg.io/cluster={settings.metadata.name},cnpg.io/podRole=instance")
     listed = await api.get(f"/api/v1/namespaces/{namespace}/pods?labelSelector={selector}")

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from failover.kube.database_roles import FENCED_BY_US, FENCED_INSTANCES, is_copy
+from failover.kube.database_roles import FENCED_BY_FAILOVER, FENCED_INSTANCES, is_standby_database
 from failover.model.replication import Handover, MemberRole
 
 ALL_INSTANCES = '["*"]'
@@ -112,7 +112,7 @@ class CnpgSettings(CnpgShape):
 
     @property
     def is_copy(self) -> bool:
-        return is_copy(self.metadata.name, self.spec.replica)
+        return is_standby_database(self.metadata.name, self.spec.replica)
 
     @property
     def is_fed_by_archive(self) -> bool:
@@ -162,7 +162,7 @@ class CnpgSettings(CnpgShape):
     @property
     def configured(self) -> MemberRole:
         """The configured role. The operator's own fence during a demotion does not count as stopped."""
-        if self.is_fenced and (not self.is_copy or FENCED_BY_US in self.metadata.annotations):
+        if self.is_fenced and (not self.is_copy or FENCED_BY_FAILOVER in self.metadata.annotations):
             return MemberRole.STOPPED
         return MemberRole.COPY if self.is_copy else MemberRole.WRITER
 
@@ -182,7 +182,7 @@ class CnpgSettings(CnpgShape):
         if not (token and self.is_copy):
             return None
         try:
-            begins = position_of(json.loads(base64.b64decode(token))["latestCheckpointREDOLocation"])
+            begins = parse_lsn(json.loads(base64.b64decode(token))["latestCheckpointREDOLocation"])
         except (ValueError, KeyError, TypeError, AttributeError):
             return None
         return None if begins is None else Handover(position=begins + 1, token=token)
@@ -223,7 +223,7 @@ class CnpgSettings(CnpgShape):
             yield "the CloudNativePG operator reports the Cluster as unrecoverable: see the Cluster's `status.phaseReason`"
 
 
-def position_of(text: str) -> int | None:
+def parse_lsn(text: str) -> int | None:
     """Converts an LSN such as `16/B374D848` to an integer; None for empty text. Raises ValueError."""
     if not text:
         return None

@@ -14,19 +14,19 @@ from failover.model.codec import digest
 from failover.model.databases import Database, DatabaseMember
 from failover.model.errors import Unavailable
 from failover.model.ids import ClusterName
-from failover.model.replication import Handover, Look, MemberRole
+from failover.model.replication import Handover, MemberReport, MemberRole
 
 VERSION_MIN = (4, 1)
 """Older versions demote by immediate shutdown, so the last writes do not reach the standby database."""
-MAKE_A_COPY = ("host", "port", "restore_command")
+STANDBY_KEYS = ("host", "port", "restore_command")
 """Patroni is a standby cluster while `standby_cluster` has one of these. It ignores keys that it does not know."""
-KEPT_RESTORE = "failover_restore_command"
+SAVED_RESTORE_KEY = "failover_restore_command"
 """Holds the `restore_command` while the member writes."""
 REWIND_KEYS = ("use_pg_rewind", "remove_data_directory_on_diverged_timelines")
 PAUSED = "Patroni is paused, and would not carry out a role change: run `patronictl resume`"
 
 
-class Log(msgspec.Struct, frozen=True):
+class WalPositions(msgspec.Struct, frozen=True):
     location: int | None = None
     received_location: int | None = None
     replayed_location: int | None = None
@@ -51,7 +51,7 @@ class PatroniStatus(msgspec.Struct, frozen=True):
     patroni: PatroniProgram
     state: str = "unknown"
     role: str = ""
-    xlog: Log = Log()
+    xlog: WalPositions = WalPositions()
     timeline: int | None = None
     database_system_identifier: str = ""
     replication_state: str = ""
@@ -92,14 +92,14 @@ def leader_of(statuses: Mapping[str, PatroniStatus]) -> str | None:
     return max((name for name, one in statuses.items() if one.leads), key=rank, default=None)
 
 
-def look_of(
+def member_state(
     database: Database,
     cluster: ClusterName,
     statuses: Mapping[str, PatroniStatus],
     config: Mapping[str, Any] | None,
     *,
     must_replay: Sequence[str],
-) -> Look:
+) -> MemberReport:
     """Combines the statuses of the instances that answered (at least one) into the member's state.
 
     `config`: None if it could not be read. `must_replay`: the instances that may have written last. The member hands over only
@@ -107,13 +107,13 @@ def look_of(
     """
     name, standby = leader_of(statuses), standby_settings(config or {})
     leader = statuses[name] if name is not None else None
-    told = MemberRole.COPY if any(map(standby.get, MAKE_A_COPY)) else MemberRole.WRITER
+    told = MemberRole.COPY if any(map(standby.get, STANDBY_KEYS)) else MemberRole.WRITER
     told = MemberRole.UNKNOWN if config is None else told
-    look = Look(
+    look = MemberReport(
         configured=told,
         system=(leader or next(iter(statuses.values()))).database_system_identifier,
         source=source_of(database, cluster, standby),
-        unsteady=_unsteady(statuses, leader, told),
+        unsteady=_why_unsteady(statuses, leader, told),
         obstacle=_obstacle(statuses, config or {}),
         detail=""
         if config is not None
@@ -130,7 +130,7 @@ def look_of(
         commit_obstacle=_commit_obstacle(config or {}, leader),
     )
     if leader is None:
-        states = ", ".join(f"{name} is {_word(one.state)}" for name, one in statuses.items())
+        states = ", ".join(f"{name} is {_sanitised_state(one.state)}" for name, one in statuses.items())
         return replace(look, detail=f"no instance runs as the Patroni leader: {states}")
     if leader.writes:
         history = f"{leader.patroni.name}/{leader.timeline}"
@@ -157,7 +157,7 @@ def _section(config: Mapping[str, Any], name: str) -> dict[str, Any]:
 def _is_fed_by_archive(standby: Mapping[str, Any], leader: PatroniStatus | None) -> bool:
     """A standby cluster with a `host` falls back on its `restore_command` while it cannot stream."""
     streams = leader is not None and leader.replication_state == "streaming"
-    return bool(standby.get("restore_command") or standby.get(KEPT_RESTORE)) and not streams
+    return bool(standby.get("restore_command") or standby.get(SAVED_RESTORE_KEY)) and not streams
 
 
 def is_synchronous(config: Mapping[str, Any]) -> bool:
@@ -186,11 +186,13 @@ def _commit_obstacle(config: Mapping[str, Any], leader: PatroniStatus | None) ->
     )
 
 
-def _word(state: str) -> str:
+def _sanitised_state(state: str) -> str:
     return state if re.fullmatch(r"[a-z ]{1,40}", state) else "unknown"
 
 
-def _unsteady(statuses: Mapping[str, PatroniStatus], leader: PatroniStatus | None, told: MemberRole) -> str:
+def _why_unsteady(
+    statuses: Mapping[str, PatroniStatus], leader: PatroniStatus | None, told: MemberRole
+) -> str:
     if leader is None or leader.cluster_unlocked or sum(one.leads for one in statuses.values()) > 1:
         return "the Patroni instances have not agreed on a leader"
     primary = leader.writes or any(one.role == "primary" for one in statuses.values())
@@ -198,7 +200,7 @@ def _unsteady(statuses: Mapping[str, PatroniStatus], leader: PatroniStatus | Non
         return "the database member is being demoted"
     if told is MemberRole.WRITER and not leader.writes:
         return "the database member is being promoted"
-    return "" if leader.state == "running" else f"the Patroni leader is {_word(leader.state)}"
+    return "" if leader.state == "running" else f"the Patroni leader is {_sanitised_state(leader.state)}"
 
 
 def _obstacle(statuses: Mapping[str, PatroniStatus], config: Mapping[str, Any]) -> str:
@@ -229,31 +231,31 @@ def version_of(config: Mapping[str, Any]) -> str:
 
 
 def source_of(database: Database, cluster: ClusterName, standby: Mapping[str, Any]) -> ClusterName | None:
-    for one in at_host_of_source(database, standby):
+    for one in members_at_source_host(database, standby):
         if one.cluster != cluster and str(one.port) == str(standby.get("port") or 5432):
             return one.cluster
     return None
 
 
-def at_host_of_source(database: Database, standby: Mapping[str, Any]) -> list[DatabaseMember]:
+def members_at_source_host(database: Database, standby: Mapping[str, Any]) -> list[DatabaseMember]:
     """The members whose host is in `standby_cluster.host`, which may list several instances."""
     hosts = {one.strip().lower().rstrip(".") for one in str(standby.get("host") or "").split(",")}
     return [one for one in database.members if one.host.lower().rstrip(".") in hosts]
 
 
-def as_writer(config: Mapping[str, Any]) -> dict[str, Any]:
+def promotion_patch(config: Mapping[str, Any]) -> dict[str, Any]:
     """The patch that promotes. The owner's other settings stay for the next demotion."""
     standby = standby_settings(config)
-    patch: dict[str, Any] = {key: None for key in MAKE_A_COPY if key in standby}
+    patch: dict[str, Any] = {key: None for key in STANDBY_KEYS if key in standby}
     if standby.get("restore_command"):
-        patch[KEPT_RESTORE] = standby["restore_command"]
+        patch[SAVED_RESTORE_KEY] = standby["restore_command"]
     return {"standby_cluster": patch}
 
 
-def as_copy(config: Mapping[str, Any], source: DatabaseMember) -> dict[str, Any]:
+def demotion_patch(config: Mapping[str, Any], source: DatabaseMember) -> dict[str, Any]:
     """The patch that demotes, or changes the source."""
     standby = standby_settings(config)
     patch: dict[str, Any] = {"host": source.host.rstrip("."), "port": source.port}
-    if kept := standby.get(KEPT_RESTORE):
-        patch |= {"restore_command": standby.get("restore_command") or kept, KEPT_RESTORE: None}
+    if kept := standby.get(SAVED_RESTORE_KEY):
+        patch |= {"restore_command": standby.get("restore_command") or kept, SAVED_RESTORE_KEY: None}
     return {"standby_cluster": patch}

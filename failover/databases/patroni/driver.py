@@ -10,25 +10,30 @@ from typing import Any, TypeVar
 
 from failover.databases.patroni import answers
 from failover.databases.patroni.answers import PatroniStatus
-from failover.databases.patroni.instances import AtUrl, InPod, PatroniClient
-from failover.databases.patroni.stateful_set import NOT_OURS, StatefulSet, path_of, read_stateful_set
+from failover.databases.patroni.instances import PatroniAtUrl, PatroniClient, PatroniInPod
+from failover.databases.patroni.stateful_set import (
+    SCALED_DOWN_EXTERNALLY,
+    StatefulSet,
+    path_of,
+    read_stateful_set,
+)
 from failover.kube.cluster import KubeCluster
 from failover.model.changes import DatabaseChange
 from failover.model.databases import Database, DatabaseMember
 from failover.model.errors import Conflict, LocalFault, Rejected, TargetError, Unavailable
 from failover.model.ids import ClusterName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.permit import Permit
 from failover.model.ports import Clock
-from failover.model.replication import LOOK_TIMEOUT_S, Look, MemberRole
+from failover.model.replication import MEMBER_POLL_TIMEOUT_S, MemberReport, MemberRole
 from failover.model.text import one_line
 
-STATUSES_S, WHOLE_S = LOOK_TIMEOUT_S - 0.8, LOOK_TIMEOUT_S - 0.2
+STATUS_TIMEOUT_S, POLL_TIMEOUT_S = MEMBER_POLL_TIMEOUT_S - 0.8, MEMBER_POLL_TIMEOUT_S - 0.2
 """Timeouts from the start of a poll. They expire before the caller's timeout, which would discard the responses received so far."""
-OTHERS_S = 0.5
+FOLLOWERS_WAIT_S = 0.5
 """Once the leader has answered, the other instances have this long."""
 
-PatroniInstance = AtUrl | InPod
+PatroniInstance = PatroniAtUrl | PatroniInPod
 Found = TypeVar("Found")
 
 
@@ -59,8 +64,8 @@ class MemberAnswers:
     @property
     def error(self) -> TargetError:
         """The error to report. A LocalFault has priority, because that instance may still accept writes."""
-        ours = (one for one in self.errors if isinstance(one, LocalFault))
-        return next(ours, self.errors[0] if self.errors else Unavailable("the database member has no pod"))
+        managed = (one for one in self.errors if isinstance(one, LocalFault))
+        return next(managed, self.errors[0] if self.errors else Unavailable("the database member has no pod"))
 
 
 class PatroniDriver:
@@ -76,14 +81,14 @@ class PatroniDriver:
         self._wrote_last: dict[ClusterName, str] = {}
         self._streamed: set[ClusterName] = set()
 
-    async def look(self, cluster: ClusterName) -> Look:
+    async def look(self, cluster: ClusterName) -> MemberReport:
         read = await self._read(self._database.member(cluster))
         pods, names = read.pods, [one.name for one in read.instances]
         fenced = pods is not None and pods.replicas == 0
         if read.statuses:
             lacking = ["a pod that is missing"] * (pods is not None and len(names) < pods.replicas)
             must_replay = [self._wrote_last[cluster]] if cluster in self._wrote_last else names + lacking
-            look = answers.look_of(
+            look = answers.member_state(
                 self._database, cluster, read.statuses, read.config, must_replay=must_replay
             )
             self._streamed |= {cluster} if look.streaming else set()
@@ -95,12 +100,12 @@ class PatroniDriver:
             if look.role is MemberRole.WRITER:
                 self._wrote_last[cluster] = answers.leader_of(read.statuses) or ""
         elif pods is not None and pods.stopped:
-            look = Look(role=MemberRole.STOPPED)
+            look = MemberReport(role=MemberRole.STOPPED)
         elif pods is None or (isinstance(read.error, LocalFault) and pods.pods and not fenced):
             raise read.error
         else:
             rolling = "its StatefulSet is replacing its pods" * pods.is_rolling
-            look = Look(
+            look = MemberReport(
                 detail=f"no instance answers: {read.error}", without_primary=not pods.pods, unsteady=rolling
             )
         look = replace(
@@ -114,7 +119,7 @@ class PatroniDriver:
             unsteady=""
             if look.role is MemberRole.STOPPED
             else "its StatefulSet has 0 replicas, but not all instances are known to have stopped",
-            obstacle="" if pods.replicas_before_fence else NOT_OURS,
+            obstacle="" if pods.replicas_before_fence else SCALED_DOWN_EXTERNALLY,
         )
 
     async def _read(self, member: DatabaseMember, patience: float = 1.0) -> MemberAnswers:
@@ -122,7 +127,7 @@ class PatroniDriver:
         because either may be down.
         """
         read, began = MemberAnswers(), asyncio.get_running_loop().time()
-        first, whole = began + STATUSES_S * patience, began + WHOLE_S * patience
+        first, whole = began + STATUS_TIMEOUT_S * patience, began + POLL_TIMEOUT_S * patience
 
         async def read_pods() -> None:
             if member.stateful_set:
@@ -136,12 +141,12 @@ class PatroniDriver:
                 read.config = await read.attempt(read.asked.name, read.asked.get("/config"), whole)
 
         if member.urls:
-            read.instances = [AtUrl(self._client, url) for url in member.urls]
+            read.instances = [PatroniAtUrl(self._client, url) for url in member.urls]
             await asyncio.gather(read_pods(), read_instances())
         else:
             await read_pods()
             if read.pods is not None:
-                read.instances = [InPod(read.pods.cluster, member, name) for name in read.pods.pods]
+                read.instances = [PatroniInPod(read.pods.cluster, member, name) for name in read.pods.pods]
                 await read_instances()
         return read
 
@@ -169,7 +174,7 @@ class PatroniDriver:
             self._database.member(change.other),
             await self._read(self._database.member(change.cluster)),
         )
-        await _configure(permit, change, read, lambda config: answers.as_copy(config, source))
+        await _configure(permit, change, read, lambda config: answers.demotion_patch(config, source))
 
     async def promote(self, permit: Permit, change: DatabaseChange) -> None:
         """Promotes the member. A fenced member is only restarted, in its previous role."""
@@ -177,20 +182,22 @@ class PatroniDriver:
         if read.pods is not None and read.pods.replicas == 0:
             await read.pods.lift_fence(permit, change.cluster_uid)
         else:
-            await _configure(permit, change, read, answers.as_writer)
+            await _configure(permit, change, read, answers.promotion_patch)
 
-    async def check(self) -> tuple[RightProblem, ...]:
+    async def check(self) -> tuple[PermissionProblem, ...]:
         readings: dict[ClusterName, MemberAnswers] = {}
 
-        async def of(member: DatabaseMember) -> list[RightProblem]:
+        async def of(member: DatabaseMember) -> list[PermissionProblem]:
             read = readings[member.cluster] = await self._read(member, patience=3.0)
             return list(dict.fromkeys([one async for one in self._problems(member, read)]))
 
         found = await asyncio.gather(*map(of, self._database.members))
         return (*(one for some in found for one in some), *_repeated_names(readings))
 
-    async def _problems(self, member: DatabaseMember, read: MemberAnswers) -> AsyncIterator[RightProblem]:
-        until = asyncio.get_running_loop().time() + 3 * WHOLE_S
+    async def _problems(
+        self, member: DatabaseMember, read: MemberAnswers
+    ) -> AsyncIterator[PermissionProblem]:
+        until = asyncio.get_running_loop().time() + 3 * POLL_TIMEOUT_S
         proofs = [(one.name, one.prove_access()) for one in read.instances if one.name in read.statuses]
         if (pods := read.pods) is not None:
             proofs.append(("the API server", pods.cluster.direct.try_patch(path_of(member), {})))
@@ -198,7 +205,7 @@ class PatroniDriver:
         for error in read.errors:
             spare = isinstance(error, Unavailable) and read.config is not None
             sentence = str(error).removeprefix(f"{member.cluster}: ")
-            yield RightProblem(target=member.cluster, sentence=sentence, warning=spare)
+            yield PermissionProblem(target=member.cluster, sentence=sentence, warning=spare)
         standby = answers.standby_settings(read.config or {})
         if standby.get("host") and answers.source_of(self._database, member.cluster, standby) is None:
             sentence = (
@@ -207,30 +214,30 @@ class PatroniDriver:
                 "fields, and that `urls` points to the right member"
             )
             # A host that no member has may be another name of the writer.
-            other_name = not answers.at_host_of_source(self._database, standby)
-            yield RightProblem(target=member.cluster, sentence=sentence, warning=other_name)
+            other_name = not answers.members_at_source_host(self._database, standby)
+            yield PermissionProblem(target=member.cluster, sentence=sentence, warning=other_name)
         if pods is None:
             return
         if pods.erased_by_fence:
-            yield RightProblem(target=member.cluster, sentence=pods.erased_by_fence)
+            yield PermissionProblem(target=member.cluster, sentence=pods.erased_by_fence)
         if pods.operator:
             sentence = (
                 f"{pods.operator} owns {member.stateful_set}, and would revert role changes "
                 "and restart fenced pods: use the `manual` driver"
             )
-            yield RightProblem(target=member.cluster, sentence=sentence)
+            yield PermissionProblem(target=member.cluster, sentence=sentence)
         elif pods.delivered_by:
             sentence = (
                 f"{pods.delivered_by} would scale {member.stateful_set} back up after "
                 "fencing: configure that tool to ignore spec.replicas"
             )
-            yield RightProblem(target=member.cluster, sentence=sentence, warning=True)
+            yield PermissionProblem(target=member.cluster, sentence=sentence, warning=True)
 
     async def close(self) -> None:
         await self._client.close()
 
 
-def _repeated_names(readings: Mapping[ClusterName, MemberAnswers]) -> Iterator[RightProblem]:
+def _repeated_names(readings: Mapping[ClusterName, MemberAnswers]) -> Iterator[PermissionProblem]:
     """Finds instance names shared between members. A standby cluster with such a name can pass for the writer's synchronous
     standby.
     """
@@ -243,7 +250,7 @@ def _repeated_names(readings: Mapping[ClusterName, MemberAnswers]) -> Iterator[R
                 "synchronous_mode, a failover inside one Patroni cluster can then lose commits: make "
                 "instance names unique across all database members"
             )
-            yield RightProblem(target=second, sentence=sentence, warning=not synchronous)
+            yield PermissionProblem(target=second, sentence=sentence, warning=not synchronous)
 
 
 async def _read_statuses(read: MemberAnswers, until: float) -> None:
@@ -260,7 +267,7 @@ async def _read_statuses(read: MemberAnswers, until: float) -> None:
             done, waiting = await asyncio.wait(waiting, return_when=asyncio.FIRST_COMPLETED)
             await asyncio.gather(*done)
         if waiting:
-            await asyncio.wait(waiting, timeout=OTHERS_S)
+            await asyncio.wait(waiting, timeout=FOLLOWERS_WAIT_S)
     finally:
         for task in waiting:
             task.cancel()

@@ -12,10 +12,10 @@ from typing import Any
 import aiohttp
 
 from failover.kube.cluster import KubeCluster
-from failover.kube.connection.responses import MissingRight
+from failover.kube.connection.responses import MissingPermission
 from failover.kube.connection.transport import ApiResponse
 from failover.kube.direct import proxy_name, proxy_path
-from failover.model.connections import why_it_broke
+from failover.model.connections import why_connection_failed
 from failover.model.databases import Database, DatabaseMember
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Unavailable
 from failover.model.permit import Permit
@@ -29,7 +29,7 @@ REFUSALS = {
     401: "Patroni requires the USER:PASSWORD of its restapi.authentication: put them into `credentialsFile`",
     403: "Patroni refuses this machine: add it to restapi.allowlist, and do not require a client certificate",
 }
-NOT_BY_PROXY = (
+PROXY_REFUSED = (
     "Patroni refuses changes through the API server's proxy, which does not forward "
     "passwords: give the member `urls` and a `credentialsFile`, or let "
     "restapi.allowlist admit the API server without a password"
@@ -56,7 +56,7 @@ class PatroniClient:
             timeout=aiohttp.ClientTimeout(total=TIMEOUT_S, connect=CONNECT_S),
             cookie_jar=aiohttp.DummyCookieJar(),
         )
-        if permit is not None and not permit.still_good(self._clock.now().mono):
+        if permit is not None and not permit.is_valid_at(self._clock.now().mono):
             raise Conflict(
                 f"{url}: the leader's permit expired before the request was sent; nothing was changed"
             )
@@ -74,17 +74,17 @@ class PatroniClient:
                 answer = ApiResponse(response.status, {}, data)
         except aiohttp.ClientConnectorCertificateError as error:
             raise LocalFault(
-                f"{why_it_broke(error)}; set `caFile` to the CA that issued the certificate"
+                f"{why_connection_failed(error)}; set `caFile` to the CA that issued the certificate"
             ) from None
         except (aiohttp.ClientConnectorDNSError, aiohttp.InvalidURL):
             if url in self._answered:  # the lost region may have served that name
                 raise Unavailable(f"the host name of {url} no longer resolves") from None
             raise LocalFault(f"the host name of {url} cannot be resolved; check `urls`") from None
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
-            raise Unavailable(f"{url} cannot be reached ({why_it_broke(error)})") from None
+            raise Unavailable(f"{url} cannot be reached ({why_connection_failed(error)})") from None
         except (TimeoutError, aiohttp.ClientError, OSError) as error:
             kind = Unavailable if permit is None else OutcomeUnknown
-            raise kind(f"{url} gave no usable answer ({why_it_broke(error)})") from None
+            raise kind(f"{url} gave no usable answer ({why_connection_failed(error)})") from None
         self._answered.add(url)
         if answer.status in REFUSALS:
             raise LocalFault(f"{url}: {REFUSALS[answer.status]} ({answer.status})")
@@ -106,15 +106,15 @@ class PatroniClient:
 
 
 @dataclass(frozen=True, slots=True)
-class AtUrl:
+class PatroniAtUrl:
     client: PatroniClient
     name: str
 
     async def get(self, path: str) -> dict[str, Any]:
-        return _object(self.name, path, await self.client.request(self.name, path))
+        return _parse_json_object(self.name, path, await self.client.request(self.name, path))
 
     async def patch_config(self, permit: Permit, cluster_uid: str, body: dict[str, Any]) -> None:
-        _accepted(self.name, await self.client.request(self.name, "/config", body, permit))
+        _require_accepted(self.name, await self.client.request(self.name, "/config", body, permit))
 
     async def prove_access(self) -> None:
         """Tests write access with an empty patch, which Patroni authenticates and then refuses with 400. Raises TargetError."""
@@ -126,7 +126,7 @@ class AtUrl:
 
 
 @dataclass(frozen=True, slots=True)
-class InPod:
+class PatroniInPod:
     cluster: KubeCluster
     member: DatabaseMember
     name: str
@@ -139,32 +139,32 @@ class InPod:
         return proxy_path(self.member.namespace, self.proxy_name, path)
 
     async def get(self, path: str) -> dict[str, Any]:
-        return _object(self.name, path, await self.cluster.direct.ask_pod(self._path(path)))
+        return _parse_json_object(self.name, path, await self.cluster.direct.read_from_pod(self._path(path)))
 
     async def patch_config(self, permit: Permit, cluster_uid: str, body: dict[str, Any]) -> None:
-        with self._refusals():
-            answer = await self.cluster.direct.tell_pod(
+        with self._explain_refusals():
+            answer = await self.cluster.direct.write_to_pod(
                 permit, cluster_uid, "PATCH", self._path("/config"), body
             )
-        _accepted(self.name, answer)
+        _require_accepted(self.name, answer)
 
     async def prove_access(self) -> None:
-        """As `AtUrl.prove_access`."""
-        with self._refusals():
+        """As `PatroniAtUrl.prove_access`."""
+        with self._explain_refusals():
             await self.cluster.direct.try_pod("PATCH", self._path("/config"), {})
 
     @contextmanager
-    def _refusals(self) -> Iterator[None]:
+    def _explain_refusals(self) -> Iterator[None]:
         """Attributes a refusal that names no permission to Patroni, since the API server just accepted the credentials for a read."""
         try:
             yield
-        except MissingRight:
+        except MissingPermission:
             raise
         except LocalFault:
-            raise LocalFault(f"{self.name}: {NOT_BY_PROXY}") from None
+            raise LocalFault(f"{self.name}: {PROXY_REFUSED}") from None
 
 
-def _object(name: str, path: str, answer: ApiResponse) -> dict[str, Any]:
+def _parse_json_object(name: str, path: str, answer: ApiResponse) -> dict[str, Any]:
     if answer.status != 200:
         raise Unavailable(f"{name} answers {answer.status} to GET {path}")
     try:
@@ -176,7 +176,7 @@ def _object(name: str, path: str, answer: ApiResponse) -> dict[str, Any]:
     return found
 
 
-def _accepted(name: str, answer: ApiResponse) -> None:
+def _require_accepted(name: str, answer: ApiResponse) -> None:
     if answer.status != 200:
         kind = Conflict if answer.status == 409 else OutcomeUnknown if answer.status >= 500 else Rejected
         raise kind(f"{name} answers {answer.status} to PATCH /config")

@@ -15,7 +15,7 @@ from failover.model.permit import Permit
 
 FENCED_REPLICAS = "failover/fenced-replicas"
 """Annotation with the replicas from before the fence."""
-PASSING_VOLUMES = frozenset(
+EPHEMERAL_VOLUME_KEYS = frozenset(
     ("name", "emptyDir", "ephemeral", "configMap", "secret", "projected", "downwardAPI")
 )
 OPERATORS = {
@@ -24,7 +24,7 @@ OPERATORS = {
     "stackgres.io/cluster-name": "StackGres",
 }
 """Operators, keyed by the label that each puts on its StatefulSets."""
-NOT_OURS = "its StatefulSet was scaled to 0, but not by failover: scale it up yourself"
+SCALED_DOWN_EXTERNALLY = "its StatefulSet was scaled to 0, but not by failover: scale it up yourself"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,7 +66,9 @@ class StatefulSet:
                 "persistentVolumeClaimRetentionPolicy.whenScaled to Retain"
             )
         volumes = spec.get("template", {}).get("spec", {}).get("volumes") or ()
-        if not spec.get("volumeClaimTemplates") and all(PASSING_VOLUMES.issuperset(one) for one in volumes):
+        if not spec.get("volumeClaimTemplates") and all(
+            EPHEMERAL_VOLUME_KEYS.issuperset(one) for one in volumes
+        ):
             return f"fencing (scaling to 0) would erase the data of {name}, whose pods have no persistent volume: give them one"
         return ""
 
@@ -95,7 +97,7 @@ class StatefulSet:
     async def lift_fence(self, permit: Permit, cluster_uid: str) -> None:
         """Restores the saved replica count. Never guesses, which could omit the pod with the latest writes."""
         if not self.replicas_before_fence:
-            raise Rejected(f"{self.cluster.name}: {NOT_OURS}", target=self.cluster.name)
+            raise Rejected(f"{self.cluster.name}: {SCALED_DOWN_EXTERNALLY}", target=self.cluster.name)
         await self._scale(permit, cluster_uid, self.replicas_before_fence, None)
 
     async def _scale(self, permit: Permit, cluster_uid: str, replicas: int, note: str | None) -> None:

@@ -34,13 +34,13 @@ ENVIRONMENT = {
 BUSY = ("Another operation is pending", "Conflicting changes were detected")
 """Azure DNS and Traffic Manager refuse with these words while another write is under way. Lasting conflicts have the same code."""
 
-QUIET_S, QUIET_MAX_S = 1.0, 60.0
+BACKOFF_S, BACKOFF_MAX_S = 1.0, 60.0
 """The pause after throttling without `Retry-After`, and the maximum pause."""
 
 Answer = TypeVar("Answer")
 
 
-class Missing(NotFound):
+class AzureResourceMissing(NotFound):
     """The resource is absent. Its parent, its resource group and its subscription exist."""
 
 
@@ -73,7 +73,7 @@ class AzureClient(VendorClient):
             return request(sdk, raw_request_hook=before_request, enforce_https=secure)
         except (errors.AzureError, errors.DeserializationError, OSError, *MALFORMED) as error:
             if not sent:
-                raise self._without_token(error) from None
+                raise self._token_error(error) from None
             response = getattr(error, "response", None)
             if response is not None and response.status_code >= 400:
                 raise self._refusal(response, changes=changes) from None
@@ -113,7 +113,7 @@ class AzureClient(VendorClient):
                 told = {key: os.environ[name] for key, name in ENVIRONMENT.items() if os.environ.get(name)}
             if "accessToken" in told:
                 token = self._import("azure.core.credentials").AccessToken
-                return _GivenToken(token(told["accessToken"], 2**40))
+                return _StaticTokenCredential(token(told["accessToken"], 2**40))
             who = {"tenant_id": told["tenantId"], "client_id": told["clientId"], **limits}
             who |= {"authority": told["authorityHost"]} if "authorityHost" in told else {}
             if "federatedTokenFile" in told:
@@ -129,12 +129,12 @@ class AzureClient(VendorClient):
                 target=self._entry.name,
             ) from None
 
-    def _without_token(self, error: Exception) -> TargetError:
+    def _token_error(self, error: Exception) -> TargetError:
         """Returns the error for a failed token request. Entra ID gives each refusal a code that starts with AADSTS."""
         self._sdk, said = None, first_line(error)
         status = getattr(getattr(error, "response", None), "status_code", 0)
-        ours = isinstance(error, FileNotFoundError | PermissionError) or "AADSTS" in said
-        kind = LocalFault if ours and status < 500 and status != 429 else Unavailable
+        managed = isinstance(error, FileNotFoundError | PermissionError) or "AADSTS" in said
+        kind = LocalFault if managed and status < 500 and status != 429 else Unavailable
         return kind(
             f"{self._where}: Entra ID gave no token, so nothing was sent: {said}", target=self._entry.name
         )
@@ -146,7 +146,7 @@ class AzureClient(VendorClient):
         busy = status == 409 and any(words in reason for words in BUSY)
         if status == 429 or busy:
             after = response.headers.get("Retry-After", "")
-            wait_s = min(float(after), QUIET_MAX_S) if after.isdecimal() else QUIET_S
+            wait_s = min(float(after), BACKOFF_MAX_S) if after.isdecimal() else BACKOFF_S
             return self._pause(said, wait_s, changes=changes, account=not busy)
         if status in (401, 403):
             self._sdk = None  # read the credentials again: somebody may correct the file
@@ -154,11 +154,11 @@ class AzureClient(VendorClient):
         if status >= 500 or status == 408 or not code:
             return self._server_fault(said, changes=changes)
         if status == 404:
-            return (Missing if code == "NotFound" else NotFound)(said, target=target)
+            return (AzureResourceMissing if code == "NotFound" else NotFound)(said, target=target)
         return (Conflict if status in (409, 412) and code != "ScopeLocked" else Rejected)(said, target=target)
 
 
-class _GivenToken:
+class _StaticTokenCredential:
     """The output of `az account get-access-token` as a credential. Azure tells when it has expired."""
 
     def __init__(self, token: Any) -> None:

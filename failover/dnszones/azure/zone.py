@@ -15,22 +15,22 @@ from typing import Any
 
 import dns.rdata
 
-from failover.dnszones.azure.client import AzureClient, Missing
+from failover.dnszones.azure.client import AzureClient, AzureResourceMissing
 from failover.dnszones.change_rules import refuse_wide_records
 from failover.dnszones.http.delta import Delta
 from failover.dnszones.http.provider_records import LISTED, ProviderRecords, RecordKey
-from failover.dnszones.http.rereading import ProviderRows, RereadingZone, moves_of, txt_value
+from failover.dnszones.http.rereading import ProviderRows, RereadingZone, old_and_new_rows, txt_value
 from failover.dnszones.http.zone import MALFORMED, RECORD_SETS
-from failover.dnszones.live_check import right_problems
+from failover.dnszones.live_check import as_zone_problems
 from failover.dnszones.wire.names import absolute_name
 from failover.model.dns_names import canonical_value
 from failover.model.errors import Conflict, FencedOff, OutcomeUnknown, TargetError, Unavailable
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.malformed import why_malformed
 from failover.model.permit import Permit
 from failover.model.policy import Policy
 from failover.model.records import WIRE_TYPES, Quota, RecordType, ZoneChange
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.model.zones import Zone
 
 EPOCH = "failover_epoch"
@@ -62,7 +62,7 @@ class AzureZone(RereadingZone):
             if one.zone == self.name
         }
 
-    async def _take(self, limit: tuple[float, float], *, urgent: bool) -> None:
+    async def _wait_for_rate_limit(self, limit: tuple[float, float], *, urgent: bool) -> None:
         rate = self._requests.budget.rate * limit[0]
         await self._requests.budget_of(f"{self._path} {limit}", rate=rate, burst=limit[1]).take(urgent=urgent)
 
@@ -80,7 +80,7 @@ class AzureZone(RereadingZone):
             return found
         link = None
         for _ in range(PAGES_MAX):
-            await self._take(LISTINGS, urgent=urgent)
+            await self._wait_for_rate_limit(LISTINGS, urgent=urgent)
             page, link = await self._call(self._page, link, urgent=urgent)
             found += page
             if not link:
@@ -93,7 +93,7 @@ class AzureZone(RereadingZone):
         path = (*self._path, self._relative(name), kind)
         try:
             return [self._client.ask(lambda sdk, **options: sdk.record_sets.get(*path, **options).as_dict())]
-        except Missing:
+        except AzureResourceMissing:
             return []
 
     def _page(self, link: str | None) -> tuple[list[Mapping[str, Any]], str | None]:
@@ -123,17 +123,17 @@ class AzureZone(RereadingZone):
                 found[name, kind] = rows.listed()
         return found
 
-    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
+    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[PermissionProblem, ...]:
         """Also warns of record sets that still have the epoch mark."""
         problems = await super().check(names)
         marked = [
             " ".join(key) for key in names if key in self._last_read and _epoch_of(self._last_read[key])
         ]
         sentence = (
-            f"the metadata of {some(marked)} still has failover's temporary key {EPOCH}: "
+            f"the metadata of {join_abbreviated(marked)} still has failover's temporary key {EPOCH}: "
             "the application's next DNS changes will remove it"
         )
-        return (*problems, *right_problems(self.entry, (), [sentence] if marked else []))
+        return (*problems, *as_zone_problems(self.entry, (), [sentence] if marked else []))
 
     def _zone(self) -> Any:
         return self._client.ask(lambda sdk, **options: sdk.zones.get(*self._path, **options))
@@ -169,7 +169,7 @@ class AzureZone(RereadingZone):
                 self._last_read.pop(key, None)
                 with suppress(Conflict):
                     same = Delta(deletions=one.raw, additions=one.raw)
-                    await self._submit_patiently(same, partial(self._require_valid, permit))
+                    await self._submit_with_retries(same, partial(self._require_valid, permit))
 
     def _readings(self, change: ZoneChange) -> list[list[RecordKey]]:
         """Reads the fence last, because a newer leader removes its epoch mark only after writing the fence."""
@@ -177,12 +177,12 @@ class AzureZone(RereadingZone):
 
     def _compared(self, change: ZoneChange) -> ZoneChange:
         """Also raises FencedOff for a newer epoch mark, which appears before the newer fence does."""
-        compared, ours = super()._compared(change), change.fence_after.epoch
+        compared, managed = super()._compared(change), change.fence_after.epoch
         for item in (one for one in compared.changes if one.before is not None):
-            if (epoch := _epoch_of(self._last_read[item.after.key])) > ours:
+            if (epoch := _epoch_of(self._last_read[item.after.key])) > managed:
                 raise FencedOff(
                     f"{self.where}: a newer leader has written {item.after.label}: the record set has epoch "
-                    f"{epoch} in its metadata {EPOCH}, and this controller has epoch {ours}",
+                    f"{epoch} in its metadata {EPOCH}, and this controller has epoch {managed}",
                     target=self.name,
                 )
         return compared
@@ -191,18 +191,18 @@ class AzureZone(RereadingZone):
         able = self.capabilities
         refuse_wide_records(self.entry, change, plain=able.values_max, weighted=0)
         if len(change.changes) > able.atomic_names:
-            raise self._too_many(
+            raise self._oversize_error(
                 change, f"at most {able.atomic_names} record sets can be written in one change"
             )
 
-    async def _submit_patiently(self, delta: Delta, require_permit: Callable[[], None]) -> str:
+    async def _submit_with_retries(self, delta: Delta, require_permit: Callable[[], None]) -> str:
         """Raises OutcomeUnknown if only a part was written: the zone has to be read again."""
-        moves = sorted(moves_of(delta), key=lambda move: _turn(*move))
+        moves = sorted(old_and_new_rows(delta), key=lambda move: _write_order(*move))
         for written, (old, new) in enumerate(moves):
             one = Delta(deletions=(old,) if old else (), additions=(new,) if new else ())
             try:
-                await self._take(WRITES, urgent=True)
-                await super()._submit_patiently(one, require_permit)
+                await self._wait_for_rate_limit(WRITES, urgent=True)
+                await super()._submit_with_retries(one, require_permit)
             except TargetError as error:
                 if not written:
                     raise
@@ -213,7 +213,7 @@ class AzureZone(RereadingZone):
         return ""
 
     def _submit(self, delta: Delta) -> str:
-        ((old, new),) = moves_of(delta)
+        ((old, new),) = old_and_new_rows(delta)
         rows, held = (*delta.additions, *delta.deletions)[0], old.held[0] if old else {}
         path = (*self._path, self._relative(rows.name), rows.kind)
 
@@ -239,7 +239,7 @@ def _epoch_of(listed: ProviderRecords) -> int:
     return int(epoch) if epoch.isdecimal() else 0
 
 
-def _turn(old: ProviderRows | None, new: ProviderRows | None) -> tuple[bool, bool, bool]:
+def _write_order(old: ProviderRows | None, new: ProviderRows | None) -> tuple[bool, bool, bool]:
     """Orders the writes: gains, replacements, losses, the fence."""
     before, after = (set(one.values if one else ()) for one in (old, new))
     is_fence = any(one and one.kind == "TXT" for one in (old, new))

@@ -47,16 +47,18 @@ def translate(
     """
     name, code = type(error).__name__, getattr(error, "code", None)
     if type(error).__module__.startswith("google.auth"):
-        return _auth(error, name, token_status, where=where, target=target)
+        return _translate_auth_error(error, name, token_status, where=where, target=target)
     if isinstance(code, int):
-        return _answered(error, int(code), where=where, target=target, sent_changes=sent_changes)
+        return _translate_response(error, int(code), where=where, target=target, sent_changes=sent_changes)
     not_sent = name in NOT_SENT or (name == "ConnectionError" and _never_connected(error))
     return error_without_answer(
         error, "Cloud DNS", not_sent=not_sent, sent_changes=sent_changes, where=where, target=target
     )
 
 
-def _auth(error: Exception, name: str, status: int, *, where: str, target: str) -> TargetError:
+def _translate_auth_error(
+    error: Exception, name: str, status: int, *, where: str, target: str
+) -> TargetError:
     """The error of a failed login. The client gets its token before it sends a request, so nothing was changed."""
     if status >= 500 or status in (408, 429) or getattr(error, "retryable", False):
         sentence = f"Google's token service is temporarily failing, and the request will be retried ({status}: {first_line(error)})"
@@ -95,7 +97,9 @@ def _never_connected(error: Exception) -> bool:
     return "NewConnectionError" in repr(error) or "NameResolutionError" in repr(error)
 
 
-def _answered(error: Exception, code: int, *, where: str, target: str, sent_changes: bool) -> TargetError:
+def _translate_response(
+    error: Exception, code: int, *, where: str, target: str, sent_changes: bool
+) -> TargetError:
     said = str(getattr(error, "message", error))[:300]
     reasons = {str(item.get("reason", "")) for item in _errors(error)}
     if code == 429 or reasons & RATE_REASONS:

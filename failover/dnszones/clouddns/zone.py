@@ -33,7 +33,7 @@ ADDITIONS_MAX, DELETIONS_MAX, SIZE_MAX = 1_000, 1_000, 100_000
 
 PAGE = 1_000
 PAGES_MAX = 200
-BY_PLACE = "routed by geography, where Cloud DNS cannot disable a single routing record"
+GEO_ROUTED = "routed by geography, where Cloud DNS cannot disable a single routing record"
 
 
 class CloudDNSZone(ProviderZone):
@@ -90,16 +90,16 @@ class CloudDNSZone(ProviderZone):
         except TargetError:
             raise
         except known_errors() as error:
-            ours = translate(
+            managed = translate(
                 error,
                 where=self.where,
                 target=self.name,
                 sent_changes=method == "POST",
                 token_status=self._token_answer.status,
             )
-            if isinstance(ours, LocalFault):
+            if isinstance(managed, LocalFault):
                 self._client = None  # read the credentials again: somebody may correct the file
-            raise ours from None
+            raise managed from None
         if not isinstance(found, Mapping):
             raise translate(
                 ValueError("the answer is not a JSON object"),
@@ -261,7 +261,7 @@ def _values(item: Mapping[str, Any]) -> Iterator[str]:
 def _records(item: Mapping[str, Any]) -> ProviderRecords:
     name, kind, ttl = absolute_name(str(item["name"])).to_text(), str(item["type"]), int(item.get("ttl", 0))
     raw = ({key: value for key, value in item.items() if key != "signatureRrdatas"},)
-    routed = tuple(_routed(item, kind, ttl))
+    routed = tuple(_routing_records(item, kind, ttl))
     found = partial(
         ProviderRecords, name=name, kind=kind, ttl=ttl, raw=raw, routed=routed if kind in WIRE_TYPES else ()
     )
@@ -277,7 +277,7 @@ def _records(item: Mapping[str, Any]) -> ProviderRecords:
     return found(values=values, weights=tuple(int(one.weight) for one in routed))
 
 
-def _routed(item: Mapping[str, Any], kind: str, ttl: int) -> Iterator[RoutingRecord]:
+def _routing_records(item: Mapping[str, Any], kind: str, ttl: int) -> Iterator[RoutingRecord]:
     """The routing records of a record set. Routing policy items have no identifier, so their addresses are used."""
     record, policy = partial(RoutingRecord, record_type=kind, ttl=ttl), item.get("routingPolicy")
     if policy is None:
@@ -299,7 +299,7 @@ def _routed(item: Mapping[str, Any], kind: str, ttl: int) -> Iterator[RoutingRec
             *([{"healthCheckedTargets": backup["primaryTargets"]}] if "primaryTargets" in backup else []),
         ]
         other = (
-            BY_PLACE
+            GEO_ROUTED
             if "geo" in policy
             else "a primary-backup policy, whose targets cannot be enabled or disabled individually"
         )

@@ -14,11 +14,11 @@ from typing import Any
 
 from failover.dnszones.http.delta import Delta
 from failover.dnszones.http.provider_records import ProviderRecords, RecordKey
-from failover.dnszones.http.rereading import ProviderRows, moves_of, txt_value
+from failover.dnszones.http.rereading import ProviderRows, old_and_new_rows, txt_value
 from failover.model.dns_names import canonical_value
 from failover.model.records import WIRE_TYPES, RecordType
 
-AUTOMATIC, AUTOMATIC_S = 1, 300
+AUTO_TTL, AUTO_TTL_S = 1, 300
 """The TTL "Auto", which every proxied record has, and its length."""
 
 PRIVATE_ROUTING = "private_routing=true"
@@ -29,7 +29,7 @@ Batch = dict[str, list[ApiRecord]]
 Operation = tuple[str, ApiRecord]
 
 
-def kept_key(name: str) -> RecordKey:
+def note_key(name: str) -> RecordKey:
     """The TXT record that remembers the attributes of a name's removed records."""
     return f"_failover-kept.{name.replace('*', '_wildcard')}", "TXT"
 
@@ -44,68 +44,70 @@ def value_of(record: ApiRecord) -> str:
     return content.rstrip(".") + "." if kind == "NS" else content
 
 
-def seconds_of(record: ApiRecord) -> int:
+def ttl_seconds(record: ApiRecord) -> int:
     """A record's TTL."""
-    return AUTOMATIC_S if record["ttl"] == AUTOMATIC else int(record["ttl"])
+    return AUTO_TTL_S if record["ttl"] == AUTO_TTL else int(record["ttl"])
 
 
 def batch_of(delta: Delta, listed: Mapping[RecordKey, ProviderRecords], *, salt: str) -> Batch:
     """The lists `deletes`, `patches` and `posts`. Raises Conflict for records that were not read."""
     batch: Batch = {}
-    for old, new in moves_of(delta):
+    for old, new in old_and_new_rows(delta):
         held = old.held if old else ()
         if new is None or new.kind == "TXT":
             # A fence gets a new id each time: the deletion of the old one is the batch's precondition.
             operations: list[Operation] = [("deletes", {"id": one["id"]}) for one in held]
             operations += [("posts", _body(new, value)) for value in new.values] if new else []
         else:
-            kept = listed.get(kept_key(new.name))
-            operations = list(_move(held, new, kept.raw[0].held if kept else (), salt))
+            kept = listed.get(note_key(new.name))
+            operations = list(_record_operations(held, new, kept.raw[0].held if kept else (), salt))
         for action, body in operations:
             batch.setdefault(action, []).append(body)
     return batch
 
 
-def _move(
+def _record_operations(
     held: tuple[ApiRecord, ...], new: ProviderRows, kept: tuple[ApiRecord, ...], salt: str
 ) -> Iterator[Operation]:
     proxied = {bool(one.get("proxied")) for one in held}
     usual: dict[str, Any] = {"proxied": any(proxied)}
-    if new.ttl == AUTOMATIC_S and any(one["ttl"] == AUTOMATIC for one in held):
-        usual["ttl"] = AUTOMATIC
+    if new.ttl == AUTO_TTL_S and any(one["ttl"] == AUTO_TTL for one in held):
+        usual["ttl"] = AUTO_TTL
     records, notes = {value_of(one): one for one in held}, {_words(one)[0]: one for one in kept}
 
     def patch(record: ApiRecord, value: str) -> Iterator[Operation]:
         fields = {} if value == value_of(record) else {**_content(new.kind, value)}
-        fields |= {} if record.get("proxied") or seconds_of(record) == new.ttl else {"ttl": new.ttl}
+        fields |= {} if record.get("proxied") or ttl_seconds(record) == new.ttl else {"ttl": new.ttl}
         if fields:
             yield "patches", {"id": record["id"], **fields}
 
     def remember(record: ApiRecord, *words: str) -> Iterator[Operation]:
-        needed = new.kind in ("A", "AAAA") or (new.kind == "CNAME" and _capitals(record))
-        if not needed or any(_loan(record) in _words(one) for one in kept):
+        needed = new.kind in ("A", "AAAA") or (new.kind == "CNAME" and _capital_bits(record))
+        if not needed or any(_reuse_marker(record) in _words(one) for one in kept):
             return
-        mark = _mark(salt, new.kind, value_of(record))
+        mark = _salted_hash(salt, new.kind, value_of(record))
         if mark in notes:
             yield "deletes", {"id": notes[mark]["id"]}
         if note := _note_of(record, (mark, *words), mixed=len(proxied) > 1):
             yield "posts", note
 
-    returning = [one for one in new.values if one not in records and _mark(salt, new.kind, one) in notes]
+    returning = [
+        one for one in new.values if one not in records and _salted_hash(salt, new.kind, one) in notes
+    ]
     for value in returning:
-        note = notes[_mark(salt, new.kind, value)]
+        note = notes[_salted_hash(salt, new.kind, value)]
         yield "deletes", {"id": note["id"]}
-        if lent := next((one for one in records.values() if _loan(one) in _words(note)), None):
-            yield from patch(records.pop(value_of(lent)), _spelled(value, note))
+        if lent := next((one for one in records.values() if _reuse_marker(one) in _words(note)), None):
+            yield from patch(records.pop(value_of(lent)), _restore_case(value, note))
         else:
-            yield "posts", _body(new, _spelled(value, note), usual | dict(_attributes_in(note)))
+            yield "posts", _body(new, _restore_case(value, note), usual | dict(_attributes_in(note)))
     leaving = [records[value] for value in sorted(records) if value not in new.values]
     for value in (one for one in new.values if one not in returning):
         if value in records:
             yield from patch(records[value], value)
         elif leaving:
             lent = leaving.pop(0)
-            yield from (*patch(lent, value), *remember(lent, _loan(lent)))
+            yield from (*patch(lent, value), *remember(lent, _reuse_marker(lent)))
         else:
             yield "posts", _body(new, value, usual)
     for one in leaving:
@@ -118,16 +120,16 @@ def _words(note: ApiRecord) -> list[str]:
     return str(note["content"]).strip('"').split(" ")
 
 
-def _loan(record: ApiRecord) -> str:
+def _reuse_marker(record: ApiRecord) -> str:
     return f"id={record['id']}"
 
 
-def _capitals(record: ApiRecord) -> int:
+def _capital_bits(record: ApiRecord) -> int:
     """One bit for each capital letter of a record's content. The bits keep the spelling of a target and do not show it."""
     return sum(1 << place for place, letter in enumerate(record["content"]) if letter.isupper())
 
 
-def _spelled(value: str, note: ApiRecord) -> str:
+def _restore_case(value: str, note: ApiRecord) -> str:
     found = re.search(r" capitals=([0-9a-f]+)", note["content"])
     bits = int(found[1], 16) if found else 0
     return "".join(letter.upper() if bits >> place & 1 else letter for place, letter in enumerate(value))
@@ -135,7 +137,7 @@ def _spelled(value: str, note: ApiRecord) -> str:
 
 def _body(rows: ProviderRows, value: str, attributes: ApiRecord | None = None) -> ApiRecord:
     own = attributes or {}
-    ttl = AUTOMATIC if own.get("proxied") else rows.ttl
+    ttl = AUTO_TTL if own.get("proxied") else rows.ttl
     return {"name": rows.name.rstrip("."), "type": rows.kind, "ttl": ttl, **_content(rows.kind, value), **own}
 
 
@@ -146,7 +148,7 @@ def _content(kind: str, value: str) -> ApiRecord:
     return {"content": value.rstrip(".") if kind == "CNAME" else value}
 
 
-def _mark(salt: str, kind: str, value: str) -> str:
+def _salted_hash(salt: str, kind: str, value: str) -> str:
     """A salted hash of a value, because public DNS must not reveal the origin of a proxied name."""
     return sha256(f"{salt} {kind} {value}".encode()).hexdigest()[:32]
 
@@ -157,14 +159,14 @@ def _note_of(record: ApiRecord, words: tuple[str, ...], *, mixed: bool) -> ApiRe
     switches = [key for key, on in (record.get("settings") or {}).items() if on is True]
     switches += ["proxied" if record.get("proxied") else "unproxied"] if mixed else []
     switches += [PRIVATE_ROUTING] if record.get("private_routing") else []
-    switches += [f"capitals={_capitals(record):x}"] if record["type"] == "CNAME" else []
+    switches += [f"capitals={_capital_bits(record):x}"] if record["type"] == "CNAME" else []
     if not private and not switches:
         return None
-    name, kind = kept_key(record["name"])
+    name, kind = note_key(record["name"])
     return {
         "name": name,
         "type": kind,
-        "ttl": AUTOMATIC,
+        "ttl": AUTO_TTL,
         "content": txt_value([" ".join((*words, *switches))]),
         **private,
     }

@@ -10,7 +10,7 @@ from failover.dnszones.http.last_check import CONNECT_MAX_S
 from failover.dnszones.http.sdk_errors import error_without_answer
 from failover.dnszones.http.vendor_client import VendorClient
 from failover.model.errors import LocalFault, NotFound, Rejected, TargetError
-from failover.policy.text import NotText, decoded
+from failover.policy.text import NotText, decode_text
 from failover.secret_files import read_private_file
 
 API = "https://api.cloudflare.com/client/v4"
@@ -90,7 +90,7 @@ class CloudflareClient(VendorClient):
     def _token(self) -> str:
         file, given = self._entry.credentials_file, os.environ.get("CLOUDFLARE_API_TOKEN", "")
         try:
-            token = (decoded(read_private_file(Path(file), "token file")) if file else given).strip()
+            token = (decode_text(read_private_file(Path(file), "token file")) if file else given).strip()
         except NotText:
             token = ""
         if len(token.split()) != 1 or not (token.isascii() and token.isprintable()):

@@ -6,17 +6,17 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from failover.dnszones.cloudflare.batch import AUTOMATIC_S, batch_of, kept_key, seconds_of, value_of
+from failover.dnszones.cloudflare.batch import AUTO_TTL_S, batch_of, note_key, ttl_seconds, value_of
 from failover.dnszones.cloudflare.client import BURST, REQUESTS_PER_S, CloudflareClient
 from failover.dnszones.http.delta import Delta
 from failover.dnszones.http.moved_hints import NO_HINTS, MovedHints
 from failover.dnszones.http.provider_records import LISTED, ProviderRecords, RecordKey
 from failover.dnszones.http.rereading import ProviderRows, RereadingZone
 from failover.dnszones.http.zone import MALFORMED, NEVER
-from failover.dnszones.live_check import right_problems
+from failover.dnszones.live_check import as_zone_problems
 from failover.dnszones.wire.names import absolute_name, canonical_record_set
 from failover.model.errors import Conflict, LocalFault, NotFound, Rejected, TargetError, Unavailable
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.malformed import why_malformed
 from failover.model.records import PROXIED, WIRE_TYPES, RecordSet, RecordType, ServerAnswer, ZoneChange
 from failover.model.text import without_name
@@ -31,7 +31,7 @@ BALANCERS_EVERY_S, BALANCERS_DENIED_S = 60.0, 900.0
 BALANCERS_FRESH_S = 5.0
 """How long changes reuse a list of load balancers, so that many applications share one request."""
 
-BALANCED = (
+SHADOWED_BY_BALANCER = (
     "a Cloudflare load balancer with this DNS name takes precedence over the records, so changing them would move no "
     "traffic: steer the load balancer in a zone with `provider: cloudflare-lb`, or disable it"
 )
@@ -56,7 +56,7 @@ class CloudflareZone(RereadingZone):
     # -- reading -------------------------------------------------------------------------------------------------------
 
     async def _list(self, name: str, *, urgent: bool) -> list[Mapping[str, Any]]:
-        records = await self._all(name, partial(self._page, name), urgent=urgent)
+        records = await self._read_all_pages(name, partial(self._page, name), urgent=urgent)
         if self._mono() >= self._balancers_due:
             await self._read_balancers(urgent=urgent)
         return records
@@ -65,7 +65,7 @@ class CloudflareZone(RereadingZone):
         """Lists the load balancers. Never raises TargetError: the permission is optional, and their API must not block a failover."""
         pause_s = BALANCERS_EVERY_S
         try:
-            listed = await self._all(None, self._balancer_page, urgent=urgent)
+            listed = await self._read_all_pages(None, self._balancer_page, urgent=urgent)
             self._balanced = {
                 absolute_name(one["name"]).to_text() for one in listed if one.get("enabled", True)
             }
@@ -86,7 +86,7 @@ class CloudflareZone(RereadingZone):
         whole = {"total_count": len(page["result"]), "total_pages": 1}
         return {**page, "result_info": whole | (page.get("result_info") or {})}
 
-    async def _all(
+    async def _read_all_pages(
         self, name: str | None, page_of: Callable[[int], Mapping[str, Any]], *, urgent: bool
     ) -> list[Mapping[str, Any]]:
         """Reads all pages and checks the total count, because a change between two pages could hide a record."""
@@ -141,21 +141,21 @@ class CloudflareZone(RereadingZone):
         for name, kind in (
             key for key in (*found, *self._listing.names) if key[0] in balanced and key[1] in WIRE_TYPES
         ):
-            absent = ProviderRows(name=name, kind=kind, ttl=AUTOMATIC_S, values=("load balancer",)).listed()
-            found[name, kind] = replace(found.get((name, kind), absent), unwritable=BALANCED)
+            absent = ProviderRows(name=name, kind=kind, ttl=AUTO_TTL_S, values=("load balancer",)).listed()
+            found[name, kind] = replace(found.get((name, kind), absent), unwritable=SHADOWED_BY_BALANCER)
         return found
 
     def _ttl(self, key: RecordKey, held: Sequence[Mapping[str, Any]]) -> int:
         """The lowest TTL of the unproxied records. If all are proxied, the policy's TTL, because no repair could change theirs."""
         named = self._listing.names.get(key)
-        own = (seconds_of(one) for one in held if not one.get("proxied"))
-        return min(own, default=named.ttl if named else AUTOMATIC_S)
+        own = (ttl_seconds(one) for one in held if not one.get("proxied"))
+        return min(own, default=named.ttl if named else AUTO_TTL_S)
 
-    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
+    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[PermissionProblem, ...]:
         """Also warns if the zone's load balancers are unknown. A name that has one is unwritable, which the caller reports."""
         problems, why = await super().check(names), self._balancers_unknown
         sentence = f"cannot check for Cloudflare load balancers, which would take precedence over DNS records of the same name: {why}"
-        return (*problems, *right_problems(self.entry, (), [sentence] if why else []))
+        return (*problems, *as_zone_problems(self.entry, (), [sentence] if why else []))
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         """The name servers show the records that are not proxied, and the API shows the others."""
@@ -235,9 +235,9 @@ class CloudflareZone(RereadingZone):
             if zone.get("type") != "partial":
                 raise self._unreadable("the zone has no name servers")
             raise Rejected(f"{self.where}: {sentence}", target=self.name)
-        rights = zone.get("permissions") or ()
+        permissions = zone.get("permissions") or ()
         said = [] if status == "active" else [f"is {status} at Cloudflare, not active"]
-        if rights and "#dns_records:edit" not in rights:
+        if permissions and "#dns_records:edit" not in permissions:
             said.append(
                 "Cloudflare does not list the permission to edit the zone's records: give the token Zone, DNS, Edit"
             )
@@ -253,7 +253,7 @@ class CloudflareZone(RereadingZone):
         ):
             self._balancers_due = NEVER
         fence, keys = super()._readings(change)
-        return [fence, [*keys, *(kept_key(name) for name, _ in keys)]]
+        return [fence, [*keys, *(note_key(name) for name, _ in keys)]]
 
     def _delta(self, change: ZoneChange, hints: MovedHints = NO_HINTS) -> Delta:
         """The batch is made here, while the records are those that were just compared."""
@@ -263,7 +263,7 @@ class CloudflareZone(RereadingZone):
     def _refuse_oversize(self, change: ZoneChange, delta: Delta) -> None:
         count = sum(len(one) for batch in delta.additions for one in batch.values()) or len(change.changes)
         if count > BATCH_MAX:
-            raise self._too_many(
+            raise self._oversize_error(
                 change, f"the change has {count} records, and a Cloudflare batch holds at most {BATCH_MAX}"
             )
 

@@ -8,18 +8,18 @@ from typing import Any
 import dns.name
 
 from failover.dnszones.change_rules import FENCE_TTL_S
-from failover.dnszones.http.listing import Listed, memory_of, routing_records
+from failover.dnszones.http.listing import Listed, routing_records, saved_baseline
 from failover.dnszones.http.moved_hints import MovedHints
 from failover.dnszones.http.provider_records import ProviderRecords, RecordKey, fence_key
-from failover.dnszones.steering.memory import (
-    MEMORY_TTL_S,
-    RememberedValue,
+from failover.dnszones.steering.baseline_txt import (
+    BASELINE_TTL_S,
+    SavedBaseline,
+    baseline_txt_key,
     lines_of_values,
-    memory_key,
     txt_values,
 )
 from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
-from failover.dnszones.steering.switching import switched
+from failover.dnszones.steering.switching import records_after_change
 from failover.dnszones.wire.names import canonical_record_set, fence_rdata
 from failover.model.errors import Conflict
 from failover.model.fences import fence_text
@@ -60,7 +60,7 @@ def keys_of(record_sets: Iterable[RecordKey]) -> Iterator[RecordKey]:
         yield from (
             ((name, one.value) for one in WIRE_TYPES) if kind == RecordType.STEERED else ((name, kind),)
         )
-        yield memory_key(name, kind)
+        yield baseline_txt_key(name, kind)
 
 
 def delta_of(
@@ -79,7 +79,7 @@ def delta_of(
     Raises Conflict if a record set that is steered or has baseline weights differs from what was last read.
     """
     parts = [
-        part for item in change.changes for part in _of_record_set(item, objects, listed, as_read, checks)
+        part for item in change.changes for part in _record_set_deltas(item, objects, listed, as_read, checks)
     ]
     key = fence_key(change.application, apex)
 
@@ -99,7 +99,7 @@ def delta_of(
     )
 
 
-def _of_record_set(
+def _record_set_deltas(
     item: RecordChange,
     objects: ProviderObjects,
     listed: Listed,
@@ -111,10 +111,10 @@ def _of_record_set(
     known = before is not None and read is not None and before.same_data(read) and not read.unwritable
     if before is not None and not known and (before.steered or before.resting):
         raise Conflict(f"{after.label} has changed since it was read")
-    memory = memory_of(after.key, listed) if known and before and before.weights else {}
-    lines: Sequence[RememberedValue]
+    memory = saved_baseline(after.key, listed) if known and before and before.weights else {}
+    lines: Sequence[SavedBaseline]
     if after.steered:
-        found = switched(after, routing_records(after.name, listed), memory, checks.off)
+        found = records_after_change(after, routing_records(after.name, listed), memory, checks.off)
         held = (listed.get((after.name, kind)) for kind in WIRE_TYPES)
         yield from (objects.switch(one, found.records) for one in held if one is not None)
         lines = found.lines
@@ -123,8 +123,8 @@ def _of_record_set(
             yield Delta(deletions=listed[after.key].raw if known else objects.objects_of(before))
         yield Delta(additions=objects.objects_of(after))
         lines = lines_of_values(after, memory)
-    name, _ = key = memory_key(*after.key)
+    name, _ = key = baseline_txt_key(*after.key)
     yield Delta(
         deletions=listed[key].raw if key in listed else (),
-        additions=(objects.txt_object(name, txt_values(lines), MEMORY_TTL_S),) if lines else (),
+        additions=(objects.txt_object(name, txt_values(lines), BASELINE_TTL_S),) if lines else (),
     )

@@ -10,7 +10,7 @@ CONNECT_MAX_S = 3.0
 """Longest wait for a connection. A change leaves at most so long after its last check; the lease's margin is longer."""
 
 
-class LastCheck(threading.local):
+class PreSendCheck(threading.local):
     """Calls, in the thread that sends a change, the check of its permit. The SDK has to call it after its last wait."""
 
     _check: Callable[[], None] | None = None

@@ -5,9 +5,15 @@ from dataclasses import dataclass, field, replace
 
 from failover.dnszones.http.provider_records import ProviderRecords, RecordKey
 from failover.dnszones.neighbours import delegation_of, owner_sentences
-from failover.dnszones.steering.members import Steering, endpoints_of, steered_set, steerings_of
-from failover.dnszones.steering.memory import Memory, memory_key, parse_memory, resting_values, unreadable
+from failover.dnszones.steering.baseline_txt import (
+    Memory,
+    baseline_txt_key,
+    baseline_values,
+    describe_invalid_txt,
+    parse_baselines,
+)
 from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord, endpoint_key
+from failover.dnszones.steering.steered_sets import Steering, endpoints_of, steered_set, steerings_of
 from failover.model.policy import Policy
 from failover.model.records import WIRE_TYPES, RecordSet, RecordType
 from failover.model.zones import DNSName
@@ -21,10 +27,10 @@ def routing_records(name: str, listed: Listed) -> list[RoutingRecord]:
     return [one for kind in WIRE_TYPES if (name, kind) in listed for one in listed[name, kind].routed]
 
 
-def memory_of(key: RecordKey, listed: Listed) -> Memory:
+def saved_baseline(key: RecordKey, listed: Listed) -> Memory:
     """A record set's baseline, as saved in its TXT record. Raises ValueError."""
-    held = listed.get(memory_key(*key))
-    return parse_memory(held.values if held is not None else ())
+    held = listed.get(baseline_txt_key(*key))
+    return parse_baselines(held.values if held is not None else ())
 
 
 def obstacles_of(names: Mapping[RecordKey, DNSName], zone: Listed, apex: str) -> dict[str, str]:
@@ -47,7 +53,9 @@ def obstacles_of(names: Mapping[RecordKey, DNSName], zone: Listed, apex: str) ->
     return found
 
 
-def with_names_of(zone: Listed, endpoints: Mapping[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
+def with_indirect_endpoints(
+    zone: Listed, endpoints: Mapping[str, tuple[str, ...]]
+) -> dict[str, tuple[str, ...]]:
     """Returns the endpoints plus the zone's plain DNS names that lead to one cluster, such as `eu.example.com`. Routing records
     may point to those.
     """
@@ -87,7 +95,7 @@ class ListedNames:
 
     def through(self, zone: Listed) -> "ListedNames":
         """A copy in which routing records may also reach a cluster through another DNS name of this `zone`."""
-        endpoints = with_names_of(zone, self.endpoints) if self.steerings else self.endpoints
+        endpoints = with_indirect_endpoints(zone, self.endpoints) if self.steerings else self.endpoints
         return replace(
             self,
             others=replace(self.others, endpoints=endpoints),
@@ -100,7 +108,7 @@ class ListedNames:
         """Builds the record set for a name and type from the listing. None if the DNS name has no such records."""
         name, kind = key
         if kind == RecordType.STEERED:
-            records, memory = routing_records(name, listed), listed.get(memory_key(*key))
+            records, memory = routing_records(name, listed), listed.get(baseline_txt_key(*key))
             steering = self.steerings.get(name, self.others)
             remembered = memory.values if memory is not None else ()
             return steered_set(name, records, remembered, steering, checks, obstacle) if records else None
@@ -110,9 +118,9 @@ class ListedNames:
         if not found.weights:
             return found
         try:
-            found = replace(found, resting=resting_values(found, memory_of(key, listed)))
+            found = replace(found, resting=baseline_values(found, saved_baseline(key, listed)))
         except ValueError as error:
-            return replace(found, unwritable=unreadable(name, kind, error))
+            return replace(found, unwritable=describe_invalid_txt(name, kind, error))
         if (
             key in self.names
             and not self.names[key].weighted

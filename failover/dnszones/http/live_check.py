@@ -8,14 +8,14 @@ import dns.rdatatype
 from failover.dnszones.http.delta import keys_of
 from failover.dnszones.http.listing import Listed
 from failover.dnszones.http.provider_records import RecordKey, fence_key
-from failover.dnszones.live_check import check_expiry, check_names, check_servers, right_problems
-from failover.dnszones.neighbours import Around, findings
+from failover.dnszones.live_check import as_zone_problems, check_expiry, check_names, check_servers
+from failover.dnszones.neighbours import ZonePolicyContext, findings
 from failover.dnszones.readback.delegated_servers import DelegatedServers
 from failover.dnszones.readback.delegation import compare_name_servers
 from failover.dnszones.wire.names import absolute_name
 from failover.model.errors import TargetError
 from failover.model.ids import ApplicationName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.records import Quota, RecordSet, RecordType, ZoneState
 from failover.model.zones import Zone
 
@@ -43,8 +43,8 @@ async def check_zone(
     delegated: DelegatedServers,
     list_all: Callable[[], Awaitable[Listed]],
     locked: Callable[[Collection[RecordKey]], Awaitable[list[str]]],
-    around: Around,
-) -> tuple[RightProblem, ...]:
+    around: ZonePolicyContext,
+) -> tuple[PermissionProblem, ...]:
     """Every problem that can be found now. Never raises TargetError."""
     steered = [key for key in names if key[1] == RecordType.STEERED]
     good, problems = check_names(zone, [key for key in names if key not in steered])
@@ -58,7 +58,7 @@ async def check_zone(
         problems += await locked({*keys_of(asked), *fences})
         found = findings(asked, records, around, absolute_name(zone.apex).to_text())
     except TargetError as error:
-        return right_problems(zone, [*problems, str(error)], warnings)
+        return as_zone_problems(zone, [*problems, str(error)], warnings)
     problems += [item.sentence for item in found if item.stays]
     warnings += [item.sentence for item in found if not item.stays]
     warnings += [*said, *await _check_quotas(quotas)]
@@ -77,7 +77,7 @@ async def check_zone(
     else:
         warnings += await compare_name_servers(zone, servers, partial(_addresses_in, zone, read))
         warnings += await check_servers(zone, delegated, None)
-    return right_problems(zone, problems, warnings)
+    return as_zone_problems(zone, problems, warnings)
 
 
 async def _check_quotas(quotas: Callable[[], Awaitable[tuple[Quota, ...]]]) -> list[str]:

@@ -13,7 +13,7 @@ from failover.model.errors import Throttled
 from failover.model.zones import Zone
 
 THREADS = 4
-_PAID: ContextVar[list[AccountBudget] | None] = ContextVar("paid", default=None)
+_RESERVED_REQUESTS: ContextVar[list[AccountBudget] | None] = ContextVar("paid", default=None)
 """The requests reserved by the current change or read: one reference to the budget for each."""
 
 Answer = TypeVar("Answer")
@@ -55,20 +55,20 @@ class ZoneRequests:
         """
         async with self._turn:
             budget, paid = self.budget, list[AccountBudget]()
-            token = _PAID.set(paid)
+            token = _RESERVED_REQUESTS.set(paid)
             try:
                 while len(paid) < requests:
                     await budget.take(urgent=True)
                     paid.append(budget)
                 yield
             finally:
-                _PAID.reset(token)
+                _RESERVED_REQUESTS.reset(token)
                 budget.give_back(len(paid))
                 paid.clear()
 
     async def shared(self, key: Hashable, read: Callable[[], Awaitable[Answer]], *, urgent: bool) -> Answer:
         """Runs a single-request read. Callers with the same `key` share a read that has not started yet, so every answer is fresh."""
-        if _PAID.get():
+        if _RESERVED_REQUESTS.get():
             return await read()
 
         async def ask() -> Answer:
@@ -76,7 +76,7 @@ class ZoneRequests:
                 await self.budget.take(urgent=urgent)
             finally:
                 del self._waiting[key, urgent]
-            _PAID.set([self.budget])
+            _RESERVED_REQUESTS.set([self.budget])
             return await read()
 
         if (task := self._waiting.get((key, urgent))) is None:
@@ -89,7 +89,7 @@ class ZoneRequests:
 
     async def call(self, function: Callable[..., Answer], *arguments: Any, urgent: bool = False) -> Answer:
         """Run one request in a thread. `urgent`: it may use what is reserved for failovers."""
-        budget, paid = self.budget, _PAID.get()
+        budget, paid = self.budget, _RESERVED_REQUESTS.get()
         if paid and paid[-1] is budget:
             paid.pop()
         else:

@@ -38,7 +38,7 @@ class ProviderRows:
         )
 
 
-def moves_of(delta: Delta) -> Iterator[tuple[ProviderRows | None, ProviderRows | None]]:
+def old_and_new_rows(delta: Delta) -> Iterator[tuple[ProviderRows | None, ProviderRows | None]]:
     """(old, new) for each name and type. Raises Conflict for an old one that was not read."""
     old, new = ({(one.name, one.kind): one for one in side} for side in (delta.deletions, delta.additions))
     for key in {**new, **old}:
@@ -90,7 +90,7 @@ class RereadingZone(ProviderZone):
             changes.append(RecordChange(before=found, after=after))
         return replace(change, changes=tuple(changes))
 
-    def _too_many(self, change: ZoneChange, detail: str) -> Rejected:
+    def _oversize_error(self, change: ZoneChange, detail: str) -> Rejected:
         return Rejected(
             f"{self.where}, application {change.application}: {len(change.changes)} "
             f"DNS names do not fit in one change: {detail}",

@@ -21,7 +21,7 @@ class ScratchRemoval(ZoneAdapter):
     ) -> dict[RecordKey, ProviderRecords]: ...
 
     @abstractmethod
-    async def _submit_patiently(self, delta: Delta, require_permit: Callable[[], None]) -> str: ...
+    async def _submit_with_retries(self, delta: Delta, require_permit: Callable[[], None]) -> str: ...
 
     async def _remove(self, permit: Permit, keys: Sequence[RecordKey], fence: FenceRecord | None) -> int:
         held: dict[RecordKey, ProviderRecords] = {}
@@ -31,5 +31,5 @@ class ScratchRemoval(ZoneAdapter):
         self._require_scratch_fence(fences_of(held, [SCRATCH], self._apex), fence)
         if held:
             delta = Delta(deletions=tuple(item for one in held.values() for item in one.raw))
-            await self._submit_patiently(delta, partial(self._require_valid, permit))
+            await self._submit_with_retries(delta, partial(self._require_valid, permit))
         return len(held)

@@ -3,7 +3,7 @@
 import ssl
 from collections.abc import Iterator
 
-from failover.model.connections import why_it_broke
+from failover.model.connections import why_connection_failed
 from failover.model.errors import OutcomeUnknown, TargetError, Unavailable
 
 HANDSHAKE = "do_handshake"
@@ -16,7 +16,7 @@ def error_without_answer(
 
     `not_sent`: the SDK never connected. `sent_changes`: the request could have changed something.
     """
-    said = _what_happened(error)
+    said = _root_cause(error)
     if not_sent or failed_in_handshake(error):
         return Unavailable(f"{where}: {api} cannot be reached: {said}", target=target)
     if sent_changes:
@@ -27,13 +27,13 @@ def error_without_answer(
     return Unavailable(f"{where}: {api} gave no usable answer: {said}", target=target)
 
 
-def _what_happened(error: Exception) -> str:
+def _root_cause(error: Exception) -> str:
     """The system's reason, such as `connection refused`, which the SDKs wrap in the names of their own classes."""
     for cause in _causes(error):
         if isinstance(cause, ssl.SSLError | TimeoutError | ConnectionError) or (
             isinstance(cause, OSError) and cause.errno
         ):
-            return why_it_broke(cause)
+            return why_connection_failed(cause)
     return first_line(error)
 
 

@@ -16,10 +16,10 @@ from typing import Any
 
 from failover.dnszones.address_hints import HTTPS
 from failover.dnszones.change_rules import refuse_unsafe_change
-from failover.dnszones.conflicts import Unexplained
+from failover.dnszones.conflicts import UnexplainedConflict
 from failover.dnszones.http.api_readback import ApiReadBack, ChangeProgress
 from failover.dnszones.http.delta import Delta, ProviderObjects, delta_of, keys_of
-from failover.dnszones.http.last_check import LastCheck
+from failover.dnszones.http.last_check import PreSendCheck
 from failover.dnszones.http.listing import Listed, ListedNames, obstacles_of, routing_records
 from failover.dnszones.http.live_check import ADDRESSES, check_zone
 from failover.dnszones.http.moved_hints import NO_HINTS, MovedHints, hints_of
@@ -34,15 +34,15 @@ from failover.dnszones.http.scratch_removal import ScratchRemoval
 from failover.dnszones.rate_budget import is_urgent
 from failover.dnszones.readback.authoritative import verify_server
 from failover.dnszones.readback.delegated_servers import PublishedServers
-from failover.dnszones.steering.members import Steering
-from failover.dnszones.steering.memory import memory_key
+from failover.dnszones.steering.baseline_txt import baseline_txt_key
 from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
+from failover.dnszones.steering.steered_sets import Steering
 from failover.dnszones.wire.names import absolute_name, canonical_record_set, rdata_type
 from failover.model.addresses import is_address
 from failover.model.errors import Conflict, LocalFault, Rejected, TargetError, Throttled, Unavailable
 from failover.model.fences import UNREADABLE_OWNER
 from failover.model.ids import ApplicationName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.malformed import why_malformed
 from failover.model.permit import Permit
 from failover.model.policy import Policy
@@ -68,7 +68,7 @@ NEVER = float("-inf")
 RETRY_FOR_S = 30.0
 """How long a change is sent again while the provider refuses it because of its limits. A refused change does nothing."""
 
-ATTEMPTS = (True, True, False)
+HINTS_BY_ATTEMPT = (True, True, False)
 """Whether each attempt includes address hints. An unexplained conflict may be a race, so it is retried. The last attempt omits the
 hints, in case changes to HTTPS records are forbidden.
 """
@@ -94,7 +94,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
     def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
         super().__init__(zone, mono=mono)
         self._requests = ZoneRequests(zone, rate=self.requests_per_s, burst=self.burst)
-        self._last_check = LastCheck()
+        self._last_check = PreSendCheck()
         self._writing = asyncio.Lock()
         self._last_read: dict[RecordKey, ProviderRecords] = {}
         self._changes = 0
@@ -176,7 +176,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         pairs = [item.key if isinstance(item, RecordSet) else item for item in names]
         asked = list(
             dict.fromkeys(
-                (self._inside(name), kind)
+                (self._require_in_zone(name), kind)
                 for name, kind in pairs
                 if kind == RecordType.STEERED or rdata_type(kind)
             )
@@ -212,13 +212,13 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         await self._prepare_objects(change)
         await self._read_limits()
         async with self._writing:
-            for with_hints in ATTEMPTS:
+            for with_hints in HINTS_BY_ATTEMPT:
                 try:
                     await self._change_once(permit, change, with_hints=with_hints)
                     return
                 except Conflict as error:
                     explained = await self._explain_conflict(change, str(error))
-                    if not isinstance(explained, Unexplained):
+                    if not isinstance(explained, UnexplainedConflict):
                         raise explained from None
                     said = str(error)
         raise Rejected(f"{self.where}: {self.entry.provider} refuses the change: {said}", target=self.name)
@@ -258,7 +258,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         others = sorted(
             f"{name} {kind}" for name, kind in self._last_read if name in names and kind != "CNAME"
         )
-        if others and isinstance(explained, Unexplained):
+        if others and isinstance(explained, UnexplainedConflict):
             return Conflict(
                 f"{self.where}: cannot create a CNAME, because it conflicts with {', '.join(others)} ({said})",
                 target=self.name,
@@ -272,12 +272,12 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         failover. Returns the hints as they are now.
         """
         try:
-            self._api.change = await self._submit_patiently(delta, require_permit)
+            self._api.change = await self._submit_with_retries(delta, require_permit)
         except (Rejected, LocalFault):
             if not hints.moved:
                 raise
             hints = replace(hints, moved={})
-            self._api.change = await self._submit_patiently(self._delta(change, hints), require_permit)
+            self._api.change = await self._submit_with_retries(self._delta(change, hints), require_permit)
         return hints
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
@@ -306,7 +306,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         )  # the first time, this tells whether it is private
         return (*(() if self.private else answers), *await self._api.answer(wanted, alone=self.private))
 
-    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
+    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[PermissionProblem, ...]:
         """Every problem that would hinder a failover in this zone. Changes nothing."""
         return await check_zone(
             self.entry,
@@ -365,7 +365,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
             {name for name, _ in keys},
             [name for name, kind in keys if kind == RecordType.STEERED],
         )
-        memories = {key: memory_key(*key)[0] for key in keys if key[1] != "TXT"}
+        memories = {key: baseline_txt_key(*key)[0] for key in keys if key[1] != "TXT"}
         try:
             listed: list[Mapping[str, Any]] = []
             for name in sorted(names) if len(names) <= self.direct_max else [""]:
@@ -405,7 +405,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
             f"{self.where}: the API's answer is not a list of record sets ({detail})", target=self.name
         )
 
-    def _inside(self, name: str) -> str:
+    def _require_in_zone(self, name: str) -> str:
         """The absolute name. Raises Rejected if it lies outside the zone."""
         absolute = absolute_name(name)
         if not absolute.is_subdomain(self._apex):
@@ -453,7 +453,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
 
     # -- changing ------------------------------------------------------------------------------------------------------
 
-    async def _submit_patiently(self, delta: Delta, require_permit: Callable[[], None]) -> str:
+    async def _submit_with_retries(self, delta: Delta, require_permit: Callable[[], None]) -> str:
         """Send the change, and send it again for a while if the provider refuses it because of its limits."""
         deadline, wait_s = time.monotonic() + RETRY_FOR_S, RETRY_FIRST_S
         while True:

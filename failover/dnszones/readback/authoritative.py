@@ -12,10 +12,10 @@ import dns.rdatatype
 import dns.tsig
 
 from failover.dnszones.readback.fast_answer import QuickQuestion
-from failover.dnszones.wire.answers import WIRE_ERRORS, read_found
+from failover.dnszones.wire.answers import WIRE_ERRORS, parse_rrset_answer
 from failover.dnszones.wire.names import absolute_name, fence_name, fence_of, rdata_type, record_set_of
 from failover.dnszones.wire.tcp import DnsConnection, open_connection
-from failover.dnszones.wire.udp import Datagrams, open_datagrams
+from failover.dnszones.wire.udp import DnsUdpSocket, open_udp_socket
 from failover.model.errors import TargetError
 from failover.model.fences import fence_text
 from failover.model.records import FenceRecord, RecordSet, ServerAnswer
@@ -34,7 +34,7 @@ OVERALL_TIMEOUTS = 10
 """The time limit for all queries, as a multiple of one query's timeout, so that a slow server does not count as silent."""
 
 
-class Silent(Exception):
+class NameServerSilent(Exception):
     """The server says nothing about the zone: no answer, SERVFAIL or REFUSED. `timed_out`: no answer at all."""
 
     def __init__(self, sentence: str, *, timed_out: bool = False) -> None:
@@ -60,10 +60,10 @@ async def verify_server(
     missing. `timeout_s`: for each question. After one question without an answer, no more are asked.
     """
     name = f"{server.address} port {server.port}"
-    asker = Asker(server, timeout_s=timeout_s)
+    asker = NameServerClient(server, timeout_s=timeout_s)
     try:
         return await _verify(asker, name, wanted, apex, expected_serial, expected_fences)
-    except Silent as error:
+    except NameServerSilent as error:
         return ServerAnswer(server=name, answered=False, matches=False, detail=str(error))
     except TargetError as error:
         return ServerAnswer(server=name, answered=True, matches=False, detail=str(error))
@@ -72,7 +72,7 @@ async def verify_server(
 
 
 async def _verify(
-    asker: "Asker",
+    asker: "NameServerClient",
     name: str,
     wanted: Sequence[RecordSet],
     apex: dns.name.Name,
@@ -99,11 +99,11 @@ async def _verify(
     return ServerAnswer(server=name, answered=bool(differences), matches=False, serial=serial, detail=detail)
 
 
-async def _lags_behind(asker: "Asker", expected: FenceRecord, apex: dns.name.Name) -> str:
+async def _lags_behind(asker: "NameServerClient", expected: FenceRecord, apex: dns.name.Name) -> str:
     """How the server lags behind the change that left this fence, or "". Raises Silent, TargetError."""
     name, kind = fence_name(expected.application, apex), dns.rdatatype.TXT
     answer = await asker.ask(name, kind)
-    rrset = read_found(answer, name, kind, apex, target=asker.target).rrset
+    rrset = parse_rrset_answer(answer, name, kind, apex, target=asker.target).rrset
     found = fence_of(rrset, expected.application) if rrset is not None else None
     if found is not None and (found.text == expected.text or found.epoch > expected.epoch):
         return ""
@@ -111,11 +111,11 @@ async def _lags_behind(asker: "Asker", expected: FenceRecord, apex: dns.name.Nam
 
 
 async def _compare_all(
-    asker: "Asker", wanted: Sequence[RecordSet], apex: dns.name.Name
+    asker: "NameServerClient", wanted: Sequence[RecordSet], apex: dns.name.Name
 ) -> tuple[list[str], list[str]]:
     """(differences, unanswered questions) for these record sets, in sentences."""
     bound = asyncio.Semaphore(PARALLEL_PER_SERVER)
-    gone: list[Silent] = []
+    gone: list[NameServerSilent] = []
 
     async def compare(record_set: RecordSet) -> str:
         async with bound:
@@ -123,7 +123,7 @@ async def _compare_all(
                 raise gone[0]
             try:
                 return await _compare(asker, record_set, apex)
-            except Silent as error:
+            except NameServerSilent as error:
                 gone.extend([error] if error.timed_out else [])
                 raise
 
@@ -133,7 +133,7 @@ async def _compare_all(
         if isinstance(result, str):
             if result:
                 differences.append(f"{item.name} {item.record_type}: {result}")
-        elif isinstance(result, Silent):
+        elif isinstance(result, NameServerSilent):
             unanswered.append(f"{item.name} {item.record_type}: {result}")
         elif isinstance(result, TargetError):
             differences.append(str(result))
@@ -142,7 +142,7 @@ async def _compare_all(
     return differences, unanswered
 
 
-async def _compare(asker: "Asker", record_set: RecordSet, apex: dns.name.Name) -> str:
+async def _compare(asker: "NameServerClient", record_set: RecordSet, apex: dns.name.Name) -> str:
     """How the server's answer differs from a wanted record set, or ""."""
     if QuickQuestion.fits(record_set):
         plain = await asker.gives(QuickQuestion(absolute_name(record_set.name), record_set))
@@ -154,11 +154,11 @@ async def _compare(asker: "Asker", record_set: RecordSet, apex: dns.name.Name) -
 
 
 async def _compare_once(
-    asker: "Asker", record_set: RecordSet, apex: dns.name.Name, *, by_udp: bool = True
+    asker: "NameServerClient", record_set: RecordSet, apex: dns.name.Name, *, by_udp: bool = True
 ) -> str:
     name, kind = absolute_name(record_set.name), rdata_type(record_set.record_type)
     answer = await asker.ask(name, kind, by_udp=by_udp)
-    found = read_found(answer, name, kind, apex, target=asker.target)
+    found = parse_rrset_answer(answer, name, kind, apex, target=asker.target)
     if found.rrset is None:
         return f"a CNAME to {found.alias[0]}" if found.alias is not None else "no such record set"
     actual = record_set_of(found.rrset)
@@ -171,13 +171,13 @@ async def _compare_once(
     return ""
 
 
-async def read_serial(asker: "Asker", apex: dns.name.Name) -> int:
+async def read_serial(asker: "NameServerClient", apex: dns.name.Name) -> int:
     """The zone's serial at a server. Raises Silent, or TargetError if the server answers without serving the zone."""
-    found = read_found(
+    found = parse_rrset_answer(
         await asker.ask(apex, dns.rdatatype.SOA), apex, dns.rdatatype.SOA, apex, target=asker.target
     )
     if found.rrset is None:
-        raise Silent("the server has no SOA record for the zone")
+        raise NameServerSilent("the server has no SOA record for the zone")
     return int(found.rrset[0].serial)
 
 
@@ -186,7 +186,7 @@ def serial_before(serial: int, other: int) -> bool:
     return serial != other and (other - serial) % 2**32 < 2**31
 
 
-class Asker:
+class NameServerClient:
     """Asks one server. Each question may take `timeout_s`, and all together `OVERALL_TIMEOUTS` times as long."""
 
     def __init__(self, server: ZoneServer, *, timeout_s: float) -> None:
@@ -194,7 +194,7 @@ class Asker:
         self._server = server
         self._timeout_s = timeout_s
         self._deadline = asyncio.get_running_loop().time() + timeout_s * OVERALL_TIMEOUTS
-        self._udp: Datagrams | None = None
+        self._udp: DnsUdpSocket | None = None
         self._tcp: DnsConnection | None = None
         self._opening = asyncio.Lock()
 
@@ -203,34 +203,34 @@ class Asker:
     ) -> dns.message.Message:
         """One answer over UDP, or over TCP if UDP gave none or a truncated one. Raises Silent."""
         question = dns.message.make_query(name, kind, flags=dns.flags.Flag(0), use_edns=0, payload=1232)
-        until = self._until()
+        until = self._query_deadline()
         answer = await self._by_udp(question) if by_udp else None
         if answer is None:
             answer = await self._by_tcp(question, until)
         if answer.rcode() not in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN):
-            raise Silent(f"the server answers {dns.rcode.to_text(answer.rcode())}")
+            raise NameServerSilent(f"the server answers {dns.rcode.to_text(answer.rcode())}")
         return answer
 
     async def _by_udp(self, question: dns.message.Message) -> dns.message.Message | None:
         udp = await self._datagrams()
-        return None if udp is None else await udp.ask(question, timeout_s=self._udp_share())
+        return None if udp is None else await udp.ask(question, timeout_s=self._udp_timeout())
 
     async def gives(self, question: QuickQuestion) -> bool | None:
         """True if the answer is exactly as wanted. False: ask again and parse. None: UDP does not work."""
         udp = await self._datagrams()
         if udp is None:
             return None
-        answer = await udp.exchange(question.wire, question.is_answer, timeout_s=self._udp_share())
+        answer = await udp.exchange(question.wire, question.is_answer, timeout_s=self._udp_timeout())
         return None if answer is None else question.is_as_wanted(answer)
 
-    async def _datagrams(self) -> Datagrams | None:
+    async def _datagrams(self) -> DnsUdpSocket | None:
         async with self._opening:
             if self._udp is None:
-                self._udp = await open_datagrams(self._server.address, self._server.port)
+                self._udp = await open_udp_socket(self._server.address, self._server.port)
             return self._udp
 
-    def _udp_share(self) -> float:
-        return min(_left(self._deadline), self._timeout_s * UDP_SHARE)
+    def _udp_timeout(self) -> float:
+        return min(_seconds_left(self._deadline), self._timeout_s * UDP_SHARE)
 
     async def _by_tcp(self, question: dns.message.Message, until: float) -> dns.message.Message:
         try:
@@ -238,13 +238,13 @@ class Asker:
                 if self._tcp is None or not self._tcp.usable:
                     await self._close_tcp()
                     self._tcp = await open_connection(
-                        self._server.address, self._server.port, timeout_s=_left(until)
+                        self._server.address, self._server.port, timeout_s=_seconds_left(until)
                     )
-            return await self._tcp.exchange(question, timeout_s=_left(until))
+            return await self._tcp.exchange(question, timeout_s=_seconds_left(until))
         except WIRE_ERRORS as error:
-            raise Silent(str(error), timed_out=getattr(error, "timed_out", False)) from None
+            raise NameServerSilent(str(error), timed_out=getattr(error, "timed_out", False)) from None
 
-    def _until(self) -> float:
+    def _query_deadline(self) -> float:
         """The time limit of a question that is asked now."""
         return min(asyncio.get_running_loop().time() + self._timeout_s, self._deadline)
 
@@ -260,5 +260,5 @@ class Asker:
             await connection.close()
 
 
-def _left(until: float) -> float:
+def _seconds_left(until: float) -> float:
     return max(0.0, until - asyncio.get_running_loop().time())

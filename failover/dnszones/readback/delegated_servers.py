@@ -16,10 +16,10 @@ from failover.model.errors import TargetError
 from failover.model.records import ServerAnswer
 from failover.model.zones import Zone, ZoneServer
 
-FOUND_FOR_S = 300.0
+CACHE_S = 300.0
 """How long a delegation is cached. Delegations rarely change."""
 
-NOT_FOUND_FOR_S = 60.0
+NEGATIVE_CACHE_S = 60.0
 SEARCH_TIMEOUTS = 3
 """Time limit of a whole search, in timeouts of the zone: it asks resolvers, parents and addresses one after the other.
 """
@@ -88,18 +88,18 @@ class DelegatedServers:
                 return
             try:
                 async with asyncio.timeout(SEARCH_TIMEOUTS * self._zone.timeout_s):
-                    found = await self._found_now()
+                    found = await self._look_up_delegation()
             except TimeoutError:
                 found = Delegation(unknown=f"the lookup of the name servers of {self._zone.apex} timed out")
             self._unknown = found.unknown
             if not found.unknown or not self._complete:
                 self._found, self._complete = found, not found.unknown
-            self._next = self._mono() + (NOT_FOUND_FOR_S if found.unknown else FOUND_FOR_S)
+            self._next = self._mono() + (NEGATIVE_CACHE_S if found.unknown else CACHE_S)
 
     def _is_known(self) -> bool:
         return self._mono() < self._next or (self._complete and is_urgent())
 
-    async def _found_now(self) -> Delegation:
+    async def _look_up_delegation(self) -> Delegation:
         """Ask the zone itself, and the policy's resolvers if there are any."""
         held: dict[str, frozenset[str]] = {}
         unread = ""

@@ -29,11 +29,13 @@ async def fallbacks(
     zone: Zone, servers: Sequence[ZoneServer], record_sets: Sequence[RecordSet]
 ) -> tuple[Fallback, ...]:
     """The routing records that `servers` wrongly answer with, and those that could not be checked. Never raises."""
-    found = await asyncio.gather(*(_of_name(zone, servers, held) for held in record_sets if held.steered))
+    found = await asyncio.gather(
+        *(_fallbacks_of_name(zone, servers, held) for held in record_sets if held.steered)
+    )
     return tuple(one for some in found for one in some)
 
 
-async def _of_name(zone: Zone, servers: Sequence[ZoneServer], held: RecordSet) -> list[Fallback]:
+async def _fallbacks_of_name(zone: Zone, servers: Sequence[ZoneServer], held: RecordSet) -> list[Fallback]:
     idle = [one for one in held.members if not one.foreign and one.value not in held.answered]
     if not idle or not held.answered:
         return []

@@ -11,18 +11,24 @@ import dns.rdatatype
 import dns.update
 
 from failover.dnszones.address_hints import HTTPS
-from failover.dnszones.live_check import Question, check_expiry, check_names, check_servers, right_problems
-from failover.dnszones.neighbours import Around, RecordKey, RecordValues, findings, questions
+from failover.dnszones.live_check import Question, as_zone_problems, check_expiry, check_names, check_servers
+from failover.dnszones.neighbours import (
+    RecordKey,
+    RecordValues,
+    ZonePolicyContext,
+    findings,
+    neighbour_queries,
+)
 from failover.dnszones.readback.delegated_servers import DelegatedServers
 from failover.dnszones.readback.delegation import compare_name_servers
-from failover.dnszones.wire.answers import Found, refused_update
+from failover.dnszones.wire.answers import RRsetAnswer, refused_update
 from failover.dnszones.wire.names import FENCE_LABEL, absolute_name
 from failover.model.errors import TargetError
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.zones import Zone
 
-AskServer = Callable[[dns.name.Name, dns.rdatatype.RdataType], Awaitable[Found]]
-AskMany = Callable[[Sequence[Question]], Awaitable[Sequence[Found | TargetError]]]
+AskServer = Callable[[dns.name.Name, dns.rdatatype.RdataType], Awaitable[RRsetAnswer]]
+AskMany = Callable[[Sequence[Question]], Awaitable[Sequence[RRsetAnswer | TargetError]]]
 Exchange = Callable[[dns.message.Message], Awaitable[dns.message.Message]]
 
 NAMED_MAX = 20
@@ -48,8 +54,8 @@ async def check_zone(
     look_up: AskMany,
     exchange: Exchange,
     delegated: DelegatedServers,
-    around: Around,
-) -> tuple[RightProblem, ...]:
+    around: ZonePolicyContext,
+) -> tuple[PermissionProblem, ...]:
     """Every problem that can be found now. Never raises TargetError.
 
     `ask`, `look_up` and `exchange` talk to the primary, signed. `look_up` gives a name's own records, not a wildcard's.
@@ -58,11 +64,11 @@ async def check_zone(
     try:
         found = await ask(apex, dns.rdatatype.SOA)
     except TargetError as error:
-        return right_problems(zone, [str(error)])
+        return as_zone_problems(zone, [str(error)])
     if found.rrset is None:
-        return right_problems(zone, [f"the primary name server has no zone {zone.apex}"])
+        return as_zone_problems(zone, [f"the primary name server has no zone {zone.apex}"])
     good, problems = check_names(zone, names)
-    problems += await _check_places(good, look_up)
+    problems += await _check_name_conflicts(good, look_up)
     problems += await _check_updates(zone, apex, good, exchange)
     warnings = await _check_name_servers(zone, apex, ask)
     keys = [(name.to_text(), dns.rdatatype.to_text(kind)) for name, kind in good]
@@ -73,10 +79,10 @@ async def check_zone(
     warnings += [item.sentence for item in beside if not item.stays]
     warnings += check_expiry(zone)
     warnings += await check_servers(zone, delegated, int(found.rrset[0].serial))
-    return right_problems(zone, problems, warnings)
+    return as_zone_problems(zone, problems, warnings)
 
 
-async def _check_places(names: Sequence[Question], look_up: AskMany) -> list[str]:
+async def _check_name_conflicts(names: Sequence[Question], look_up: AskMany) -> list[str]:
     """Names that belong to another zone, or where a CNAME is in the way."""
     problems = []
     for (name, kind), result in zip(names, await look_up(names), strict=True):
@@ -158,14 +164,14 @@ async def _check_name_servers(zone: Zone, apex: dns.name.Name, ask: AskServer) -
 async def _neighbours(
     names: Sequence[RecordKey], apex: dns.name.Name, look_up: AskMany, exchange: Exchange
 ) -> RecordValues:
-    """The records around these names. What cannot be read is left out: `_check_places` tells why."""
+    """The records around these names. What cannot be read is left out: `_check_name_conflicts` tells why."""
     asked = [
         (absolute_name(name), dns.rdatatype.from_text(kind))
-        for name, kind in questions(names, apex.to_text())
+        for name, kind in neighbour_queries(names, apex.to_text())
     ]
     found: dict[RecordKey, tuple[str, ...]] = {}
     for result in await look_up(await _existing(asked, apex, exchange)):
-        if isinstance(result, Found) and result.rrset is not None:
+        if isinstance(result, RRsetAnswer) and result.rrset is not None:
             owner, kind = (
                 result.rrset.name.canonicalize().to_text(),
                 dns.rdatatype.to_text(result.rrset.rdtype),

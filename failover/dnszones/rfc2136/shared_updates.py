@@ -17,7 +17,7 @@ from failover.model.errors import LocalFault, TargetError, Unavailable
 from failover.model.permit import Permit
 
 UPDATES_MAX = 100
-ABOUT_ONE_UPDATE = (
+PER_UPDATE_RCODES = (
     *PRECONDITION_RCODES,
     dns.rcode.REFUSED,
     dns.rcode.NOTAUTH,
@@ -77,7 +77,7 @@ class SharedUpdates:
                 self._suspects.difference_update(names)
             # Knot reports a name outside the key's ACL as a bad key, which is a LocalFault.
             unapplied = isinstance(result, PermitExpired | LocalFault | dns.exception.TooBig)
-            divisible = unapplied or result in ABOUT_ONE_UPDATE
+            divisible = unapplied or result in PER_UPDATE_RCODES
             if len(updates) == 1 or not divisible:
                 return [result] * len(updates)
         half = len(updates) // 2

@@ -38,9 +38,9 @@ from failover.dnszones.rfc2136.update_message import (
 from failover.dnszones.wire.answers import (
     PRECONDITION_RCODES,
     WIRE_ERRORS,
-    Found,
+    RRsetAnswer,
     WireError,
-    read_found,
+    parse_rrset_answer,
     refused_update,
     translate,
 )
@@ -52,7 +52,7 @@ from failover.dnszones.wire.names import (
     rdata_type,
     record_set_of,
 )
-from failover.dnszones.wire.tcp import BadAnswer, DnsConnection, NoDnsAnswer, NotSent, open_connection
+from failover.dnszones.wire.tcp import BadDnsAnswer, DnsConnection, NoDnsAnswer, NotSent, open_connection
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -62,9 +62,9 @@ from failover.model.errors import (
     TargetError,
     Unavailable,
 )
-from failover.model.fences import fence_text, foreign_fence
+from failover.model.fences import fence_text, why_fenced_off
 from failover.model.ids import ApplicationName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.permit import Permit
 from failover.model.records import (
     FenceRecord,
@@ -197,7 +197,7 @@ class RFC2136Zone(ZoneAdapter):
 
         return await self._ask_servers(ask)
 
-    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
+    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[PermissionProblem, ...]:
         """Every problem that would hinder a failover in this zone. Changes nothing."""
         return await check_zone(
             self.entry,
@@ -246,11 +246,11 @@ class RFC2136Zone(ZoneAdapter):
         return self._key.name.to_text(omit_final_dot=True) if self._key is not None else "(none)"
 
     def _translate(self, error: WireError, *, sent_changes: bool) -> TargetError:
-        ours = translate(error, target=self._target, key=self._key_name(), sent_changes=sent_changes)
-        if isinstance(ours, LocalFault) and self._connection is not None:
+        managed = translate(error, target=self._target, key=self._key_name(), sent_changes=sent_changes)
+        if isinstance(managed, LocalFault) and self._connection is not None:
             # A new connection reads the key file again: somebody may correct it.
             self._connection.abort(NoDnsAnswer("the primary name server does not accept the TSIG key"))
-        return ours
+        return managed
 
     async def _exchange_signed(self, message: dns.message.Message) -> dns.message.Message:
         """Ask the primary something that changes nothing. Tries once more if an old connection has broken."""
@@ -265,30 +265,32 @@ class RFC2136Zone(ZoneAdapter):
             except (NotSent, NoDnsAnswer) as error:
                 if attempt == 2 or error.timed_out:
                     raise self._translate(error, sent_changes=False) from None
-            except (BadAnswer, dns.tsig.PeerError) as error:
+            except (BadDnsAnswer, dns.tsig.PeerError) as error:
                 raise self._translate(error, sent_changes=False) from None
         raise AssertionError("the second attempt returns or raises")
 
-    async def _ask(self, name: dns.name.Name, kind: dns.rdatatype.RdataType) -> Found:
+    async def _ask(self, name: dns.name.Name, kind: dns.rdatatype.RdataType) -> RRsetAnswer:
         question = dns.message.make_query(name, kind, flags=dns.flags.Flag(0))
         answer = await self._exchange_signed(question)
-        return read_found(answer, name, kind, self._apex, target=self._target)
+        return parse_rrset_answer(answer, name, kind, self._apex, target=self._target)
 
-    async def _look_up(self, questions: Sequence[Question]) -> list[Found | TargetError]:
+    async def _look_up(self, questions: Sequence[Question]) -> list[RRsetAnswer | TargetError]:
         """Each DNS name's own records, ignoring wildcard answers. A failed query returns its error in the list."""
         results = await asyncio.gather(*(self._ask(*item) for item in questions), return_exceptions=True)
-        looks: list[Found | TargetError] = []
+        looks: list[RRsetAnswer | TargetError] = []
         for result in results:
             if isinstance(result, BaseException) and not isinstance(result, TargetError):
                 raise result
             looks.append(result)
-        held = {key for item in looks if isinstance(item, Found) for key in item.keys}
+        held = {key for item in looks if isinstance(item, RRsetAnswer) for key in item.keys}
         own = await self._own.among(held)
         return (
-            looks if own == held else [item.only(own) if isinstance(item, Found) else item for item in looks]
+            looks
+            if own == held
+            else [item.only(own) if isinstance(item, RRsetAnswer) else item for item in looks]
         )
 
-    async def _ask_all(self, questions: Sequence[Question]) -> list[Found]:
+    async def _ask_all(self, questions: Sequence[Question]) -> list[RRsetAnswer]:
         """Like `_look_up`, but raises the first error instead of returning a partial result."""
         found = []
         for look in await self._look_up(questions):
@@ -418,7 +420,7 @@ class RFC2136Zone(ZoneAdapter):
     ) -> dns.rcode.Rcode:
         return (await self._exchange_signed(message)).rcode()
 
-    async def _holds(self, change: ZoneChange) -> bool:
+    async def _is_applied(self, change: ZoneChange) -> bool:
         """True if everything is as intended, asked in one message: prerequisites alone change nothing (RFC 2136 2.4).
 
         Prerequisites compare no TTLs. `verify` reads those at every server.
@@ -432,7 +434,7 @@ class RFC2136Zone(ZoneAdapter):
         """Read the change back: servers answer NOERROR and ignore what their rules forbid."""
         where = f"zone {self.name}, application {change.application}"
         try:
-            if await self._holds(change):
+            if await self._is_applied(change):
                 return
             state = await self.read([item.after for item in change.changes], [change.application])
         except TargetError as error:
@@ -442,7 +444,7 @@ class RFC2136Zone(ZoneAdapter):
             ) from None
         fence = state.fence(change.application)
         if fence_text(fence) != change.fence_after.text:
-            foreign = foreign_fence(fence, change.fence_after) if fence is not None else ""
+            foreign = why_fenced_off(fence, change.fence_after) if fence is not None else ""
             kind = FencedOff if foreign else OutcomeUnknown
             raise kind(
                 f"{where}: the primary accepted the update, but the fence record does not match it: "

@@ -15,7 +15,7 @@ from failover.model.errors import (
 )
 
 EXPIRED = "the session token has expired; put new credentials into `credentialsFile`, or an access key that needs no session token"
-OURS = {
+CREDENTIAL_REMEDIES = {
     "ExpiredToken": EXPIRED,
     "ExpiredTokenException": EXPIRED,
     "RequestExpired": "the request arrived too late; set this machine's clock by NTP",
@@ -71,7 +71,7 @@ def translate(error: Exception, *, where: str, target: str, sent_changes: bool) 
         return LocalFault(f"{where}: no usable AWS credentials: {said}", target=target)
     name, response = type(error).__name__, getattr(error, "response", None)
     if isinstance(response, dict) and "Error" in response:
-        return _answered(response, where=where, target=target, sent_changes=sent_changes)
+        return _translate_response(response, where=where, target=target, sent_changes=sent_changes)
     if name in NO_CREDENTIALS:
         said = f"{NO_CREDENTIALS[name]} (the SDK says: {first_line(error)})"
         return LocalFault(f"{where}: no usable AWS credentials: {said}", target=target)
@@ -84,7 +84,9 @@ def translate(error: Exception, *, where: str, target: str, sent_changes: bool) 
     )
 
 
-def _answered(response: dict[str, Any], *, where: str, target: str, sent_changes: bool) -> TargetError:
+def _translate_response(
+    response: dict[str, Any], *, where: str, target: str, sent_changes: bool
+) -> TargetError:
     code, said = str(response["Error"].get("Code", "")), str(response["Error"].get("Message", ""))[:300]
     status = int(response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0))
     if code in THROTTLED:
@@ -95,8 +97,8 @@ def _answered(response: dict[str, Any], *, where: str, target: str, sent_changes
             target=target,
             account=False,
         )
-    if code in OURS:
-        return LocalFault(f"{where}: Route 53 says {code}: {OURS[code]}", target=target)
+    if code in CREDENTIAL_REMEDIES:
+        return LocalFault(f"{where}: Route 53 says {code}: {CREDENTIAL_REMEDIES[code]}", target=target)
     if code == "NoSuchHostedZone":
         return Rejected(f"{where}: this account has no such hosted zone; check `hostedZone`", target=target)
     if code == "InvalidChangeBatch":

@@ -14,7 +14,7 @@ from failover.model.errors import LocalFault
 from failover.model.zones import Zone
 from failover.secret_files import read_private_file
 
-HOME = "us-east-1"
+SIGNING_REGION = "us-east-1"
 """Region that signs for Route 53 everywhere but in China and GovCloud."""
 BYTE_ORDER_MARKS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
@@ -83,6 +83,6 @@ def _region(session: Any) -> str:
 
     region = session.get_config_variable("region")
     try:
-        return str(region) if region and session.get_partition_for_region(region) != "aws" else HOME
+        return str(region) if region and session.get_partition_for_region(region) != "aws" else SIGNING_REGION
     except UnknownRegionError:
-        return HOME
+        return SIGNING_REGION

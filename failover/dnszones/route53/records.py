@@ -16,11 +16,11 @@ IDENTIFIER, IDENTIFIER_MAX = "failover:", 128
 
 OCTAL = re.compile(r"\\([0-3][0-7]{2})")
 _ROUTINGS = {"Weight": Routing.WEIGHTED, "Region": Routing.LATENCY, "Failover": Routing.FAILOVER}
-_BY_PLACE = "routed by geography, where Route 53 does not redirect all clients of a lost cluster to another routing record"
-_OTHERS = {
+_GEO_ROUTED = "routed by geography, where Route 53 does not redirect all clients of a lost cluster to another routing record"
+_UNSUPPORTED_ROUTINGS = {
     "TrafficPolicyInstanceId": "managed by a Route 53 traffic policy, and only that policy may change its records",
-    "GeoLocation": _BY_PLACE,
-    "GeoProximityLocation": _BY_PLACE,
+    "GeoLocation": _GEO_ROUTED,
+    "GeoProximityLocation": _GEO_ROUTED,
     "CidrRoutingConfig": "routed by the clients' addresses, where Route 53 does not redirect all "
     "clients of a lost cluster to another routing record",
     "MultiValueAnswer": "routed by multivalue answers",
@@ -47,10 +47,10 @@ def values_of(item: Item) -> tuple[str, ...]:
 def records_of(key: RecordKey, items: Sequence[Item], hosted_zone: str) -> ProviderRecords:
     """All records of one name and type."""
     name, kind = key
-    routed = tuple(_routed(item, hosted_zone) for item in items) if kind in WIRE_TYPES else ()
+    routed = tuple(_routing_record(item, hosted_zone) for item in items) if kind in WIRE_TYPES else ()
     values = tuple(value for item in items for value in values_of(item))
     described, weights = (
-        tuple(_described(items, routed)),
+        tuple(_describe_unwritable(items, routed)),
         tuple(int(one["Weight"]) for one in items if "Weight" in one),
     )
     if not routed and not values:
@@ -79,9 +79,9 @@ def switched_item(item: Item, record: RoutingRecord) -> Item:
     return {**rest, "HealthCheckId": record.check} if record.check else rest
 
 
-def _routed(item: Item, hosted_zone: str) -> RoutingRecord:
+def _routing_record(item: Item, hosted_zone: str) -> RoutingRecord:
     alias = item.get("AliasTarget", {})
-    other = next((words for field, words in _OTHERS.items() if field in item), "")
+    other = next((words for field, words in _UNSUPPORTED_ROUTINGS.items() if field in item), "")
     return RoutingRecord(
         record_type=item["Type"],
         identifier=item.get("SetIdentifier", ""),
@@ -99,7 +99,7 @@ def _routed(item: Item, hosted_zone: str) -> RoutingRecord:
     )
 
 
-def _described(items: Sequence[Item], routed: Sequence[RoutingRecord]) -> Iterator[str]:
+def _describe_unwritable(items: Sequence[Item], routed: Sequence[RoutingRecord]) -> Iterator[str]:
     """Descriptions of the records that failover cannot write anew. They are shown, and never replaced."""
     targets = [one.targets for one in routed]
     for item, record in zip(items, routed, strict=False):
@@ -108,7 +108,7 @@ def _described(items: Sequence[Item], routed: Sequence[RoutingRecord]) -> Iterat
         elif record.alias:
             yield f"alias of {record.targets[0]}"
         elif record.other or record.routing not in (None, Routing.WEIGHTED):
-            yield f"{record.routing or next(field for field in _OTHERS if field in item)} record {record.identifier}"
+            yield f"{record.routing or next(field for field in _UNSUPPORTED_ROUTINGS if field in item)} record {record.identifier}"
         elif record.routing is None and record.check:
             yield "record with a health check"
         elif record.routing and len(record.targets) > 1:

@@ -13,7 +13,7 @@ THROTTLED = frozenset(
     {"Throttling", "ThrottlingException", "TooManyRequestsException", "RequestLimitExceeded"}
 )
 """The codes by which services of AWS ask for a pause."""
-PASSING = frozenset({"IDPCommunicationError", "RequestTimeout"})
+TRANSIENT_CODES = frozenset({"IDPCommunicationError", "RequestTimeout"})
 """Codes of failures that end by themselves, although their status is 4xx."""
 RENEW = "renew the web identity token, or the credentials of the source profile"
 REMEDIES = {
@@ -47,7 +47,7 @@ def use_sts_in(session: Any, region: str) -> None:
 
     session.register_component("credential_provider", create_credential_resolver(session, region_name=region))
     session.register("after-call.sts", lambda parsed, **_: _check_answer(parsed, region))
-    session.register("after-call-error.sts", lambda exception, **_: _without_answer(exception, region))
+    session.register("after-call-error.sts", lambda exception, **_: _raise_if_unanswered(exception, region))
 
 
 def _configured_region(session: Any, home: str) -> str:
@@ -70,12 +70,12 @@ def _check_answer(parsed: dict[str, Any], region: str) -> None:
     error, status = parsed.get("Error", {}), parsed.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
     code, message = str(error.get("Code") or ""), str(error.get("Message") or "no message")[:300]
     said = f"AWS STS in {region} returned no credentials for the role ({code or status}: {message})"
-    if code in THROTTLED | PASSING or status == 429 or not code or not 400 <= status < 500:
+    if code in THROTTLED | TRANSIENT_CODES or status == 429 or not code or not 400 <= status < 500:
         raise StsFailed(said, Unavailable)
     raise StsFailed(f"{said}; {REMEDIES.get(code, REMEDY)}", LocalFault)
 
 
-def _without_answer(error: Exception, region: str) -> None:
+def _raise_if_unanswered(error: Exception, region: str) -> None:
     """Raises StsFailed if the way to STS or its answer is at fault. Errors of the source credentials stay as they are."""
     from botocore.exceptions import ConnectionError as NoConnection
     from botocore.exceptions import HTTPClientError

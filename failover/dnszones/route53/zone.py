@@ -31,7 +31,7 @@ from failover.dnszones.route53.records import identifier_of, name_of, records_of
 from failover.dnszones.route53.scratch_records import latency_items
 from failover.dnszones.route53.stored_checks import StoredChecks
 from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
-from failover.dnszones.switches.memory import Documents
+from failover.dnszones.switches.baselines import Documents
 from failover.dnszones.wire.names import absolute_name
 from failover.model.dns_names import canonical_value
 from failover.model.errors import LocalFault, Rejected, TargetError, Throttled, Unavailable
@@ -241,10 +241,10 @@ class Route53Zone(ProviderZone):
         except TargetError:
             raise
         except known_errors() as error:
-            ours = translate(error, where=self.where, target=self.name, sent_changes=sent_changes)
-            if isinstance(ours, LocalFault):
+            managed = translate(error, where=self.where, target=self.name, sent_changes=sent_changes)
+            if isinstance(managed, LocalFault):
                 self._client = None  # read the credentials again: somebody may correct the file
-            raise ours from None
+            raise managed from None
         return found
 
     # -- reading -------------------------------------------------------------------------------------------------------
@@ -312,8 +312,8 @@ class Route53Zone(ProviderZone):
         for value, weight in zip(record_set.values, record_set.weights, strict=True):
             own = held.get(value)
             identifier = own.identifier if own else identifier_of(value)
-            ours = identifier == identifier_of(value)
-            check = self._check_of(value, own.check if own and (self.entry.prepare or not ours) else "")
+            managed = identifier == identifier_of(value)
+            check = self._check_of(value, own.check if own and (self.entry.prepare or not managed) else "")
             found.append(
                 {
                     **plain,

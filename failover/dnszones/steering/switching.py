@@ -5,69 +5,71 @@ baseline (`resting`) values.
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from failover.dnszones.steering.memory import Memory, RememberedValue, line_of
+from failover.dnszones.steering.baseline_txt import Memory, SavedBaseline, line_of
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.model.members import MemberRecord, Routing, Weight
 from failover.model.records import RecordSet
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Switched:
+class SteeredRecords:
     """`records`: the desired routing records of all clusters, changed or not, by type and identifier. `lines`: the new content of
     the baseline TXT record.
     """
 
     records: dict[tuple[str, str], RoutingRecord]
-    lines: tuple[RememberedValue, ...]
+    lines: tuple[SavedBaseline, ...]
 
 
-def switched(after: RecordSet, records: Sequence[RoutingRecord], memory: Memory, off_check: str) -> Switched:
+def records_after_change(
+    after: RecordSet, records: Sequence[RoutingRecord], memory: Memory, off_check: str
+) -> SteeredRecords:
     """The records and TXT lines after a change, given the zone's current `records` and `memory`.
 
     A routing record that somebody has overwritten stays unchanged, with its lines. So does the record of a cluster that left
     the policy while disabled, because only its A and AAAA lines still have the owner's weights.
     """
-    present, resting = {one.key: one for one in records}, {one.value: one for one in after.resting}
+    present, baseline = {one.key: one for one in records}, {one.value: one for one in after.resting}
     found: dict[tuple[str, str], RoutingRecord] = {}
     of_clusters = {
         (own.record_type, own.identifier) for one in after.members if not one.foreign for own in one.records
     }
     lines = [line for key, line in memory.items() if key in present and key not in of_clusters]
     for member in (one for one in after.members if not one.foreign):
-        remembered = resting.get(member.value)
+        remembered = baseline.get(member.value)
         for own in member.records:
             key = (own.record_type, own.identifier)
             if remembered is not None and remembered.overwritten:
                 found[key] = present[key]
                 lines += filter(None, [line_of(memory, key, member.value)])
             elif remembered is None:
-                found[key] = _with(present[key], own.weight, own.check)
+                found[key] = _with_weight_or_check(present[key], own.weight, own.check)
             else:
-                line = _line(own, after, after.weight_of(member.value), off_check)
+                line = _baseline_line(own, after, after.weight_of(member.value), off_check)
                 lines.append(replace(line, cluster=member.value))
                 found[key] = (
-                    _with(present[key], own.weight, line.set_to)
+                    _with_weight_or_check(present[key], own.weight, line.set_to)
                     if isinstance(line.set_to, str)
-                    else _with(present[key], line.set_to, own.check)
+                    else _with_weight_or_check(present[key], line.set_to, own.check)
                 )
-    return Switched(records=found, lines=tuple(lines))
+    return SteeredRecords(records=found, lines=tuple(lines))
 
 
-def _with(record: RoutingRecord, weight: Weight, check: str) -> RoutingRecord:
+def _with_weight_or_check(record: RoutingRecord, weight: Weight, check: str) -> RoutingRecord:
     return (
         replace(record, weight=weight) if record.routing is Routing.WEIGHTED else replace(record, check=check)
     )
 
 
-def _line(own: MemberRecord, after: RecordSet, weight: Weight, off_check: str) -> RememberedValue:
+def _baseline_line(own: MemberRecord, after: RecordSet, weight: Weight, off_check: str) -> SavedBaseline:
     """The TXT line for a record. A restored weight is capped at the record's own baseline, because A and AAAA baselines may
     differ.
     """
     if after.routing is not Routing.WEIGHTED:
-        return RememberedValue(
+        return SavedBaseline(
             record_type=own.record_type, identifier=own.identifier, resting=own.check, set_to=off_check
         )
     set_to = min(weight, own.weight) if own.weight else weight
-    return RememberedValue(
+    return SavedBaseline(
         record_type=own.record_type, identifier=own.identifier, resting=own.weight, set_to=set_to
     )

@@ -11,7 +11,13 @@ from typing import Any, TypeVar
 from failover.dnszones.route53.aws_errors import known_errors
 from failover.dnszones.steering.routing_records import ALIAS_TTL_S
 from failover.dnszones.switches.aws import open_client, translated
-from failover.dnszones.switches.port import ANY_NAME, Board, Position, Remembered, Switches
+from failover.dnszones.switches.port import (
+    ANY_NAME,
+    BalancerTarget,
+    BalancerVendor,
+    GlobalBalancer,
+    TargetBaselines,
+)
 from failover.model.errors import (
     LocalFault,
     NotFound,
@@ -35,7 +41,7 @@ REFUSALS: dict[str, type[TargetError]] = {
 }
 
 
-class RoutingControls(Switches):
+class RoutingControls(BalancerVendor):
     """Reads and sets ARC routing controls. The records that follow them are not read, so an alias's TTL is assumed."""
 
     per_call = 10
@@ -50,14 +56,16 @@ class RoutingControls(Switches):
         self._opening = threading.Lock()
         self._rules_wait_until = 0.0
 
-    def boards(self, remembered: Mapping[str, Remembered]) -> dict[str, Board]:
-        positions = self._anywhere(self._list, changes=False)
+    def boards(self, remembered: Mapping[str, TargetBaselines]) -> dict[str, GlobalBalancer]:
+        positions = self._call_any_region(self._list, changes=False)
         names = [one.name for one in positions]
         twice = next((name for name in names if names.count(name) > 1), "")
         obstacle = f"two routing controls are called {twice}: rename one" if twice else ""
-        return {ANY_NAME: Board(key="panel", positions=positions, ttl=ALIAS_TTL_S, obstacle=obstacle)}
+        return {
+            ANY_NAME: GlobalBalancer(key="panel", positions=positions, ttl=ALIAS_TTL_S, obstacle=obstacle)
+        }
 
-    def set(self, board: Board, states: Mapping[str, Weight]) -> None:
+    def set(self, board: GlobalBalancer, states: Mapping[str, Weight]) -> None:
         """Sets all controls in one call, so that safety rules see only the result. Never overrides a rule, but retries after the
         wait period of failover's previous call.
         """
@@ -70,7 +78,7 @@ class RoutingControls(Switches):
             time.sleep(wait_s)
             self._update(states)
 
-    def touch(self, board: Board, keys: Sequence[str]) -> None:
+    def touch(self, board: GlobalBalancer, keys: Sequence[str]) -> None:
         """Rewrites the current states. Never waits for a safety rule, because the states would become stale."""
         self._update({key: board.states[key] for key in keys})
 
@@ -79,13 +87,13 @@ class RoutingControls(Switches):
             {"RoutingControlArn": arn, "RoutingControlState": "On" if on else "Off"}
             for arn, on in states.items()
         ]
-        self._anywhere(
+        self._call_any_region(
             lambda client: client.update_routing_control_states(UpdateRoutingControlStateEntries=entries),
             changes=True,
         )
         self._rules_wait_until = time.monotonic() + RULE_WAIT_S
 
-    def spare_ways(self) -> dict[str, str]:
+    def check_api_endpoints(self) -> dict[str, str]:
         found = dict.fromkeys(sorted(self._regions), "")
         for region in found:
             try:
@@ -94,13 +102,13 @@ class RoutingControls(Switches):
                 found[region] = str(error).removeprefix(f"{self._where}: ")
         return found
 
-    def _list(self, client: Any) -> tuple[Position, ...]:
-        found: list[Position] = []
+    def _list(self, client: Any) -> tuple[BalancerTarget, ...]:
+        found: list[BalancerTarget] = []
         page: dict[str, str] = {}
         for _ in range(PAGES_MAX):
             answer = client.list_routing_controls(ControlPanelArn=self._entry.hosted_zone, **page)
             found += [
-                Position(
+                BalancerTarget(
                     key=one["RoutingControlArn"],
                     name=one["RoutingControlName"],
                     on={"On": True, "Off": False}[one["RoutingControlState"]],
@@ -112,7 +120,7 @@ class RoutingControls(Switches):
             page = {"NextToken": answer["NextToken"]}
         raise ValueError(f"the list of routing controls has more than {PAGES_MAX} pages")
 
-    def _anywhere(self, call: Callable[[Any], Answer], *, changes: bool) -> Answer:
+    def _call_any_region(self, call: Callable[[Any], Answer], *, changes: bool) -> Answer:
         """Tries the regional endpoints in turn, moving failed ones to the end. A change with an unknown outcome is not retried."""
         failures: list[TargetError] = []
         for region in tuple(self._regions):
@@ -129,10 +137,10 @@ class RoutingControls(Switches):
         try:
             return call(self._client(region))
         except known_errors() as error:
-            ours = translated(error, self._entry, f"ARC in {region}", REFUSALS, changes=changes)
-        if isinstance(ours, LocalFault):
+            managed = translated(error, self._entry, f"ARC in {region}", REFUSALS, changes=changes)
+        if isinstance(managed, LocalFault):
             self._clients.clear()  # The next call reads the credentials anew.
-        raise ours
+        raise managed
 
     def _client(self, region: str) -> Any:
         with self._opening:

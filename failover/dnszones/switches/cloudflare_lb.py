@@ -17,10 +17,10 @@ from failover.dnszones.switches.pool_layout import (
     WEIGHTS,
     Layout,
     changed_fields,
-    listed,
+    listed_pools,
     weight_of,
 )
-from failover.dnszones.switches.port import Board, Position, Remembered, Switches
+from failover.dnszones.switches.port import BalancerTarget, BalancerVendor, GlobalBalancer, TargetBaselines
 from failover.model.dns_names import absolute_name
 from failover.model.errors import TargetError
 from failover.model.members import Weight
@@ -33,7 +33,7 @@ WEIGHTED = ("random", "least_outstanding_requests", "least_connections")
 Json = Mapping[str, Any]
 
 
-def _fault(pool: Json) -> str:
+def _pool_problem(pool: Json) -> str:
     """Why a pool gets no clients however healthy its origins are; "" if it can."""
     enabled = [one for one in pool["origins"] if one.get("enabled") is not False]
     if not pool["enabled"]:
@@ -58,7 +58,7 @@ class _Balancer:
     def live(self) -> Layout:
         """The current layout, without the weights of deleted pools."""
         held = pool_layout.layout_of(self.held)
-        return held | {WEIGHTS: pool_layout.existing(held, self.pools, held[FALLBACK])[WEIGHTS]}
+        return held | {WEIGHTS: pool_layout.without_deleted_pools(held, self.pools, held[FALLBACK])[WEIGHTS]}
 
     @property
     def steering(self) -> str:
@@ -69,33 +69,35 @@ class _Balancer:
         """The pools to which the layout sends clients, if they can serve."""
         return [
             pool
-            for pool in (listed(layout) if self.steering == "geo" else layout[DEFAULT])
+            for pool in (listed_pools(layout) if self.steering == "geo" else layout[DEFAULT])
             if self.steering not in WEIGHTED or weight_of(layout, pool)
         ]
 
-    def with_states(self, resting: Layout, states: Mapping[str, bool], unable: Collection[str]) -> Layout:
-        rests_on = self.on(resting)
+    def with_states(self, baseline: Layout, states: Mapping[str, bool], unable: Collection[str]) -> Layout:
+        rests_on = self.on(baseline)
         off = [pool for pool in rests_on if not states.get(pool, True)]
         raised = sorted(pool for pool, on in states.items() if on and pool not in rests_on)
         serving = [pool for pool in (*rests_on, *raised) if pool not in off and pool not in unable]
-        return pool_layout.switched(resting, off, raised, serving, weighted=self.steering in WEIGHTED)
+        return pool_layout.steered_layout(baseline, off, raised, serving, weighted=self.steering in WEIGHTED)
 
-    def resting(self, remembered: Remembered) -> Layout:
+    def resting(self, remembered: TargetBaselines) -> Layout:
         """The baseline layout: the owner's configuration without failover's changes."""
-        live, ours = self.live, [pool for pool in remembered.rests_on if pool in self.pools]
+        live, managed = self.live, [pool for pool in remembered.rests_on if pool in self.pools]
         if not remembered.note:
             return live
-        noted = pool_layout.existing(json.loads(remembered.note), self.pools, live[FALLBACK])
-        expected = self.with_states(noted, {pool: pool in self.on(live) for pool in ours}, remembered.unable)
+        noted = pool_layout.without_deleted_pools(json.loads(remembered.note), self.pools, live[FALLBACK])
+        expected = self.with_states(
+            noted, {pool: pool in self.on(live) for pool in managed}, remembered.unable
+        )
         # Somebody may have put a pool back into one list, and left the fallback pool as failover set it.
         left = self.with_states(
-            noted, {pool: not remembered.rests_on[pool] for pool in ours}, remembered.unable
+            noted, {pool: not remembered.rests_on[pool] for pool in managed}, remembered.unable
         )
         if live[FALLBACK] == left[FALLBACK]:
             expected[FALLBACK] = left[FALLBACK]
-        return pool_layout.as_owner_wants(live, noted, expected, ours)
+        return pool_layout.failback_layout(live, noted, expected, managed)
 
-    def successors(self, remembered: Remembered) -> dict[str, str]:
+    def successors(self, remembered: TargetBaselines) -> dict[str, str]:
         """Maps each deleted pool to its replacement: the only new pool with the same name, or else with the same origins in this
         load balancer.
         """
@@ -107,19 +109,21 @@ class _Balancer:
             }
             same = [key for key, one in new.items() if one["name"] == name] or [
                 key
-                for key in listed(self.live)
+                for key in listed_pools(self.live)
                 if key in new and {one["address"] for one in new[key]["origins"]} == set(origins)
             ]
             found |= {old: same[0]} if len(same) == 1 else {}
         return found
 
-    def _left(self, remembered: Remembered) -> str:
+    def _unrestorable_warning(self, remembered: TargetBaselines) -> str:
         """A warning about fields that failback cannot restore, because a disabled pool was deleted and not replaced."""
         gone = remembered.rests_on.keys() - self.pools.keys()
         if not gone or not remembered.note:
             return ""
         noted = json.loads(remembered.note)
-        mended = pool_layout.fields_with(self.live, self.pools.keys() - {*listed(noted), noted[FALLBACK]})
+        mended = pool_layout.fields_with(
+            self.live, self.pools.keys() - {*listed_pools(noted), noted[FALLBACK]}
+        )
         fields = [
             key for key in pool_layout.fields_with(noted, gone) if key in self.live and key not in mended
         ]
@@ -129,34 +133,34 @@ class _Balancer:
             f"{said}. Failback cannot restore {', '.join(fields)}: set them at Cloudflare" if fields else ""
         )
 
-    def board(self, remembered: Remembered) -> Board:
+    def board(self, remembered: TargetBaselines) -> GlobalBalancer:
         successors = self.successors(remembered)
         remembered = remembered.under(successors)
-        resting, on = self.resting(remembered), self.on(self.live)
-        order = [*resting[DEFAULT]] if self.steering == "off" else []
+        baseline, on = self.resting(remembered), self.on(self.live)
+        order = [*baseline[DEFAULT]] if self.steering == "off" else []
         positions = (
-            Position(
+            BalancerTarget(
                 key=pool,
                 name=self.pools[pool]["name"],
                 on=pool in on,
                 targets=tuple(one["address"] for one in self.pools[pool]["origins"]),
                 weight=0
-                if _fault(self.pools[pool])
-                else (self.steering in WEIGHTED and weight_of(resting, pool)) or 1,
-                fault=_fault(self.pools[pool]),
+                if _pool_problem(self.pools[pool])
+                else (self.steering in WEIGHTED and weight_of(baseline, pool)) or 1,
+                fault=_pool_problem(self.pools[pool]),
                 rank=order.index(pool) if pool in order else len(order),
             )
-            for pool in dict.fromkeys([*listed(resting), resting[FALLBACK], *on])
+            for pool in dict.fromkeys([*listed_pools(baseline), baseline[FALLBACK], *on])
         )
-        return Board(
+        return GlobalBalancer(
             key=self.held["id"],
             positions=tuple(positions),
             ttl=int(self.held.get("ttl") or TTL_S),
             obstacle=self._obstacle(),
-            note=json.dumps(resting),
+            note=json.dumps(baseline),
             raw=self,
             successors=successors,
-            left=self._left(remembered),
+            left=self._unrestorable_warning(remembered),
             by_place=self.steering not in (*WEIGHTED, "off"),
         )
 
@@ -173,7 +177,7 @@ class _Balancer:
         return "" if self.held.get("enabled", True) else "its load balancer is disabled: enable it"
 
 
-class LoadBalancers(Switches):
+class LoadBalancers(BalancerVendor):
     """Enables and disables pools in the load balancers of one Cloudflare zone."""
 
     per_call = 10_000
@@ -191,21 +195,23 @@ class LoadBalancers(Switches):
         super().__init__(entry, before_change)
         self._client = CloudflareClient(entry, last_check=before_change)
 
-    def boards(self, remembered: Mapping[str, Remembered]) -> dict[str, Board]:
+    def boards(self, remembered: Mapping[str, TargetBaselines]) -> dict[str, GlobalBalancer]:
         zone, account = self._entry.hosted_zone, self._entry.project
-        balancers = self._all(
+        balancers = self._read_all_pages(
             lambda sdk, **page: sdk.load_balancers.with_raw_response.list(zone_id=zone, **page)
         )
-        pools = self._all(
+        pools = self._read_all_pages(
             lambda sdk, **page: sdk.load_balancers.pools.with_raw_response.list(account_id=account, **page)
         )
         by_id = {one["id"]: one for one in pools}
         return {
-            absolute_name(one["name"]): _Balancer(one, by_id).board(remembered.get(one["id"], Remembered()))
+            absolute_name(one["name"]): _Balancer(one, by_id).board(
+                remembered.get(one["id"], TargetBaselines())
+            )
             for one in balancers
         }
 
-    def set(self, board: Board, states: Mapping[str, Weight]) -> None:
+    def set(self, board: GlobalBalancer, states: Mapping[str, Weight]) -> None:
         """Patches the fields that differ, in a way that works whether Cloudflare replaces or merges maps.
 
         A second PATCH removes keys that became redundant. Its failure does not affect clients.
@@ -222,18 +228,18 @@ class LoadBalancers(Switches):
             with suppress(TargetError):
                 self._patch(board, idle)
 
-    def touch(self, board: Board, keys: Sequence[str]) -> None:
+    def touch(self, board: GlobalBalancer, keys: Sequence[str]) -> None:
         """Rewrites only the description, because rewriting a pool list could undo a concurrent change."""
         self._patch(board, {"description": board.raw.held.get("description") or ""})
 
-    def _patch(self, board: Board, fields: Json) -> None:
+    def _patch(self, board: GlobalBalancer, fields: Json) -> None:
         zone = self._entry.hosted_zone
         self._client.ask(
             lambda sdk: sdk.load_balancers.with_raw_response.edit(board.key, zone_id=zone, **fields),
             changes=True,
         )
 
-    def _all(self, request: Callable[..., Any]) -> list[Json]:
+    def _read_all_pages(self, request: Callable[..., Any]) -> list[Json]:
         """Reads all pages. The SDK assumes a single page, but the API paginates."""
         found: list[Json] = []
         for page in range(1, PAGES_MAX + 1):

@@ -2,12 +2,12 @@
 
 from dataclasses import replace
 
-from failover.dnszones.switches.port import Dial, Position, Remembered
-from failover.model.members import Resting, Weight
+from failover.dnszones.switches.port import BalancerTarget, Dial, TargetBaselines
+from failover.model.members import BaselineWeight, Weight
 from failover.model.records import RecordSet
 
 
-def resting_dial(value: str, position: Position, remembered: Remembered) -> Resting | None:
+def baseline_dial(value: str, position: BalancerTarget, remembered: TargetBaselines) -> BaselineWeight | None:
     """A changed dial's baseline, or None. A value that failover did not write becomes the new baseline."""
     dial = next((one for one in remembered.dials if one.key == position.key), None)
     if dial is None or position.dial is None or not position.weight:
@@ -15,13 +15,13 @@ def resting_dial(value: str, position: Position, remembered: Remembered) -> Rest
     if position.dial == dial.baseline and position.key in remembered.pending:
         return None
     if position.dial != dial.baseline and position.dial in dial.written:
-        return Resting(value=value, weight=dial.baseline)
-    return Resting(value=value, weight=position.dial, overwritten=True)
+        return BaselineWeight(value=value, weight=dial.baseline)
+    return BaselineWeight(value=value, weight=position.dial, overwritten=True)
 
 
 def planned_dials(
-    after: RecordSet, positions: dict[str, Position], old: Remembered
-) -> tuple[Remembered, Remembered, dict[str, Weight]]:
+    after: RecordSet, positions: dict[str, BalancerTarget], old: TargetBaselines
+) -> tuple[TargetBaselines, TargetBaselines, dict[str, Weight]]:
     """Returns the baselines to save during and after a change, and the traffic dials to set, increases first."""
     during = {one.key: one for one in old.dials}
     ended, rises, states = dict(during), dict[str, Weight](), dict[str, Weight]()
@@ -33,7 +33,7 @@ def planned_dials(
         if wanted != now:
             states[key], rises[key] = wanted, wanted - now
         may_land = during[key].written if key in during and key in old.pending else ()
-        dial = Dial(key=key, baseline=after.resting_weight(value), written=(wanted,))
+        dial = Dial(key=key, baseline=after.baseline_weight(value), written=(wanted,))
         if key in states or wanted != dial.baseline:
             during[key] = replace(dial, written=tuple(sorted({*may_land, now, wanted})))
         if any(one.value == value and not one.overwritten for one in after.resting):
@@ -42,8 +42,8 @@ def planned_dials(
             ended.pop(key, None)
     settled = {one.key for one in own.values()}
     return (
-        Remembered(dials=tuple(during.values()), pending=tuple(sorted({*old.pending, *states}))),
-        Remembered(
+        TargetBaselines(dials=tuple(during.values()), pending=tuple(sorted({*old.pending, *states}))),
+        TargetBaselines(
             dials=tuple(ended.values()), pending=tuple(one for one in old.pending if one not in settled)
         ),
         {key: states[key] for key in sorted(states, key=rises.__getitem__, reverse=True)},

@@ -7,10 +7,16 @@ from typing import Any
 
 from failover.dnszones.route53.aws_errors import known_errors
 from failover.dnszones.switches.aws import open_client, translated
-from failover.dnszones.switches.port import ANY_NAME, Board, Position, Remembered, Switches
+from failover.dnszones.switches.port import (
+    ANY_NAME,
+    BalancerTarget,
+    BalancerVendor,
+    GlobalBalancer,
+    TargetBaselines,
+)
 from failover.model.errors import LocalFault, NotFound, OutcomeUnknown, TargetError, Unavailable
 from failover.model.members import Weight
-from failover.model.records import WHOLE
+from failover.model.records import FULL_WEIGHT
 from failover.model.zones import Zone
 
 API_REGION = "us-west-2"
@@ -27,7 +33,7 @@ REFUSALS: dict[str, type[TargetError]] = {
 _LOAD_BALANCER = re.compile(r"arn:[^:]+:elasticloadbalancing:([^:]+):\d*:loadbalancer/\w+/([^/]+)/(\w+)")
 
 
-class Accelerator(Switches):
+class Accelerator(BalancerVendor):
     """Reads and sets the traffic dials of a listener's endpoint groups, each named by its AWS region."""
 
     restates = True
@@ -39,7 +45,7 @@ class Accelerator(Switches):
         self._opened: Any = None
         self._opening = threading.Lock()
 
-    def boards(self, remembered: Mapping[str, Remembered]) -> dict[str, Board]:
+    def boards(self, remembered: Mapping[str, TargetBaselines]) -> dict[str, GlobalBalancer]:
         groups: list[Mapping[str, Any]] = []
         page: dict[str, str] = {}
         for _ in range(PAGES_MAX):
@@ -48,18 +54,20 @@ class Accelerator(Switches):
             if not answer.get("NextToken"):
                 positions = tuple(_position(one, self.hosts) for one in groups)
                 arns = {one["EndpointGroupRegion"]: one["EndpointGroupArn"] for one in groups}
-                board = Board(key="listener", positions=positions, ttl=SETTLING_S, raw=arns, by_place=True)
+                board = GlobalBalancer(
+                    key="listener", positions=positions, ttl=SETTLING_S, raw=arns, by_place=True
+                )
                 return {ANY_NAME: board}
             page = {"NextToken": answer["NextToken"]}
         raise ValueError(f"the list of endpoint groups has more than {PAGES_MAX} pages")
 
-    def set(self, board: Board, states: Mapping[str, Weight]) -> None:
+    def set(self, board: GlobalBalancer, states: Mapping[str, Weight]) -> None:
         ((region, dial),) = states.items()
         self._ask(
             "update_endpoint_group", EndpointGroupArn=board.raw[region], TrafficDialPercentage=float(dial)
         )
 
-    def touch(self, board: Board, keys: Sequence[str]) -> None:
+    def touch(self, board: GlobalBalancer, keys: Sequence[str]) -> None:
         """Rewrites the current traffic dial. The value must be sent, because the API documents a default of 100 if it is omitted."""
         self.set(board, {key: board.states[key] for key in keys})
 
@@ -70,10 +78,10 @@ class Accelerator(Switches):
             return getattr(self._client(), operation)(**parameters)
         except known_errors() as error:
             api = f"Global Accelerator's API in {API_REGION}"
-            ours = translated(error, self._entry, api, refusals, changes=changes)
-        if isinstance(ours, LocalFault):
+            managed = translated(error, self._entry, api, refusals, changes=changes)
+        if isinstance(managed, LocalFault):
             self._opened = None  # The next call reads the credentials anew.
-        raise ours
+        raise managed
 
     def _client(self) -> Any:
         with self._opening:
@@ -88,7 +96,7 @@ class Accelerator(Switches):
             return client
 
 
-def _position(group: Mapping[str, Any], hosts: Collection[str]) -> Position:
+def _position(group: Mapping[str, Any], hosts: Collection[str]) -> BalancerTarget:
     """Converts an endpoint group. The key is its region: a listener has one group in each, and a recreated group has a new ARN."""
     dial, endpoints = (
         round(group["TrafficDialPercentage"], DIAL_DIGITS),
@@ -101,13 +109,13 @@ def _position(group: Mapping[str, Any], hosts: Collection[str]) -> Position:
     elif dial and all(one.get("HealthState") == "UNHEALTHY" for one in weighted):
         fault = "has no healthy endpoint, so the accelerator sends its clients to other regions"
     targets = (_hosts_of(one["EndpointId"], hosts) or [one["EndpointId"]] for one in weighted or endpoints)
-    return Position(
+    return BalancerTarget(
         key=group["EndpointGroupRegion"],
         name=group["EndpointGroupRegion"],
         on=bool(dial),
         dial=int(dial) if dial == int(dial) else dial,
         targets=tuple(sorted(one for found in targets for one in found)),
-        weight=WHOLE if weighted else 0,
+        weight=FULL_WEIGHT if weighted else 0,
         fault=fault,
     )
 

@@ -46,7 +46,7 @@ def _lists(layout: Layout) -> dict[str, list[str]]:
     return {key: pools for key, pools in layout.items() if key not in (FALLBACK, WEIGHTS)}
 
 
-def listed(layout: Layout) -> list[str]:
+def listed_pools(layout: Layout) -> list[str]:
     """The pools of all lists, the default ones first. The fallback pool may be in none."""
     return list(dict.fromkeys([*layout[DEFAULT], *(pool for one in _lists(layout).values() for pool in one)]))
 
@@ -70,61 +70,61 @@ def _with_weights(layout: Layout, weights: Mapping[str, float]) -> Any:
     return held | {"pool_weights": _own_weights(layout) | dict(weights)} if weights else held
 
 
-def switched(
-    resting: Layout, off: Collection[str], raised: Sequence[str], serving: Sequence[str], *, weighted: bool
+def steered_layout(
+    baseline: Layout, off: Collection[str], raised: Sequence[str], serving: Sequence[str], *, weighted: bool
 ) -> Layout:
     """The owner's layout without the pools that are `off`, and with the `raised` standbys among the default pools.
 
     A place without pools gets the default ones, since a PATCH may not be able to drop it. Cloudflare uses the fallback pool
     whatever its health, so one that is off gives way to the last of the pools that are `serving` afterwards.
     """
-    kept = {key: [pool for pool in pools if pool not in off] for key, pools in _lists(resting).items()}
+    kept = {key: [pool for pool in pools if pool not in off] for key, pools in _lists(baseline).items()}
     default = list(dict.fromkeys([*kept[DEFAULT], *raised]))
     default = default if set(default) & set(serving) else [*default, *serving]
-    return {key: pools or default for key, pools in kept.items() if resting[key]} | {
+    return {key: pools or default for key, pools in kept.items() if baseline[key]} | {
         DEFAULT: default,
-        FALLBACK: serving[-1] if resting[FALLBACK] in off and serving else resting[FALLBACK],
+        FALLBACK: serving[-1] if baseline[FALLBACK] in off and serving else baseline[FALLBACK],
         WEIGHTS: _with_weights(
-            resting, {pool: 1 for pool in raised if weighted and not weight_of(resting, pool)}
+            baseline, {pool: 1 for pool in raised if weighted and not weight_of(baseline, pool)}
         ),
     }
 
 
-def as_owner_wants(live: Layout, resting: Layout, expected: Layout, ours: Collection[str]) -> Layout:
+def failback_layout(live: Layout, baseline: Layout, expected: Layout, managed: Collection[str]) -> Layout:
     """The layout to restore at failback.
 
-    Fields that are as failover left them (`expected`) return to the baseline (`resting`). The owner's later edits and deletions
-    are kept: in an edited list, only the pools that failover changed (`ours`) regain their positions.
+    Fields that are as failover left them (`expected`) return to the baseline (`baseline`). The owner's later edits and deletions
+    are kept: in an edited list, only the pools that failover changed (`managed`) regain their positions.
     """
     found = {}
-    for key in dict.fromkeys([*resting, *live]):
+    for key in dict.fromkeys([*baseline, *live]):
         if live.get(key) == expected.get(key):
-            found[key] = resting.get(key)
+            found[key] = baseline.get(key)
         elif key == FALLBACK:
             found[key] = live[key]
         elif key == WEIGHTS:
-            lost = _own_weights(resting).keys() - _own_weights(live).keys()
-            back = (pool for pool in ours if pool in lost or not weight_of(resting, pool))
-            found[key] = _with_weights(live, {pool: weight_of(resting, pool) for pool in back})
+            lost = _own_weights(baseline).keys() - _own_weights(live).keys()
+            back = (pool for pool in managed if pool in lost or not weight_of(baseline, pool))
+            found[key] = _with_weights(live, {pool: weight_of(baseline, pool) for pool in back})
         elif key in live:
-            emptied = key != DEFAULT and key in resting and set(resting[key]) <= set(ours)
+            emptied = key != DEFAULT and key in baseline and set(baseline[key]) <= set(managed)
             lent = {*expected[DEFAULT], *live[DEFAULT]} if emptied else set()
             own = [pool for pool in live[key] if pool not in lent]
-            found[key] = _merged(own, resting.get(key, []), ours) or None
+            found[key] = _merged(own, baseline.get(key, []), managed) or None
     return {DEFAULT: live[DEFAULT]} | {key: value for key, value in found.items() if value is not None}
 
 
-def _merged(live: Sequence[str], resting: Sequence[str], ours: Collection[str]) -> list[str]:
-    pools = [pool for pool in live if pool in resting or pool not in ours]
-    for index, pool in enumerate(resting):
-        if pool in ours and pool not in pools:
+def _merged(live: Sequence[str], baseline: Sequence[str], managed: Collection[str]) -> list[str]:
+    pools = [pool for pool in live if pool in baseline or pool not in managed]
+    for index, pool in enumerate(baseline):
+        if pool in managed and pool not in pools:
             pools.insert(
-                max((pools.index(one) + 1 for one in resting[:index] if one in pools), default=0), pool
+                max((pools.index(one) + 1 for one in baseline[:index] if one in pools), default=0), pool
             )
     return pools
 
 
-def existing(layout: Layout, pools: Collection[str], fallback: str) -> Layout:
+def without_deleted_pools(layout: Layout, pools: Collection[str], fallback: str) -> Layout:
     """The layout without pools that were deleted. `fallback` stands in for a deleted fallback pool."""
     lists = {key: [one for one in held if one in pools] for key, held in _lists(layout).items()}
     weights = layout[WEIGHTS]

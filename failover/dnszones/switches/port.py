@@ -1,7 +1,7 @@
 """The interface that each vendor of global load balancers or routing controls ("switches") implements.
 
-A `Board` is one load balancer, profile or control panel. Its "members" are pools, endpoints or routing controls, each described
-by a `Position`.
+A `GlobalBalancer` is one load balancer, profile or control panel. Its "members" are pools, endpoints or routing controls, each described
+by a `BalancerTarget`.
 """
 
 from abc import ABC, abstractmethod
@@ -18,7 +18,7 @@ ANY_NAME = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Position:
+class BalancerTarget:
     """The state of one pool, endpoint or routing control. `key`: the vendor's stable id. `name`: as used in `steer`.
 
     `weight`: the owner's weight while on; 0 if the member cannot serve even then, and failover leaves it unchanged. `rank`:
@@ -38,7 +38,7 @@ class Position:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Board:
+class GlobalBalancer:
     """One load balancer, profile or control panel. `key`: its stable id.
 
     `obstacle`: why it cannot be steered, with the remedy. `note`: the vendor's undo data, stored before a change. `raw`: the
@@ -47,7 +47,7 @@ class Board:
     """
 
     key: str
-    positions: tuple[Position, ...]
+    positions: tuple[BalancerTarget, ...]
     ttl: int
     obstacle: str = ""
     note: str = ""
@@ -76,7 +76,7 @@ class Dial:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Remembered:
+class TargetBaselines:
     """The baseline states of the members that failover has changed on one board.
 
     `rests_on`: whether the owner had each member on. `pending`: members of a change not seen to finish. `known`: each member's
@@ -91,7 +91,7 @@ class Remembered:
     unable: tuple[str, ...] = ()
     dials: tuple[Dial, ...] = later(())
 
-    def under(self, successors: Mapping[str, str]) -> "Remembered":
+    def under(self, successors: Mapping[str, str]) -> "TargetBaselines":
         """Returns a copy with the old keys replaced by their successors, also inside the JSON of `note`."""
         note = self.note
         for old, new in successors.items():
@@ -104,7 +104,7 @@ class Remembered:
         )
 
 
-class Switches(ABC):
+class BalancerVendor(ABC):
     """One vendor. Its methods block, send each change once, and raise the errors of `model.errors` only.
 
     `before_change`: has to be called after the last wait before a change is sent.
@@ -131,17 +131,17 @@ class Switches(ABC):
         self._where = f"zone {entry.name}"
 
     @abstractmethod
-    def boards(self, remembered: Mapping[str, Remembered]) -> dict[str, Board]:
+    def boards(self, remembered: Mapping[str, TargetBaselines]) -> dict[str, GlobalBalancer]:
         """Every board, by its absolute DNS name or `ANY_NAME`. `remembered`: by the key of a board."""
 
     @abstractmethod
-    def set(self, board: Board, states: Mapping[str, Weight]) -> None:
+    def set(self, board: GlobalBalancer, states: Mapping[str, Weight]) -> None:
         """Switch these members of a board that was just listed: at most `per_call`."""
 
     @abstractmethod
-    def touch(self, board: Board, keys: Sequence[str]) -> None:
+    def touch(self, board: GlobalBalancer, keys: Sequence[str]) -> None:
         """Test write access: send the same call as `set` for these members of a freshly listed board, without affecting traffic."""
 
-    def spare_ways(self) -> dict[str, str]:
+    def check_api_endpoints(self) -> dict[str, str]:
         """Tests each endpoint of an API that has several. Maps the endpoint to its error, or "". Never raises TargetError."""
         return {}

@@ -4,22 +4,30 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from failover.dnszones.azure.client import AzureClient
-from failover.dnszones.switches.port import ANY_NAME, Board, Position, Remembered, Switches
+from failover.dnszones.switches.port import (
+    ANY_NAME,
+    BalancerTarget,
+    BalancerVendor,
+    GlobalBalancer,
+    TargetBaselines,
+)
 from failover.model.members import Weight
 from failover.model.zones import Zone
 
 CLIENT = "azure.mgmt.trafficmanager.TrafficManagerManagementClient"
-SUBSTITUTING = ("Priority", "Weighted", "Performance", "MultiValue")
+REROUTING_METHODS = ("Priority", "Weighted", "Performance", "MultiValue")
 """The routing methods that send the clients of a disabled endpoint to another."""
-UNANSWERED = {
+NO_TRAFFIC_STATUSES = {
     "Stopped": "is Stopped, so it gets no clients: start its web app, or enable its child profile",
     "Inactive": "is Inactive, so it gets no clients: enable its profile",
 }
 """By `endpointMonitorStatus`, after Azure's page on endpoint monitoring. A disabled endpoint only shows Disabled."""
-FAULTS = UNANSWERED | {"Degraded": "is Degraded, so it gets clients only while no endpoint is healthy"}
+FAULTS = NO_TRAFFIC_STATUSES | {
+    "Degraded": "is Degraded, so it gets clients only while no endpoint is healthy"
+}
 
 
-class TrafficManager(Switches):
+class TrafficManager(BalancerVendor):
     """Enables and disables the endpoints of one Traffic Manager profile."""
 
     touched = "an empty update to each endpoint"
@@ -31,13 +39,13 @@ class TrafficManager(Switches):
         self._client = AzureClient(entry, CLIENT, last_check=before_change)
         self._profile = (entry.resource_group, entry.hosted_zone)
 
-    def boards(self, remembered: Mapping[str, Remembered]) -> dict[str, Board]:
+    def boards(self, remembered: Mapping[str, TargetBaselines]) -> dict[str, GlobalBalancer]:
         answer = self._client.ask(
             lambda sdk, **options: sdk.profiles.get(*self._profile, **options).as_dict()
         )
         profile = answer["properties"]
         method, endpoints = profile["trafficRoutingMethod"], profile["endpoints"]
-        board = Board(
+        board = GlobalBalancer(
             key="profile",
             positions=tuple(_position(one, method) for one in endpoints),
             ttl=int(profile["dnsConfig"]["ttl"]),
@@ -46,11 +54,11 @@ class TrafficManager(Switches):
         )
         return {ANY_NAME: board}
 
-    def set(self, board: Board, states: Mapping[str, Weight]) -> None:
+    def set(self, board: GlobalBalancer, states: Mapping[str, Weight]) -> None:
         ((key, on),) = states.items()
         self._patch(key, {"endpointStatus": "Enabled" if on else "Disabled"})
 
-    def touch(self, board: Board, keys: Sequence[str]) -> None:
+    def touch(self, board: GlobalBalancer, keys: Sequence[str]) -> None:
         (key,) = keys
         self._patch(key, {})
 
@@ -68,15 +76,15 @@ class TrafficManager(Switches):
         )
 
 
-def _position(endpoint: Mapping[str, Any], method: str) -> Position:
+def _position(endpoint: Mapping[str, Any], method: str) -> BalancerTarget:
     own, kind = endpoint["properties"], endpoint["type"].rpartition("/")[2]
     monitored = own.get("endpointMonitorStatus")
-    return Position(
+    return BalancerTarget(
         key=f"{kind[0].upper()}{kind[1:]}/{endpoint['name']}",
         name=endpoint["name"],
         on={"Enabled": True, "Disabled": False}[own["endpointStatus"]],
         targets=(own["target"],) if own.get("target") else (),
-        weight=0 if monitored in UNANSWERED else int(own["weight"]) if method == "Weighted" else 1,
+        weight=0 if monitored in NO_TRAFFIC_STATUSES else int(own["weight"]) if method == "Weighted" else 1,
         rank=int(own["priority"]) if method == "Priority" else 0,
         fault=FAULTS.get(monitored, ""),
         resource=f"azurerm_traffic_manager_{kind.lower().removesuffix('endpoints')}_endpoint",
@@ -84,7 +92,7 @@ def _position(endpoint: Mapping[str, Any], method: str) -> Position:
 
 
 def _obstacle(profile: Mapping[str, Any]) -> str:
-    if (method := profile["trafficRoutingMethod"]) not in SUBSTITUTING:
+    if (method := profile["trafficRoutingMethod"]) not in REROUTING_METHODS:
         return (
             f"the Traffic Manager profile routes by the method {method}, which does not send "
             "the clients of a disabled endpoint elsewhere: nest a Priority profile in each of "

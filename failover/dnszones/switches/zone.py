@@ -14,26 +14,26 @@ from importlib import import_module
 
 from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.change_rules import refuse_unsafe_change
-from failover.dnszones.conflicts import Unexplained, explain_conflict
-from failover.dnszones.http.last_check import LastCheck
+from failover.dnszones.conflicts import UnexplainedConflict, explain_conflict
+from failover.dnszones.http.last_check import PreSendCheck
 from failover.dnszones.http.requests import ZoneRequests
 from failover.dnszones.http.zone import MALFORMED
-from failover.dnszones.live_check import check_expiry, right_problems
+from failover.dnszones.live_check import as_zone_problems, check_expiry
 from failover.dnszones.rate_budget import is_urgent
 from failover.dnszones.readback.delegated_servers import PublishedServers
-from failover.dnszones.steering.members import Steering, endpoints_of, steerings_of
+from failover.dnszones.steering.steered_sets import Steering, endpoints_of, steerings_of
+from failover.dnszones.switches.baselines import BalancerBaselines, BalancerBaselineStore, Documents
 from failover.dnszones.switches.dials import planned_dials
-from failover.dnszones.switches.members import (
+from failover.dnszones.switches.port import ANY_NAME, BalancerVendor, GlobalBalancer, TargetBaselines
+from failover.dnszones.switches.record_sets import (
     positions_of,
     switched_set,
     with_cluster_names,
-    with_standbys_in_turn,
+    with_ranked_standbys,
 )
-from failover.dnszones.switches.memory import Documents, Memory, StoredMemory
-from failover.dnszones.switches.port import ANY_NAME, Board, Remembered, Switches
 from failover.model.errors import Conflict, NotFound, OutcomeUnknown, Rejected, TargetError, Unavailable
 from failover.model.ids import ApplicationName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.malformed import why_malformed
 from failover.model.members import Fallback, Weight
 from failover.model.permit import Permit
@@ -51,12 +51,12 @@ from failover.model.records import (
 from failover.model.zones import Zone
 
 READS_MAX = 4
-Boards = Mapping[str, Board]
+Boards = Mapping[str, GlobalBalancer]
 
 
-def vendor_of(zone: Zone) -> type[Switches]:
+def vendor_of(zone: Zone) -> type[BalancerVendor]:
     """`SWITCHES` in the module that has the provider's name."""
-    vendor: type[Switches] = import_module(f"{__package__}.{zone.provider.replace('-', '_')}").SWITCHES
+    vendor: type[BalancerVendor] = import_module(f"{__package__}.{zone.provider.replace('-', '_')}").SWITCHES
     return vendor
 
 
@@ -66,8 +66,8 @@ class SwitchZone(ZoneAdapter):
     def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
         super().__init__(zone, mono=mono)
         self.private = True
-        self.memory = StoredMemory(zone)
-        self._last_check = LastCheck()
+        self.memory = BalancerBaselineStore(zone)
+        self._last_check = PreSendCheck()
         self.vendor = vendor_of(zone)(zone, self._last_check)
         self._requests = ZoneRequests(zone, rate=self.vendor.requests_per_s, burst=self.vendor.burst)
         self._writing = asyncio.Lock()
@@ -101,18 +101,18 @@ class SwitchZone(ZoneAdapter):
         boards, memory = await self.look()
         return replace(self._state(steered, applications, boards, memory), read_mono=began)
 
-    async def look(self) -> tuple[Boards, Memory]:
+    async def look(self) -> tuple[Boards, BalancerBaselines]:
         """A consistent snapshot of the vendor's state and the stored baseline, so that failover's changes are never mistaken for
         the owner's. Raises TargetError.
         """
 
-        async def between_changes() -> tuple[Boards, Memory]:
+        async def between_changes() -> tuple[Boards, BalancerBaselines]:
             async with self._writing:
-                return await self._look()
+                return await self._read_snapshot()
 
         return await self._requests.shared("", between_changes, urgent=is_urgent())
 
-    async def _look(self) -> tuple[Boards, Memory]:
+    async def _read_snapshot(self) -> tuple[Boards, BalancerBaselines]:
         for _ in range(READS_MAX):
             stored = await self.memory.read()
             boards = await self.boards(stored[1], urgent=is_urgent())
@@ -124,7 +124,7 @@ class SwitchZone(ZoneAdapter):
             target=self.name,
         )
 
-    async def boards(self, memory: Memory, *, urgent: bool = False) -> Boards:
+    async def boards(self, memory: BalancerBaselines, *, urgent: bool = False) -> Boards:
         """Everything that the vendor lists. Raises TargetError."""
         try:
             return await self._requests.call(self.vendor.boards, memory.boards, urgent=urgent)
@@ -135,7 +135,7 @@ class SwitchZone(ZoneAdapter):
             )
             raise Unavailable(said, target=self.name) from None
 
-    def record_set(self, name: str, boards: Boards, memory: Memory) -> RecordSet | None:
+    def record_set(self, name: str, boards: Boards, memory: BalancerBaselines) -> RecordSet | None:
         """Builds a steered DNS name's record set. None if the name has no pools, endpoints or routing controls."""
         board = self._board(name, boards)
         if board is None or not board.positions:
@@ -151,14 +151,14 @@ class SwitchZone(ZoneAdapter):
                 board = replace(board, obstacle=board.obstacle or shared)
         remembered, steering = memory.of(board), self._steerings.get(name, self._others)
         if self.vendor.by_name:
-            board = with_standbys_in_turn(board, remembered, steering)
+            board = with_ranked_standbys(board, remembered, steering)
         held = switched_set(name, board, remembered, steering)
         if self.memory.unknown and self.vendor.hides_off and held.unwritable and not board.obstacle:
             hidden = "however, this command cannot read the store, so it does not see pools that failover has taken out of rotation"
             return replace(held, unwritable=f"{held.unwritable}; {hidden}")
         return held
 
-    def _board(self, name: str, boards: Boards) -> Board | None:
+    def _board(self, name: str, boards: Boards) -> GlobalBalancer | None:
         board = boards.get(name) or boards.get(ANY_NAME)
         if board is None or not self.vendor.by_name:
             return board
@@ -173,7 +173,11 @@ class SwitchZone(ZoneAdapter):
         return [*(f"{one.name} {one.fault}" for one in own if one.fault), *filter(None, [board.left])]
 
     def _state(
-        self, names: Sequence[str], applications: Sequence[ApplicationName], boards: Boards, memory: Memory
+        self,
+        names: Sequence[str],
+        applications: Sequence[ApplicationName],
+        boards: Boards,
+        memory: BalancerBaselines,
     ) -> ZoneState:
         found = (self.record_set(name, boards, memory) for name in sorted(set(names)))
         return ZoneState(
@@ -191,7 +195,11 @@ class SwitchZone(ZoneAdapter):
             state = await self.read(record_sets, ())
         except TargetError as error:
             return (ServerAnswer(server=server, answered=False, matches=False, detail=str(error)),)
-        wrong = [one.name for one in record_sets if _on(one) != _on(state.find(one.name, one.record_type))]
+        wrong = [
+            one.name
+            for one in record_sets
+            if _enabled_targets(one) != _enabled_targets(state.find(one.name, one.record_type))
+        ]
         detail = (
             f"the load balancer targets or routing controls of {', '.join(wrong)} are not in the expected state"
             if wrong
@@ -207,21 +215,21 @@ class SwitchZone(ZoneAdapter):
         """Empty: fallbacks are not detected here."""
         return ()
 
-    async def spare_ways(self) -> dict[str, str]:
+    async def check_api_endpoints(self) -> dict[str, str]:
         """Maps each API endpoint to its error, or ""."""
-        return await self._requests.call(self.vendor.spare_ways)
+        return await self._requests.call(self.vendor.check_api_endpoints)
 
-    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[RightProblem, ...]:
+    async def check(self, names: Sequence[tuple[str, str]]) -> tuple[PermissionProblem, ...]:
         """Checks read access, and warns of targets that cannot serve. No vendor can confirm write access without a write."""
         try:
             boards, memory = await self.look()
         except TargetError as error:
-            return right_problems(self.entry, [str(error)], check_expiry(self.entry))
+            return as_zone_problems(self.entry, [str(error)], check_expiry(self.entry))
         state = self._state([name for name, kind in names if kind == RecordType.STEERED], (), boards, memory)
         stuck = [f"{held.name}: {one}" for held in state.record_sets for one in self.warnings(held, boards)]
-        away = [f"endpoint {way}: {why}" for way, why in (await self.spare_ways()).items() if why]
+        away = [f"endpoint {way}: {why}" for way, why in (await self.check_api_endpoints()).items() if why]
         unknown = [self.memory.unknown] if self.memory.unknown else []
-        return right_problems(self.entry, (), [*unknown, *stuck, *away, *check_expiry(self.entry)])
+        return as_zone_problems(self.entry, (), [*unknown, *stuck, *away, *check_expiry(self.entry)])
 
     async def quotas(self) -> tuple[Quota, ...]:
         """Returns no quotas, because steering creates no resources."""
@@ -249,7 +257,7 @@ class SwitchZone(ZoneAdapter):
                 [one.after.name for one in change.changes], [change.application], boards, memory
             )
             if not isinstance(
-                differs := explain_conflict(state, change, "checked just before writing"), Unexplained
+                differs := explain_conflict(state, change, "checked just before writing"), UnexplainedConflict
             ):
                 raise differs
             begun, ended, calls = self._planned(change, boards, memory)
@@ -259,7 +267,11 @@ class SwitchZone(ZoneAdapter):
             try:
                 for name, states in calls:
                     await self._requests.call(
-                        self._set, permit, self._serving(name, boards, states), states, urgent=True
+                        self._set,
+                        permit,
+                        self._require_still_serving(name, boards, states),
+                        states,
+                        urgent=True,
                     )
                     made = True
                     boards = await self.boards(begun, urgent=True)
@@ -278,8 +290,8 @@ class SwitchZone(ZoneAdapter):
                 raise
 
     def _planned(
-        self, change: ZoneChange, boards: Boards, memory: Memory
-    ) -> tuple[Memory, Memory, list[tuple[str, dict[str, Weight]]]]:
+        self, change: ZoneChange, boards: Boards, memory: BalancerBaselines
+    ) -> tuple[BalancerBaselines, BalancerBaselines, list[tuple[str, dict[str, Weight]]]]:
         """Returns the baselines to save during and after the change, and the API calls in order, each with its DNS name."""
         begun, ended = memory, memory
         calls: list[tuple[str, dict[str, Weight]]] = []
@@ -294,14 +306,16 @@ class SwitchZone(ZoneAdapter):
                 )
             begun = replace(begun, boards=begun.boards | {board.key: during})
             ended = replace(ended, boards=ended.boards | {board.key: afterwards})
-            calls += [(after.name, {key: states[key] for key in part}) for part in self._parts(list(states))]
+            calls += [
+                (after.name, {key: states[key] for key in part}) for part in self._batches(list(states))
+            ]
         calls.sort(key=lambda call: not any(call[1].values()))
         fences = memory.fences | {str(change.application): change.fence_after.text}
         return begun, replace(ended, fences=fences), calls
 
     def _planned_states(
-        self, after: RecordSet, board: Board, begun: Remembered, ended: Remembered
-    ) -> tuple[Remembered, Remembered, dict[str, Weight]]:
+        self, after: RecordSet, board: GlobalBalancer, begun: TargetBaselines, ended: TargetBaselines
+    ) -> tuple[TargetBaselines, TargetBaselines, dict[str, Weight]]:
         """Like `_planned`, for one DNS name whose targets are either on or off. Targets to enable come first."""
         positions = positions_of(after, board)
         own = {positions[one.value].key for one in after.members if not one.foreign}
@@ -316,20 +330,22 @@ class SwitchZone(ZoneAdapter):
             if one.weight and (one.on != bool(after.weight_of(value)) or one.key in returning)
         }
         known = {one.key: (one.name, *one.targets) for one in board.positions}
-        noted = Remembered(note=board.note, known=known, unable=unable) if board.note else Remembered()
+        noted = (
+            TargetBaselines(note=board.note, known=known, unable=unable) if board.note else TargetBaselines()
+        )
         kept = {key: on for key, on in ended.rests_on.items() if key not in own} | rests
         pending = tuple(key for key in ended.pending if key not in own)
         return (
             replace(noted, rests_on=begun.rests_on | rests, pending=tuple(sorted({*begun.pending, *states}))),
-            replace(noted if kept else Remembered(), rests_on=kept, pending=pending),
+            replace(noted if kept else TargetBaselines(), rests_on=kept, pending=pending),
             {key: states[key] for key in sorted(states, key=states.__getitem__, reverse=True)},
         )
 
-    def _parts(self, keys: Sequence[str]) -> list[Sequence[str]]:
+    def _batches(self, keys: Sequence[str]) -> list[Sequence[str]]:
         """Splits the keys into batches that each fit one API call."""
         return [keys[at : at + self.vendor.per_call] for at in range(0, len(keys), self.vendor.per_call)]
 
-    def _serving(self, name: str, boards: Boards, states: dict[str, Weight]) -> Board:
+    def _require_still_serving(self, name: str, boards: Boards, states: dict[str, Weight]) -> GlobalBalancer:
         """The board as it was read last. Raises unless it has these members, and one that serves afterwards."""
         board = self._board(name, boards)
         if board is None or not states.keys() <= board.states.keys():
@@ -344,7 +360,7 @@ class SwitchZone(ZoneAdapter):
             )
         return board
 
-    def _set(self, permit: Permit, board: Board, states: Mapping[str, Weight]) -> None:
+    def _set(self, permit: Permit, board: GlobalBalancer, states: Mapping[str, Weight]) -> None:
         with self._last_check.of(partial(self._require_valid, permit)):
             self.vendor.set(board, states)
 
@@ -360,13 +376,13 @@ class SwitchZone(ZoneAdapter):
             return 0
         positions = positions_of(held, board)
         keys = [positions[one.value].key for one in held.members if not one.foreign]
-        for part in self._parts(keys):
+        for part in self._batches(keys):
             async with self._writing:
                 await self._touch(name, part)
         return len(keys)
 
     async def _touch(self, name: str, keys: Sequence[str]) -> None:
-        boards, memory = await self._look()
+        boards, memory = await self._read_snapshot()
         board = self._board(name, boards)
         if board is None or not board.states.keys() >= set(keys):
             raise Conflict(
@@ -383,7 +399,7 @@ class SwitchZone(ZoneAdapter):
                 self.vendor.touch(board, keys)
 
         await self._requests.call(send, urgent=True)
-        boards, later = await self._look()
+        boards, later = await self._read_snapshot()
         shown = self._board(name, boards)
         if later != memory or shown is None or shown.positions != board.positions:
             said = f"{name} changed during the write: check its current routing with `failover dns discover {self.name}`"
@@ -405,7 +421,7 @@ class SwitchZone(ZoneAdapter):
         return 0
 
 
-def _on(held: RecordSet | None) -> dict[str, Weight]:
+def _enabled_targets(held: RecordSet | None) -> dict[str, Weight]:
     """The members that are on, with their dials if they have any."""
     if held is None:
         return {}

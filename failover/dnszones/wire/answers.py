@@ -15,11 +15,11 @@ import dns.rdatatype
 import dns.rrset
 import dns.tsig
 
-from failover.dnszones.wire.tcp import BadAnswer, NoDnsAnswer, NotSent
+from failover.dnszones.wire.tcp import BadDnsAnswer, NoDnsAnswer, NotSent
 from failover.model.errors import LocalFault, OutcomeUnknown, Rejected, TargetError, Unavailable
 
-WireError = NotSent | NoDnsAnswer | BadAnswer | dns.tsig.PeerError
-WIRE_ERRORS = (NotSent, NoDnsAnswer, BadAnswer, dns.tsig.PeerError)
+WireError = NotSent | NoDnsAnswer | BadDnsAnswer | dns.tsig.PeerError
+WIRE_ERRORS = (NotSent, NoDnsAnswer, BadDnsAnswer, dns.tsig.PeerError)
 
 PRECONDITION_RCODES = frozenset(
     {dns.rcode.NXRRSET, dns.rcode.YXRRSET, dns.rcode.YXDOMAIN, dns.rcode.NXDOMAIN}
@@ -30,7 +30,7 @@ _KEY_RCODES = frozenset({dns.rcode.NOTAUTH, dns.rcode.REFUSED, dns.rcode.FORMERR
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Found:
+class RRsetAnswer:
     """The RRset of one name and type, or None if the server proved that there is none. `alias`: a CNAME at this name."""
 
     rrset: dns.rrset.RRset | None
@@ -41,26 +41,26 @@ class Found:
         """Name and type of both."""
         return tuple(_key(rrset) for rrset in (self.rrset, self.alias) if rrset is not None)
 
-    def only(self, own: Collection[tuple[dns.name.Name, dns.rdatatype.RdataType]]) -> "Found":
+    def only(self, own: Collection[tuple[dns.name.Name, dns.rdatatype.RdataType]]) -> "RRsetAnswer":
         """The same without RRsets that are not among `own`."""
         rrset, alias = (
             one if one is not None and _key(one) in own else None for one in (self.rrset, self.alias)
         )
-        return Found(rrset=rrset, alias=alias)
+        return RRsetAnswer(rrset=rrset, alias=alias)
 
 
 def _key(rrset: dns.rrset.RRset) -> tuple[dns.name.Name, dns.rdatatype.RdataType]:
     return rrset.name.canonicalize(), rrset.rdtype
 
 
-def read_found(
+def parse_rrset_answer(
     answer: dns.message.Message,
     name: dns.name.Name,
     kind: dns.rdatatype.RdataType,
     apex: dns.name.Name,
     *,
     target: str,
-) -> Found:
+) -> RRsetAnswer:
     """The records in the answer to a question for `name` and `kind`. Raises Unavailable or Rejected if it is unclear."""
     what = f"{target}: {name} {dns.rdatatype.to_text(kind)}"
     rcode = answer.rcode()
@@ -77,9 +77,9 @@ def read_found(
     alias = answer.get_rrset(answer.answer, name, dns.rdataclass.IN, dns.rdatatype.CNAME)
     rrset = answer.get_rrset(answer.answer, name, dns.rdataclass.IN, kind)
     if rrset is not None and rcode == dns.rcode.NOERROR and len(rrset) > 0:
-        return Found(rrset=rrset, alias=alias if kind != dns.rdatatype.CNAME else None)
+        return RRsetAnswer(rrset=rrset, alias=alias if kind != dns.rdatatype.CNAME else None)
     if alias is not None:
-        return Found(rrset=None, alias=alias)
+        return RRsetAnswer(rrset=None, alias=alias)
     if answer.answer:
         raise Unavailable(f"{what}: the answer contains only records that were not asked for", target=target)
     proof = next((item for item in answer.authority if item.rdtype == dns.rdatatype.SOA), None)
@@ -90,7 +90,7 @@ def read_found(
         )
     if proof.name != apex:
         raise Rejected(f"{what}: the name belongs to the zone {proof.name}, not to {apex}", target=target)
-    return Found(rrset=None)
+    return RRsetAnswer(rrset=None)
 
 
 def refused_read(rcode: dns.rcode.Rcode, *, what: str, target: str) -> TargetError:
@@ -140,7 +140,7 @@ def translate(error: WireError, *, target: str, key: str, sent_changes: bool) ->
         return _key_fault(error, target=target, key=key)
     if isinstance(error, NotSent):
         return Unavailable(f"{target} cannot be reached: {error}", target=target)
-    if isinstance(error, BadAnswer):
+    if isinstance(error, BadDnsAnswer):
         unsigned = not isinstance(error.cause, dns.tsig.BadSignature | dns.tsig.BadTime | dns.tsig.BadKey)
         if unsigned and error.rcode in _KEY_RCODES:
             return LocalFault(

@@ -21,7 +21,7 @@ IN_FLIGHT_MAX = 16
 IDLE_MAX_S = 3.0
 """A connection idle for longer is not used again: PowerDNS closes after 2 to 5 s, Knot after 10 s, BIND after 30 s."""
 
-STOOD_STILL_S = 0.5
+PROCESS_PAUSE_S = 0.5
 """A timeout that fires later than this shows that the process or its machine was paused."""
 
 
@@ -42,7 +42,7 @@ class NoDnsAnswer(_ConnectionFault):
 
 
 @dataclass(eq=False)
-class BadAnswer(Exception):
+class BadDnsAnswer(Exception):
     """An answer that cannot be trusted or read. `rcode`: the code in its unsigned header; `cause`: dnspython's error."""
 
     cause: Exception
@@ -54,7 +54,7 @@ class BadAnswer(Exception):
 
 
 @dataclass
-class _Waiting:
+class _PendingDnsQuery:
     message: dns.message.Message
     answer: asyncio.Future[dns.message.Message] = field(repr=False)
 
@@ -65,7 +65,7 @@ class DnsConnection:
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
         self._writer = writer
-        self._waiting: dict[int, _Waiting] = {}
+        self._waiting: dict[int, _PendingDnsQuery] = {}
         self._slots = asyncio.Semaphore(IN_FLIGHT_MAX)
         self._closed = False
         self._timed_out = False
@@ -88,7 +88,7 @@ class DnsConnection:
         """Send one message and return its answer.
 
         `before_send` is called right before the bytes are written, and may raise to stop them (I22). Raises NotSent,
-        NoDnsAnswer, BadAnswer, dns.tsig.PeerError (the server refused our signature), dns.exception.TooBig.
+        NoDnsAnswer, BadDnsAnswer, dns.tsig.PeerError (the server refused our signature), dns.exception.TooBig.
         """
         async with self._slots:
             while message.id in self._waiting:
@@ -98,7 +98,7 @@ class DnsConnection:
             wire = message.to_wire()
             if self._closed:
                 raise NotSent("the connection is closed", timed_out=self._timed_out)
-            waiting = _Waiting(message, asyncio.get_running_loop().create_future())
+            waiting = _PendingDnsQuery(message, asyncio.get_running_loop().create_future())
             if before_send is not None:
                 before_send()
             self._waiting[message.id] = waiting
@@ -106,7 +106,7 @@ class DnsConnection:
                 self._writer.write(len(wire).to_bytes(2, "big") + wire)
                 async with asyncio.timeout(timeout_s):
                     await self._writer.drain()
-                return await _in_time(waiting.answer, timeout_s)
+                return await _await_answer(waiting.answer, timeout_s)
             except TimeoutError:
                 fault = NoDnsAnswer(f"no answer within {timeout_s:g} s", timed_out=True)
                 self.abort(fault)
@@ -126,7 +126,7 @@ class DnsConnection:
         try:
             while True:
                 size = int.from_bytes(await self._reader.readexactly(2), "big")
-                self._take(await self._reader.readexactly(size))
+                self._deliver_answer(await self._reader.readexactly(size))
         except asyncio.IncompleteReadError:
             pass
         except OSError as error:
@@ -138,13 +138,13 @@ class DnsConnection:
                 if not waiting.answer.done():
                     waiting.answer.set_exception(NoDnsAnswer(reason))
 
-    def _take(self, wire: bytes) -> None:
+    def _deliver_answer(self, wire: bytes) -> None:
         waiting = self._waiting.get(int.from_bytes(wire[:2], "big")) if len(wire) >= 12 else None
         if waiting is None or waiting.answer.done():
             return  # the question has timed out or was cancelled
         try:
             answer = parse_answer(wire, waiting.message)
-        except (BadAnswer, dns.tsig.PeerError) as error:
+        except (BadDnsAnswer, dns.tsig.PeerError) as error:
             waiting.answer.set_exception(error)
         else:
             waiting.answer.set_result(answer)
@@ -167,7 +167,7 @@ class DnsConnection:
             await self._writer.wait_closed()
 
 
-async def _in_time(answer: asyncio.Future[dns.message.Message], timeout_s: float) -> dns.message.Message:
+async def _await_answer(answer: asyncio.Future[dns.message.Message], timeout_s: float) -> dns.message.Message:
     """Wait for the answer. Raises TimeoutError.
 
     Waits once more if this process was paused past the deadline, because the answer may have arrived unread. A timeout would
@@ -178,7 +178,7 @@ async def _in_time(answer: asyncio.Future[dns.message.Message], timeout_s: float
         began = clock()
         if (await asyncio.wait({answer}, timeout=timeout_s))[0]:
             return answer.result()
-        if clock() - began < timeout_s + STOOD_STILL_S:
+        if clock() - began < timeout_s + PROCESS_PAUSE_S:
             break
     raise TimeoutError
 
@@ -196,7 +196,7 @@ async def open_connection(address: str, port: int, *, timeout_s: float) -> DnsCo
 
 
 def parse_answer(wire: bytes, question: dns.message.Message) -> dns.message.Message:
-    """The parsed, verified answer. Raises BadAnswer, or dns.tsig.PeerError where the server refused our signature."""
+    """The parsed, verified answer. Raises BadDnsAnswer, or dns.tsig.PeerError where the server refused our signature."""
     try:
         answer = dns.message.from_wire(
             wire,
@@ -207,7 +207,7 @@ def parse_answer(wire: bytes, question: dns.message.Message) -> dns.message.Mess
     except dns.tsig.PeerError:
         raise
     except (dns.exception.DNSException, ValueError, NotImplementedError) as error:
-        raise BadAnswer(error, dns.rcode.Rcode(wire[3] & 0x0F) if len(wire) >= 12 else None) from None
+        raise BadDnsAnswer(error, dns.rcode.Rcode(wire[3] & 0x0F) if len(wire) >= 12 else None) from None
     if not question.is_response(answer):
-        raise BadAnswer(ValueError("the DNS response does not match the query"), answer.rcode())
+        raise BadDnsAnswer(ValueError("the DNS response does not match the query"), answer.rcode())
     return answer

@@ -12,8 +12,8 @@ import dns.exception
 import dns.message
 
 
-class Datagrams(asyncio.DatagramProtocol):
-    """Create it with `open_datagrams`, then `ask` any number of questions, then `close`."""
+class DnsUdpSocket(asyncio.DatagramProtocol):
+    """Create it with `open_udp_socket`, then `ask` any number of questions, then `close`."""
 
     def __init__(self) -> None:
         self._waiting: dict[int, tuple[Callable[[bytes], bool], asyncio.Future[bytes | None]]] = {}
@@ -36,13 +36,13 @@ class Datagrams(asyncio.DatagramProtocol):
 
     def error_received(self, exc: Exception) -> None:
         """No server listens there: the callers ask over TCP."""
-        self._give_up()
+        self._end_pending_queries()
 
     def connection_lost(self, exc: Exception | None) -> None:
         """End all questions."""
-        self._give_up()
+        self._end_pending_queries()
 
-    def _give_up(self) -> None:
+    def _end_pending_queries(self) -> None:
         for _, answer in self._waiting.values():
             if not answer.done():
                 answer.set_result(None)
@@ -91,11 +91,11 @@ class Datagrams(asyncio.DatagramProtocol):
             self._transport.close()
 
 
-async def open_datagrams(address: str, port: int) -> Datagrams | None:
+async def open_udp_socket(address: str, port: int) -> DnsUdpSocket | None:
     """A socket to one server, or None if this machine has no route to it."""
     loop = asyncio.get_running_loop()
     try:
-        _, protocol = await loop.create_datagram_endpoint(Datagrams, remote_addr=(address, port))
+        _, protocol = await loop.create_datagram_endpoint(DnsUdpSocket, remote_addr=(address, port))
     except OSError:
         return None
     return protocol

@@ -4,29 +4,38 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 
 from failover.execution.drills.fold import DrillRecord
-from failover.execution.drills.kept import clause
+from failover.execution.drills.keep_alive import summarize_kept
 from failover.execution.runs.displaced import landed
-from failover.model.drills import DrillBegan, DrillEnded, DrillOutcome, How, Lag, Recovery, Requests, Span
+from failover.model.drills import (
+    DrillBegan,
+    DrillEnded,
+    DrillMethod,
+    DrillOutcome,
+    Lag,
+    Recovery,
+    Requests,
+    Span,
+)
 from failover.model.journal import Run, StepState
 from failover.model.kept_connections import KeptRequests
 from failover.model.steps import ChangeRecordsStep, Phase
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
-NAMED = 3
+LISTED_MAX = 3
 
 
-def ending(
+def final_entry(
     record: DrillRecord, runs: Sequence[Run], requests: Requests, stranded: str, kept: KeptRequests | None
 ) -> DrillEnded:
     """The final entry. `stranded`: a message if the drill has not failed back. `kept`: requests on persistent connections, which
     never affect the outcome.
     """
-    outcome, sentence = _verdict(record, requests, kept)
+    outcome, sentence = _outcome_and_summary(record, requests, kept)
     if stranded:
         before = f"{sentence}; " * (outcome is not DrillOutcome.PASSED and not stranded.endswith(sentence))
         outcome, sentence = DrillOutcome.FAILED, before + stranded
     if kept is not None and (kept.failed or outcome is DrillOutcome.PASSED):
-        sentence += f"; {clause(kept)}"
+        sentence += f"; {summarize_kept(kept)}"
     sentence += not_proven_clause(record.began)
     return DrillEnded(
         id=record.id,
@@ -35,7 +44,7 @@ def ending(
         home=not stranded,
         runs=tuple(run.id for run in runs),
         changes=sum(landed(run, step) for run in runs for step in run.steps),
-        spans=tuple(_spans(record, runs)),
+        spans=tuple(_phase_spans(record, runs)),
         requests=requests,
         kept=kept,
     )
@@ -43,24 +52,26 @@ def ending(
 
 def not_proven_clause(began: DrillBegan) -> str:
     """The end of a drill's closing sentence, such as `; ledger is not proven: it has no DNS name`; "" if all are proven."""
-    named, others = began.not_proven[:NAMED], [one.application for one in began.not_proven[NAMED:]]
+    named, others = began.not_proven[:LISTED_MAX], [one.application for one in began.not_proven[LISTED_MAX:]]
     clauses = [f"; {one.application} is not proven: {one.reason}" for one in named]
-    return "".join(clauses) + (f"; also not proven: {some(others, NAMED)}" if others else "")
+    return "".join(clauses) + (f"; also not proven: {join_abbreviated(others, LISTED_MAX)}" if others else "")
 
 
-def _verdict(record: DrillRecord, requests: Requests, kept: KeptRequests | None) -> tuple[DrillOutcome, str]:
+def _outcome_and_summary(
+    record: DrillRecord, requests: Requests, kept: KeptRequests | None
+) -> tuple[DrillOutcome, str]:
     began = record.began
     if record.turned is not None:
         return record.turned.outcome, record.turned.reason
     assert record.measured is not None
-    if faults := list(broken_promises(record.measured.recoveries, began.lags)):
-        return DrillOutcome.FAILED, "; ".join(faults[:NAMED]) + f"; and {len(faults) - NAMED} more" * (
-            len(faults) > NAMED
-        )
-    if began.drill.how is How.APPLICATION:
-        what = f"{some(began.moves)} moved away from {began.domain} and back"
-    elif began.drill.how is How.TRAFFIC:
-        what = f"the clients of {some(began.moves)} moved away from {began.domain} and back while its replicas kept running"
+    if faults := list(missed_objectives(record.measured.recoveries, began.lags)):
+        return DrillOutcome.FAILED, "; ".join(
+            faults[:LISTED_MAX]
+        ) + f"; and {len(faults) - LISTED_MAX} more" * (len(faults) > LISTED_MAX)
+    if began.drill.how is DrillMethod.APPLICATION:
+        what = f"{join_abbreviated(began.moves)} moved away from {began.domain} and back"
+    elif began.drill.how is DrillMethod.TRAFFIC:
+        what = f"the clients of {join_abbreviated(began.moves)} moved away from {began.domain} and back while its replicas kept running"
     else:
         what = f"{began.domain} was {'drained' if began.stays else 'emptied'} and brought back"
     proven = [one.application for one in record.measured.recoveries]
@@ -73,7 +84,7 @@ def _verdict(record: DrillRecord, requests: Requests, kept: KeptRequests | None)
         )
     failed = f"{requests.failed} of {requests.asked:,} requests" if requests.failed else "no request"
     if began.not_proven and not requests.failed:
-        failed += f" for {some(proven, NAMED)}"
+        failed += f" for {join_abbreviated(proven, LISTED_MAX)}"
     if kept is not None and kept.failed:
         failed += " on new connections" if requests.failed else " on a new connection"
     return (
@@ -82,7 +93,7 @@ def _verdict(record: DrillRecord, requests: Requests, kept: KeptRequests | None)
     )
 
 
-def broken_promises(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> Iterator[str]:
+def missed_objectives(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> Iterator[str]:
     """A message for each missed objective. An unknown measurement counts as missed."""
     for one in recoveries:
         if one.seconds is None:
@@ -96,7 +107,7 @@ def broken_promises(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> Iter
         yield f"the replication lag of database {lag.database} was {behind}, and its `rpo` is {lag.rpo_s:g} s"
 
 
-def _spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:
+def _phase_spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:
     """Each phase of the drain begins where the one before has ended. A phase counts only if all its steps are done."""
     if not runs:
         return

@@ -16,7 +16,7 @@ from failover.model.drills import (
 from failover.model.journal import JournalEntry
 
 YEAR = timedelta(days=366)
-KEPT_MAX = 2000
+HISTORY_MAX = 2000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,22 +65,24 @@ class DrillHistory:
     def after(self, entry: JournalEntry) -> "DrillHistory":
         event = entry.entry
         if isinstance(event, IncidentMeasured):
-            recent = (one for one in self.incidents[-KEPT_MAX:] if entry.at - one.began_at < YEAR)
+            recent = (one for one in self.incidents[-HISTORY_MAX:] if entry.at - one.began_at < YEAR)
             return replace(self, incidents=(*recent, event))
         if isinstance(event, DrillBegan):
             at, number = entry.at, entry.sequence
             new = DrillRecord(
                 began=event, began_at=at, first_entry=number, last_entry=number, hash=entry.hash
             )
-            kept = (one for one in self.drills[-KEPT_MAX:] if at - one.began_at < YEAR or one.ended is None)
+            kept = (
+                one for one in self.drills[-HISTORY_MAX:] if at - one.began_at < YEAR or one.ended is None
+            )
             return replace(self, drills=(*kept, new))
         if isinstance(event, DrillMeasured | DrillTurned | DrillEnded):
-            drills = (_continued(one, event, entry) if one.id == event.id else one for one in self.drills)
+            drills = (_apply_event(one, event, entry) if one.id == event.id else one for one in self.drills)
             return replace(self, drills=tuple(drills))
         return self
 
 
-def _continued(
+def _apply_event(
     record: DrillRecord, event: DrillMeasured | DrillTurned | DrillEnded, entry: JournalEntry
 ) -> DrillRecord:
     if record.ended is not None:

@@ -4,12 +4,12 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from failover.health.checks.chance import VANTAGES_MIN, beyond_chance
+from failover.health.checks.significance import VANTAGES_MIN, significantly_exceeds
 from failover.model.drills import DrillBegan, Recovery, Requests
 from failover.model.ids import ClusterName
 from failover.model.name_samples import NameSample
 from failover.model.policy import Application
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,12 +35,14 @@ def recovery_of(application: Application, samples: Iterable[NameSample], move: M
         series[sample.vantage, sample.name].append(sample)
     heard = {key: each for key, each in series.items() if each[-1].at_mono >= move.fresh_mono}
     if unheard := {one.name for one in application.dns} - {name for _, name in heard}:
-        return replace(unknown, note=f"no vantage could send requests to {some(sorted(unheard))}")
-    arrivals = {key: _arrival(each, move) for key, each in heard.items()}
+        return replace(unknown, note=f"no vantage could send requests to {join_abbreviated(sorted(unheard))}")
+    arrivals = {key: _recovered_at(each, move) for key, each in heard.items()}
     if waiting := sorted({vantage for (vantage, _), at in arrivals.items() if at is None}):
-        return replace(unknown, note=f"no request from {some(waiting)} has succeeded at another cluster")
+        return replace(
+            unknown, note=f"no request from {join_abbreviated(waiting)} has succeeded at another cluster"
+        )
     seconds = round(max(at for at in arrivals.values() if at is not None) - move.began_mono, 1)
-    if all(map(_is_placed, heard.values())):
+    if all(map(_resolves_to_cluster, heard.values())):
         return replace(unknown, seconds=seconds)
     note = (
         "the application's DNS addresses match no cluster (for example behind a "
@@ -49,7 +51,7 @@ def recovery_of(application: Application, samples: Iterable[NameSample], move: M
     return replace(unknown, seconds=seconds, at_most=True, note=note)
 
 
-def provable(recoveries: Iterable[Recovery], began: DrillBegan) -> Iterator[Recovery]:
+def reportable_recoveries(recoveries: Iterable[Recovery], began: DrillBegan) -> Iterator[Recovery]:
     """The recoveries to report. An application that the drill cannot measure is included only if it has an `rto`, which counts as
     missed.
     """
@@ -61,12 +63,12 @@ def provable(recoveries: Iterable[Recovery], began: DrillBegan) -> Iterator[Reco
             yield Recovery(application=one.application, rto_s=one.rto_s, note=note)
 
 
-def _is_placed(series: Sequence[NameSample]) -> bool:
+def _resolves_to_cluster(series: Sequence[NameSample]) -> bool:
     return any(one.leads_to for one in series)
 
 
-def _arrival(series: Sequence[NameSample], move: MoveTimes) -> float | None:
-    if _is_placed(series):
+def _recovered_at(series: Sequence[NameSample], move: MoveTimes) -> float | None:
+    if _resolves_to_cluster(series):
         old = [one.at_mono for one in series if any(name in move.sources for name in one.leads_to)]
         after = max([move.named_mono, *old])
     else:
@@ -74,7 +76,7 @@ def _arrival(series: Sequence[NameSample], move: MoveTimes) -> float | None:
     return next((one.at_mono for one in series if one.at_mono > after and one.succeeded), None)
 
 
-def counted_in(
+def add_samples(
     before: Requests, samples: Sequence[NameSample], excused: Callable[[NameSample], bool]
 ) -> Requests:
     failed = [one for one in samples if one.succeeded is False]
@@ -95,10 +97,10 @@ def too_many_failures(samples: Sequence[NameSample], stop_at: float) -> str:
     vantages = sorted({one.vantage for one in failed})
     if len(vantages) < min(VANTAGES_MIN, len({one.vantage for one in known})):
         return ""
-    if not beyond_chance(len(failed), len(known), stop_at):
+    if not significantly_exceeds(len(failed), len(known), stop_at):
         return ""
     last = failed[-1]
     return (
-        f"{len(failed)} of {len(known)} requests to the DNS names of {last.application} failed, from {some(vantages)}; "
+        f"{len(failed)} of {len(known)} requests to the DNS names of {last.application} failed, from {join_abbreviated(vantages)}; "
         f"the limit is {stop_at:g} % ({last.name.rstrip('.')}: {last.detail or 'no answer'})"
     )

@@ -5,38 +5,40 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from failover.execution.drills.fold import DrillHistory, DrillRecord, fold_drills
-from failover.execution.drills.kept import REMEDY, clause
+from failover.execution.drills.keep_alive import KEEP_ALIVE_ADVICE, summarize_kept
 from failover.model.drills import (
     DrillBegan,
     DrillEnded,
     DrillMeasured,
+    DrillMethod,
     DrillOutcome,
     DrillTurned,
-    How,
     IncidentMeasured,
     Lag,
-    NotProven,
     Recovery,
     Requests,
     Span,
+    UnprovenApplication,
 )
 from failover.model.journal import JournalEntry
 from failover.model.kept_connections import KeptRequests
-from failover.model.text import capitalised, some
+from failover.model.text import capitalised, join_abbreviated
 
 UNDER_WAY, INCIDENT = "under way", "incident"
 PLANNED = "only planned"
 """The outcome shown for a passed drill with `how: plan`, which must not suggest that traffic moved."""
 NOT_RECORDED = KeptRequests(
     unmeasured=(
-        "the journal has no request counts for these connections, for example "
-        "because older vantages or controllers ran the drill",
+        (
+            "the journal has no request counts for these connections, for example "
+            "because older vantages or controllers ran the drill"
+        ),
     )
 )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Promise:
+class ObjectiveResult:
     """An application's `rto` or a database's `rpo`, and the result.
 
     `measured_s`: None if unknown. `predicted_s`: the predicted detection time. `total_s`: their sum, which is judged. `kept`:
@@ -52,11 +54,11 @@ class Promise:
     predicted_s: float = 0.0
     at_most: bool = False
     note: str = ""
-    last: "Promise | None" = None
+    last: "ObjectiveResult | None" = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Past:
+class PastDrillOrIncident:
     """A past drill, or a real run with the `outcome` `incident`. `worst`: an unknown recovery, or else the slowest relative to its
     `rto`.
     """
@@ -66,7 +68,7 @@ class Past:
     domain: str
     outcome: str
     sentence: str
-    worst: Promise | None
+    worst: ObjectiveResult | None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,14 +84,14 @@ class DrillReport:
     name: str
     fleet: str
     domain: str
-    how: How
+    how: DrillMethod
     outcome: str
     verdict: str
     home: bool
     began_at: datetime
     ended_at: datetime | None
-    promises: tuple[Promise, ...]
-    not_proven: tuple[NotProven, ...]
+    promises: tuple[ObjectiveResult, ...]
+    not_proven: tuple[UnprovenApplication, ...]
     requests: Requests | None
     last_requests: Requests | None
     kept_connections: KeptRequests | None
@@ -98,7 +100,7 @@ class DrillReport:
     stop_at: float
     spans: tuple[Span, ...]
     year_from: datetime
-    year: tuple[Past, ...]
+    year: tuple[PastDrillOrIncident, ...]
     unproven: tuple[str, ...]
     actor: str
     reason: str
@@ -118,11 +120,13 @@ def drill_report(entries: Sequence[JournalEntry], drill: str) -> DrillReport:
     record = next(one for one in history.drills if one.id == drill)
     began, ended = record.began, record.ended
     earlier = [one for one in history.drills if one.first_entry < record.first_entry and one.ended]
-    last = {(one.subject, one.objective): one for past in earlier for one in _promises(past)}
-    promises = tuple(replace(one, last=last.get((one.subject, one.objective))) for one in _promises(record))
+    last = {(one.subject, one.objective): one for past in earlier for one in _drill_objectives(past)}
+    objectives = tuple(
+        replace(one, last=last.get((one.subject, one.objective))) for one in _drill_objectives(record)
+    )
     year, month = divmod(record.began_at.year * 12 + record.began_at.month - 12, 12)
     year_from = datetime(year, month + 1, 1, tzinfo=UTC)
-    kept = _kept(record)
+    kept = _keep_alive_requests(record)
     return DrillReport(
         id=drill,
         name=began.drill.name,
@@ -130,22 +134,24 @@ def drill_report(entries: Sequence[JournalEntry], drill: str) -> DrillReport:
         domain=began.domain,
         how=began.drill.how,
         outcome=outcome_of(record),
-        verdict=f"{capitalised(outcome_of(record))}: {sentence_of(record).rstrip('.')}.",
+        verdict=f"{capitalised(outcome_of(record))}: {drill_summary(record).rstrip('.')}.",
         home=ended is not None and ended.home,
         began_at=record.began_at,
         ended_at=record.ended_at,
-        promises=promises,
+        promises=objectives,
         not_proven=began.not_proven,
         requests=_requests(record),
         last_requests=next(filter(None, map(_requests, reversed(earlier))), None),
         kept_connections=kept,
-        last_kept_connections=next(filter(None, map(_kept, reversed(earlier))), None),
-        remedy=REMEDY if kept is not None and kept.failed else "",
+        last_kept_connections=next(filter(None, map(_keep_alive_requests, reversed(earlier))), None),
+        remedy=KEEP_ALIVE_ADVICE if kept is not None and kept.failed else "",
         stop_at=began.drill.stop_at,
         spans=ended.spans if ended else (),
         year_from=year_from,
-        year=tuple(sorted((one for one in _past(history) if one.at >= year_from), key=lambda one: one.at)),
-        unproven=tuple(_unproven(record, promises)),
+        year=tuple(
+            sorted((one for one in _past_events(history) if one.at >= year_from), key=lambda one: one.at)
+        ),
+        unproven=tuple(_describe_limitations(record, objectives)),
         actor=began.actor,
         reason=began.reason,
         generation=began.generation,
@@ -174,11 +180,11 @@ def outcome_of(record: DrillRecord) -> str:
     return str(record.outcome or UNDER_WAY)
 
 
-def sentence_of(record: DrillRecord) -> str:
+def drill_summary(record: DrillRecord) -> str:
     """The reason for the drill's outcome, or its progress so far."""
     if (ended := record.ended) is not None:
         unsaid = ended.outcome is DrillOutcome.PASSED and ended.requests.asked and ended.kept is None
-        return f"{ended.sentence}; {clause(None)}" if unsaid else ended.sentence
+        return f"{ended.sentence}; {summarize_kept(None)}" if unsaid else ended.sentence
     if record.turned is not None:
         return f"the drill is stopping early and failing back, because {record.turned.reason}"
     return (
@@ -186,10 +192,10 @@ def sentence_of(record: DrillRecord) -> str:
     )
 
 
-def promises_of(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> tuple[Promise, ...]:
+def objective_results(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> tuple[ObjectiveResult, ...]:
     """The objectives and results of a drill or a real incident."""
     times = (
-        Promise(
+        ObjectiveResult(
             subject=one.application,
             objective="rto",
             promised_s=one.rto_s,
@@ -203,7 +209,7 @@ def promises_of(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> tuple[Pr
         for one in recoveries
     )
     behind = (
-        Promise(
+        ObjectiveResult(
             subject=one.database,
             objective="rpo",
             promised_s=one.rpo_s,
@@ -216,11 +222,11 @@ def promises_of(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> tuple[Pr
     return (*times, *behind)
 
 
-def _promises(record: DrillRecord) -> tuple[Promise, ...]:
+def _drill_objectives(record: DrillRecord) -> tuple[ObjectiveResult, ...]:
     """A drill's objectives and results. Empty if the drill was never measured, because its database switchover may not have
     happened.
     """
-    return promises_of(record.measured.recoveries, record.began.lags) if record.measured else ()
+    return objective_results(record.measured.recoveries, record.began.lags) if record.measured else ()
 
 
 def _requests(record: DrillRecord) -> Requests | None:
@@ -228,41 +234,41 @@ def _requests(record: DrillRecord) -> Requests | None:
     return last.requests if last is not None and (last.requests.asked or last.requests.unknown) else None
 
 
-def _kept(record: DrillRecord) -> KeptRequests | None:
+def _keep_alive_requests(record: DrillRecord) -> KeptRequests | None:
     if record.ended is None:
         return record.measured.kept if record.measured else None
     return record.ended.kept or (NOT_RECORDED if _requests(record) else None)
 
 
-def _worst(promises: Sequence[Promise]) -> Promise | None:
-    def badness(one: Promise) -> tuple[bool, float, float]:
+def _worst_recovery(objectives: Sequence[ObjectiveResult]) -> ObjectiveResult | None:
+    def badness(one: ObjectiveResult) -> tuple[bool, float, float]:
         seconds = one.total_s or 0.0
         return one.total_s is None, seconds / one.promised_s if one.promised_s else 0.0, seconds
 
-    return max((one for one in promises if one.objective == "rto"), key=badness, default=None)
+    return max((one for one in objectives if one.objective == "rto"), key=badness, default=None)
 
 
-def _past(history: DrillHistory) -> Iterator[Past]:
+def _past_events(history: DrillHistory) -> Iterator[PastDrillOrIncident]:
     for one in history.drills:
-        yield Past(
+        yield PastDrillOrIncident(
             id=one.id,
             at=one.began_at,
             domain=one.began.domain,
             outcome=PLANNED
-            if one.began.drill.how is How.PLAN and one.outcome == "passed"
+            if one.began.drill.how is DrillMethod.PLAN and one.outcome == "passed"
             else outcome_of(one),
-            sentence=sentence_of(one),
-            worst=_worst(_promises(one)),
+            sentence=drill_summary(one),
+            worst=_worst_recovery(_drill_objectives(one)),
         )
     for real in history.incidents:
-        promises = promises_of(real.recoveries, real.lags)
-        yield Past(
+        objectives = objective_results(real.recoveries, real.lags)
+        yield PastDrillOrIncident(
             id=real.run,
             at=real.began_at,
             domain=real.domain,
             outcome=INCIDENT,
-            sentence=judged(promises),
-            worst=_worst(promises),
+            sentence=summarize_objectives(objectives),
+            worst=_worst_recovery(objectives),
         )
 
 
@@ -272,23 +278,23 @@ def incident_of(entries: Sequence[JournalEntry], run: str) -> IncidentMeasured |
     return next((one for one in found if one.run == run), None)
 
 
-def judged(promises: Sequence[Promise]) -> str:
+def summarize_objectives(objectives: Sequence[ObjectiveResult]) -> str:
     """A one-sentence summary of the objectives. An unknown result does not count as met."""
-    made = [one for one in promises if one.promised_s is not None]
+    made = [one for one in objectives if one.promised_s is not None]
     parts = [
-        f"{word}: {some(names)}"
+        f"{word}: {join_abbreviated(names)}"
         for word, kept in (("objective missed", False), ("unknown", None))
         if (names := [f"{one.objective} of {one.subject}" for one in made if one.kept is kept])
     ]
     return "; ".join(parts) or ("all objectives were met" if made else "no `rto` or `rpo` objective was set")
 
 
-def _unproven(record: DrillRecord, promises: Sequence[Promise]) -> Iterator[str]:
+def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveResult]) -> Iterator[str]:
     began, ended = record.began, record.ended
     if record.outcome is not None and not record.outcome.played:
         yield "The drill did not run, so it proves nothing."
         return
-    if began.drill.how is How.PLAN:
+    if began.drill.how is DrillMethod.PLAN:
         yield (
             "Nothing moved: a plan does not show that pods start, DNS records "
             "change or clients follow, nor how long that takes."
@@ -310,32 +316,32 @@ def _unproven(record: DrillRecord, promises: Sequence[Promise]) -> Iterator[str]
             f"{began.domain} kept running until clients had left it. In a real outage, "
             "their requests would fail until they had moved."
         )
-    if began.drill.how is How.TRAFFIC:
+    if began.drill.how is DrillMethod.TRAFFIC:
         yield f"Nothing stopped in {began.domain}. The drill does not show that the applications work without the replicas there."
     if began.drill.applications:
         yield (
-            f"Only {some(began.drill.applications)} took part. The drill did not test whether "
+            f"Only {join_abbreviated(began.drill.applications)} took part. The drill did not test whether "
             "there is enough capacity for the other applications."
         )
     for sentence in began.stays:
         yield f"Not moved: {sentence}."
-    if switched := [one.subject for one in promises if one.objective == "rpo"]:
+    if switched := [one.subject for one in objectives if one.objective == "rpo"]:
         yield (
-            f"The database switchover of {some(switched)} was planned. The drill did not test "
+            f"The database switchover of {join_abbreviated(switched)} was planned. The drill did not test "
             "promoting a standby database after the writer has failed."
         )
-    if proxied := [one.subject for one in promises if one.at_most]:
+    if proxied := [one.subject for one in objectives if one.at_most]:
         yield (
-            f"It is unknown which cluster serves the requests for {some(proxied)}, for example "
+            f"It is unknown which cluster serves the requests for {join_abbreviated(proxied)}, for example "
             "because of a proxy. The recovery time is an upper bound."
         )
-    if unknown := [one.subject for one in promises if one.measured_s is None]:
-        yield f"No measurement exists for {some(unknown)}."
+    if unknown := [one.subject for one in objectives if one.measured_s is None]:
+        yield f"No measurement exists for {join_abbreviated(unknown)}."
     yield (
         "Vantages look up the DNS name through a resolver. A client that caches a "
         "DNS answer beyond its TTL moves later than measured."
     )
-    kept = _kept(record)
+    kept = _keep_alive_requests(record)
     if kept is None or kept.failed is None or kept.unmeasured:
         yield "Where keep-alive connections were not measured, requests on such connections may have failed until the failback."
     if kept is not None and kept.failed is not None:

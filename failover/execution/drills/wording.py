@@ -3,7 +3,13 @@
 from collections import Counter
 from collections.abc import Sequence
 
-from failover.execution.drills.report import INCIDENT, PLANNED, DrillReport, Past, Promise
+from failover.execution.drills.report import (
+    INCIDENT,
+    PLANNED,
+    DrillReport,
+    ObjectiveResult,
+    PastDrillOrIncident,
+)
 from failover.model.drills import DrillOutcome, Requests
 from failover.model.kept_connections import KeptRequests
 from failover.model.text import counted
@@ -34,24 +40,24 @@ def duration(seconds: float | None) -> str:
     return " ".join(filter(None, parts))
 
 
-def promised(one: Promise) -> str:
+def promised(one: ObjectiveResult) -> str:
     return "none" if one.promised_s is None else duration(one.promised_s)
 
 
-def total(one: Promise | None) -> str:
+def total(one: ObjectiveResult | None) -> str:
     return (
         "-" if one is None else "at most " * (one.at_most and one.total_s is not None) + duration(one.total_s)
     )
 
 
-def parts(one: Promise) -> str:
+def parts(one: ObjectiveResult) -> str:
     """The measured and the predicted part of a total, or the reason why it is unknown."""
     if one.measured_s is None or not one.predicted_s:
         return one.note
     return f"{duration(one.measured_s)} measured + {duration(one.predicted_s)} of predicted detection"
 
 
-def result(one: Promise) -> str:
+def result(one: ObjectiveResult) -> str:
     if one.promised_s is None:
         return "-"
     return (
@@ -104,7 +110,7 @@ def period(made: DrillReport) -> str:
     return f"{begin:%Y-%m-%d %H:%M}{until} UTC"
 
 
-def tally(year: Sequence[Past]) -> str:
+def tally(year: Sequence[PastDrillOrIncident]) -> str:
     """Count the outcomes, as in `10 passed, 1 missed, 1 real incident`."""
     counts = Counter(one.outcome for one in year)
     real = counts.pop(INCIDENT, 0)
@@ -112,7 +118,7 @@ def tally(year: Sequence[Past]) -> str:
     return ", ".join([*drills, *[counted(real, "real incident")] * bool(real)])
 
 
-def notable(made: DrillReport) -> list[Past]:
+def notable(made: DrillReport) -> list[PastDrillOrIncident]:
     """Real incidents, and the other drills that did not pass."""
     return [
         one for one in made.year if one.outcome not in (DrillOutcome.PASSED, PLANNED) and one.id != made.id

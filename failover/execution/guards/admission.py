@@ -4,22 +4,22 @@ from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
 
-from failover.execution.guards.blast_radius import blast_radius, overloaded
+from failover.execution.guards.blast_radius import blast_radius_refusals, overload_refusals
 from failover.execution.guards.evidence import (
-    application_returned,
-    both_sides_alive,
-    calm,
-    failing_again_and_again,
-    gone_by_quorum,
-    no_longer_failing,
-    returned,
-    serves_still,
+    app_failback_refusals,
+    drain_source_refusals,
+    failback_refusals,
+    flapping_refusals,
+    prescale_removal_refusals,
+    rebalance_refusals,
+    still_serving_refusals,
+    unproven_outage_refusals,
 )
 from failover.execution.guards.guard_context import GuardContext
-from failover.execution.guards.open_losses import is_rest_of_an_order
-from failover.execution.guards.record_rules import CONVERGING
+from failover.execution.guards.ongoing_outages import completes_manual_failover
+from failover.execution.guards.record_rules import CONVERGING_RUN_KINDS
 from failover.execution.guards.rules import RULES, refuse
-from failover.execution.guards.shed_rules import plan_sheds
+from failover.execution.guards.shed_rules import plan_shed_refusals
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.drills import DRILL_PREFIX
 from failover.model.ids import ApplicationName, RunId
@@ -27,9 +27,9 @@ from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
 from failover.model.step_names import step_name
-from failover.model.step_share import movable, running
+from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ChangeRecordsStep, ScaleStep, Step
-from failover.planner.databases.together import left_out_together, with_known_needs
+from failover.planner.databases.together import propagate_refusals, with_known_needs
 from failover.planner.explain import with_parts
 from failover.planner.steps.assumptions import assumptions_of, steady_sources
 from failover.planner.steps.shed import renumber_shed_steps
@@ -60,31 +60,33 @@ def with_overridden(plan: Plan, situation: GuardContext, *, actor: str) -> Plan:
     """The plan, annotated with the run-level guards that would have refused it but were overridden."""
     automatic = is_automatic(actor)
     found = _run_refusals(plan, situation, actor)
-    return _naming(plan, {item.code for item in found if overridden(item, plan, automatic=automatic)})
+    return _add_overridden_codes(
+        plan, {item.code for item in found if overridden(item, plan, automatic=automatic)}
+    )
 
 
-def _naming(plan: Plan, codes: AbstractSet[str]) -> Plan:
+def _add_overridden_codes(plan: Plan, codes: AbstractSet[str]) -> Plan:
     if codes <= set(plan.overridden):
         return plan
     return replace(plan, overridden=tuple(sorted({*plan.overridden, *codes})))
 
 
 def _run_refusals(plan: Plan, situation: GuardContext, actor: str) -> list[Refusal]:
-    found, automatic = list(_always(plan, situation)), is_automatic(actor)
+    found, automatic = list(_common_refusals(plan, situation)), is_automatic(actor)
     if automatic:
         found += blockers_of(plan, situation)
     if plan.answers_loss:
-        convicted = failing_again_and_again if plan.intermittent else gone_by_quorum
-        found += convicted(plan, situation) if automatic else serves_still(plan, situation)
+        convicted = flapping_refusals if plan.intermittent else unproven_outage_refusals
+        found += convicted(plan, situation) if automatic else still_serving_refusals(plan, situation)
     elif plan.run_kind is RunKind.FAILBACK:
-        found += returned(plan, situation, waits=not is_drill(actor))
+        found += failback_refusals(plan, situation, waits=not is_drill(actor))
     elif plan.run_kind is RunKind.REBALANCE:
-        found += calm(plan, situation)
+        found += rebalance_refusals(plan, situation)
     elif plan.run_kind is RunKind.PREPARATION:
-        found += no_longer_failing(plan, situation)
+        found += prescale_removal_refusals(plan, situation)
     elif not plan.run_kind.about_names:
-        found += both_sides_alive(plan, situation)
-    found += blast_radius(plan, situation, automatic=automatic)
+        found += drain_source_refusals(plan, situation)
+    found += blast_radius_refusals(plan, situation, automatic=automatic)
     return found
 
 
@@ -93,7 +95,11 @@ def check_widening(plan: Plan, situation: GuardContext) -> tuple[Refusal, ...]:
 
     The blast radius is not checked again: the region already counts.
     """
-    return (*_always(plan, situation), *automation_blockers(situation), *gone_by_quorum(plan, situation))
+    return (
+        *_common_refusals(plan, situation),
+        *automation_blockers(situation),
+        *unproven_outage_refusals(plan, situation),
+    )
 
 
 def overridden(refusal: Refusal, plan: Plan, *, automatic: bool) -> bool:
@@ -102,7 +108,7 @@ def overridden(refusal: Refusal, plan: Plan, *, automatic: bool) -> bool:
     return not automatic and rule is not None and rule.overridable and refusal.code in plan.overrides
 
 
-def _always(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def _common_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     if plan.hypothetical:
         yield refuse("hypothetical", "this is a what-if plan (`--assume-down`); it cannot be executed")
     if situation.doubt:
@@ -124,8 +130,8 @@ def blockers_of(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """The refusals that stop automation for this plan. Only a pause stops a pending fence or suspension, which depends on the
     target's own response and not on votes.
     """
-    owed = plan.run_kind in (RunKind.FENCING, RunKind.SUSPENSION)
-    return (one for one in automation_blockers(situation) if not owed or one.code == "paused")
+    pending = plan.run_kind in (RunKind.FENCING, RunKind.SUSPENSION)
+    return (one for one in automation_blockers(situation) if not pending or one.code == "paused")
 
 
 def automation_blockers(situation: GuardContext) -> Iterator[Refusal]:
@@ -153,21 +159,21 @@ def check_applications(
     """
     parts = []
     named: set[str] = set()
-    resting = overloaded(plan, situation) if is_automatic(actor) else {}
+    baseline = overload_refusals(plan, situation) if is_automatic(actor) else {}
     for part in plan.applications:
         refusal = part.left_out or _application_refusal(part, plan, situation, actor, dict(busy), named)
-        refusal = refusal or resting.get(part.application)
+        refusal = refusal or baseline.get(part.application)
         parts.append(part if refusal is part.left_out else replace(part, left_out=refusal))
-    return _with_only(_naming(plan, named), left_out_together(parts))
+    return _drop_excluded_steps(_add_overridden_codes(plan, named), propagate_refusals(parts))
 
 
-def _with_only(plan: Plan, parts: tuple[ApplicationPlan, ...]) -> Plan:
+def _drop_excluded_steps(plan: Plan, parts: tuple[ApplicationPlan, ...]) -> Plan:
     """The plan without the steps of the parts that are left out."""
     left_out = {part.application for part in parts if part.left_out is not None}
     steps = tuple(step for step in plan.steps if step.application not in left_out)
     if any(part.database for part in parts):
         steps = with_known_needs(steps, {step.id for step in steps})
-    return _of_steps(with_parts(plan, parts), steps)
+    return _restrict_to_steps(with_parts(plan, parts), steps)
 
 
 def _application_refusal(
@@ -213,7 +219,7 @@ def _application_refusals(
     ordered = plan.run_kind is RunKind.DEPLOY
     least = Mode.RECOMMEND if is_drill(actor) else Mode.APPROVE
     shown_only = automatic and not ordered and application.mode.rank < least.rank
-    if shown_only and not is_rest_of_an_order(part, plan, situation):
+    if shown_only and not completes_manual_failover(part, plan, situation):
         sentence = f"mode {application.mode}: automation only shows this plan and does not carry it out"
         yield refuse("mode", sentence, f"mode={application.mode}", application=name)
     # Beside an old writer or a copy its probe may fail. It has to pass once the writer is there.
@@ -221,18 +227,18 @@ def _application_refusals(
         one.database and one.database.way and name in one.database.beside for one in plan.applications
     )
     if plan.run_kind is RunKind.FAILBACK and not follows:
-        yield from application_returned(name, plan, situation, waits=not is_drill(actor))
-    yield from _single_writers(application, plan, situation, automatic)
-    yield from _no_target(part, plan)
-    yield from _shares(part, plan, situation)
-    yield from plan_sheds(part, plan, situation, automatic=automatic)
+        yield from app_failback_refusals(name, plan, situation, waits=not is_drill(actor))
+    yield from _single_writer_refusals(application, plan, situation, automatic)
+    yield from _no_target_refusals(part, plan)
+    yield from _share_per_step_refusals(part, plan, situation)
+    yield from plan_shed_refusals(part, plan, situation, automatic=automatic)
     for row in part.sheds:
         if row.owner in busy:
             sentence = f"run {busy[row.owner]} is under way for {row.owner}, which this plan would scale down to free capacity"
             yield refuse("busy", sentence, busy[row.owner], application=name)
 
 
-def _single_writers(
+def _single_writer_refusals(
     application: Application, plan: Plan, situation: GuardContext, automatic: bool
 ) -> Iterator[Refusal]:
     """Automation moves no single writer: the old one may still run behind a network partition."""
@@ -255,13 +261,13 @@ def _single_writers(
         )
 
 
-def _no_target(part: ApplicationPlan, plan: Plan) -> Iterator[Refusal]:
+def _no_target_refusals(part: ApplicationPlan, plan: Plan) -> Iterator[Refusal]:
     """Refuse a planned move that would leave no cluster running the application (I11).
 
     After an outage, the planner picks the least harmful option instead, and DNS keeps its last answer if nothing serves
     (`never-empty`).
     """
-    if plan.run_kind in CONVERGING:
+    if plan.run_kind in CONVERGING_RUN_KINDS:
         return  # each removal is checked against the replicas that are ready then
     moves_traffic = any(
         isinstance(step, ChangeRecordsStep) and step.application == part.application for step in plan.steps
@@ -274,7 +280,7 @@ def _no_target(part: ApplicationPlan, plan: Plan) -> Iterator[Refusal]:
         )
 
 
-def _shares(part: ApplicationPlan, plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def _share_per_step_refusals(part: ApplicationPlan, plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """No step moves more than `sharePerStep` of a workload (I12). Otherwise the run would start, and every such step would
     fail.
     """
@@ -284,8 +290,8 @@ def _shares(part: ApplicationPlan, plan: Plan, situation: GuardContext) -> Itera
     for step in plan.steps:
         if not isinstance(step, ScaleStep) or step.application != part.application:
             continue
-        replicas, moved = running(plan.applications, step.workload), abs(step.after - step.before)
-        if moved > movable(replicas, share):
+        replicas, moved = running_replicas(plan.applications, step.workload), abs(step.after - step.before)
+        if moved > movable_replicas(replicas, share):
             yield refuse(
                 "share-per-step",
                 f"{step_name(step)} moves {moved} of {replicas} replicas in one change; `sharePerStep` allows at most {share:.0%}",
@@ -301,10 +307,10 @@ def select_applications(plan: Plan, applications: frozenset[ApplicationName], wh
         else replace(part, left_out=replace(why, application=part.application))
         for part in plan.applications
     )
-    return _with_only(plan, left_out_together(parts))
+    return _drop_excluded_steps(plan, propagate_refusals(parts))
 
 
-def _of_steps(plan: Plan, steps: tuple[Step, ...]) -> Plan:
+def _restrict_to_steps(plan: Plan, steps: tuple[Step, ...]) -> Plan:
     """The plan with only these steps, and only the assumptions that they need."""
     if steps == plan.steps:
         return plan

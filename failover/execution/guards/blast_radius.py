@@ -4,60 +4,62 @@ from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
 
 from failover.execution.guards.guard_context import GuardContext
-from failover.execution.guards.open_losses import (
-    OpenLoss,
-    brought_home,
+from failover.execution.guards.ongoing_outages import (
+    OngoingOutage,
+    failed_back_applications,
     lost_regions,
-    open_losses,
-    regions_away,
+    ongoing_outages,
+    regions_awaiting_failback,
 )
 from failover.execution.guards.rules import refuse
-from failover.execution.runs.displaced import RunSummary, is_whole
+from failover.execution.runs.displaced import RunSummary, moves_whole_clusters
 from failover.model.ids import ApplicationName
 from failover.model.journal import RunState
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.model.text import counted
-from failover.model.time import doubling_s
+from failover.model.time import exponential_backoff_s
 
-LIMITED = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
+LIMITED_RUN_KINDS = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
 RETRY_FIRST_S = 15.0
 RETRY_MAX_S = 900.0
 RETRY_WINDOW_S = 3600.0
 
 
-def blast_radius(plan: Plan, situation: GuardContext, *, automatic: bool) -> Iterator[Refusal]:
+def blast_radius_refusals(plan: Plan, situation: GuardContext, *, automatic: bool) -> Iterator[Refusal]:
     """Refusals by these limits. Only evacuations, steerings and drains are limited.
 
     Steering one application away from one cluster counts for that application alone. It never blocks another application or
     the evacuation of a region. Automation also counts regions that are lost and were not moved away from, and a drain waits for
     the failback of regions that are healthy again.
     """
-    if plan.run_kind not in LIMITED:
+    if plan.run_kind not in LIMITED_RUN_KINDS:
         return
-    history = tuple(_relevant(plan, situation.history))
+    history = tuple(_relevant_runs(plan, situation.history))
     regions = {situation.region_of(name) for name in plan.sources}
-    others = tuple(loss for loss in open_losses(history, situation) if loss.region not in regions)
+    others = tuple(loss for loss in ongoing_outages(history, situation) if loss.region not in regions)
     away = {loss.region for loss in others}
     if plan.run_kind is RunKind.DRAIN:
-        away = regions_away(history, situation) - regions
-    elif automatic and is_whole(plan):
+        away = regions_awaiting_failback(history, situation) - regions
+    elif automatic and moves_whole_clusters(plan):
         away |= lost_regions(situation) - regions
-    yield from _at_once(plan, regions, away, situation)
+    yield from _region_limit_refusals(plan, regions, away, situation)
     if automatic:
-        yield from _rate(others, situation)
-        yield from _patience(regions, history, situation)
+        yield from _rate_limit_refusals(others, situation)
+        yield from _backoff_refusals(regions, history, situation)
 
 
-def _relevant(plan: Plan, history: Iterable[RunSummary]) -> Iterator[RunSummary]:
+def _relevant_runs(plan: Plan, history: Iterable[RunSummary]) -> Iterator[RunSummary]:
     """Past runs that count for this plan: moves of whole clusters, moves of its own applications, and all failbacks."""
     own = frozenset(part.application for part in plan.applications if part.left_out is None)
     for item in history:
-        if item.whole or (not is_whole(plan) and own & set(item.applications)):
+        if item.whole or (not moves_whole_clusters(plan) and own & set(item.applications)):
             yield item
 
 
-def _at_once(plan: Plan, regions: set[str], away: set[str], situation: GuardContext) -> Iterator[Refusal]:
+def _region_limit_refusals(
+    plan: Plan, regions: set[str], away: set[str], situation: GuardContext
+) -> Iterator[Refusal]:
     limit = situation.policy.guards.regions_at_once
     if len(away | regions) > limit:
         yield refuse(
@@ -73,10 +75,10 @@ def _at_once(plan: Plan, regions: set[str], away: set[str], situation: GuardCont
         )
 
 
-def _rate(others: tuple[OpenLoss, ...], situation: GuardContext) -> Iterator[Refusal]:
+def _rate_limit_refusals(others: tuple[OngoingOutage, ...], situation: GuardContext) -> Iterator[Refusal]:
     """Limits the outages that automation handles per hour and day. Only ongoing outages count, each timed from its first run."""
     guards = situation.policy.guards
-    moves = sorted((min(begun), loss.region) for loss in others if (begun := _automatic_moves(loss)))
+    moves = sorted((min(begun), loss.region) for loss in others if (begun := _automatic_start_times(loss)))
     for seconds, limit, word in ((3600, guards.per_hour, "hour"), (86400, guards.per_day, "day")):
         window = timedelta(seconds=seconds)
         recent = [(at, region) for at, region in moves if situation.now.wall - at < window]
@@ -91,7 +93,7 @@ def _rate(others: tuple[OpenLoss, ...], situation: GuardContext) -> Iterator[Ref
             )
 
 
-def _automatic_moves(loss: OpenLoss) -> list[datetime]:
+def _automatic_start_times(loss: OngoingOutage) -> list[datetime]:
     """When automation began the finished runs of a loss (I21). Unfinished ones count as "at once"."""
     return [
         item.opened_at
@@ -100,7 +102,7 @@ def _automatic_moves(loss: OpenLoss) -> list[datetime]:
     ]
 
 
-def overloaded(plan: Plan, situation: GuardContext) -> dict[ApplicationName, Refusal]:
+def overload_refusals(plan: Plan, situation: GuardContext) -> dict[ApplicationName, Refusal]:
     """Refuses to steer an application a second time while the region that it first left is still down.
 
     A region that loses only its data plane after receiving traffic is treated as overloaded: that traffic would overload the
@@ -110,7 +112,7 @@ def overloaded(plan: Plan, situation: GuardContext) -> dict[ApplicationName, Ref
         return {}
     regions = {situation.region_of(name) for name in plan.sources}
     relieved: dict[ApplicationName, list[str]] = {}
-    for loss in open_losses(situation.history, situation):
+    for loss in ongoing_outages(situation.history, situation):
         for application in loss.applications if loss.region not in regions else ():
             relieved.setdefault(application, []).append(loss.region)
     return {
@@ -125,7 +127,7 @@ def overloaded(plan: Plan, situation: GuardContext) -> dict[ApplicationName, Ref
     }
 
 
-def _patience(
+def _backoff_refusals(
     regions: set[str], history: tuple[RunSummary, ...], situation: GuardContext
 ) -> Iterator[Refusal]:
     """Refusals during the backoff after a failed run for the same regions: 15 s, doubled by each further failure within the hour.
@@ -144,7 +146,7 @@ def _patience(
         and item.closed_at is not None
         and now - item.closed_at < timedelta(seconds=RETRY_WINDOW_S)
         and (since is None or item.closed_at > since)
-        and not brought_home(item, history)
+        and not failed_back_applications(item, history)
     ]
     for item in troubled:
         if item.aborted_by and item.closed_at is not None:
@@ -159,7 +161,7 @@ def _patience(
     if not troubled:
         return
     last = max(item.closed_at for item in troubled if item.closed_at is not None)
-    wait = doubling_s(len(troubled), RETRY_FIRST_S, RETRY_MAX_S)
+    wait = exponential_backoff_s(len(troubled), RETRY_FIRST_S, RETRY_MAX_S)
     left = wait - (now - last).total_seconds()
     if left > 0:
         yield refuse(

@@ -10,9 +10,9 @@ from enum import Enum
 
 from failover.execution.guards.admission import is_drill
 from failover.execution.guards.rules import refuse
-from failover.execution.runs.fold import touched
+from failover.execution.runs.fold import may_have_applied
 from failover.execution.runs.next_command import command_line, connection_options, override_options
-from failover.execution.runs.outcome import ONE_TIME
+from failover.execution.runs.outcome import ONE_TIME_OVERRIDES
 from failover.execution.runs.step_gate import stops_a_writer
 from failover.model.database_steps import DatabaseStep
 from failover.model.ids import ApplicationName, ClusterName
@@ -23,10 +23,10 @@ from failover.model.steps import ChangeRecordsStep, Step, WaitReadyStep
 from failover.planner.clients.failing_checks import CHECKED_RUNS
 from failover.planner.records.clients import Values
 from failover.planner.records.moved_clients import MovedClients, moved_clients
-from failover.planner.steps.builder import with_their_needs
+from failover.planner.steps.builder import with_dependencies
 
 
-class Writer(Enum):
+class WriterMoveStage(Enum):
     """Where the application's writer is at the time of the check."""
 
     STAYS = "the run moves none"
@@ -41,7 +41,7 @@ class DueCheck:
     application: ApplicationName
     targets: tuple[ClusterName, ...]
     moved: MovedClients
-    writer: Writer
+    writer: WriterMoveStage
     awaited: bool = True
 
 
@@ -50,18 +50,18 @@ def checks_before(run: Run, step: Step, values: Values) -> list[DueCheck]:
     if run.plan.run_kind not in CHECKED_RUNS or FAILING_CHECK in run.plan.overrides:
         return []
     found = (
-        _before_records(run, step, values)
+        _checks_before_dns(run, step, values)
         if isinstance(step, ChangeRecordsStep)
-        else _before_writer(run, step, values)
+        else _checks_before_writer(run, step, values)
     )
     return [one for one in found if one.targets]
 
 
-def _before_records(run: Run, step: ChangeRecordsStep, values: Values) -> Iterator[DueCheck]:
+def _checks_before_dns(run: Run, step: ChangeRecordsStep, values: Values) -> Iterator[DueCheck]:
     """Once one zone has changed, the application's other zones follow without a check, so that they give the same answers."""
     name, plan = step.application, run.plan
     moves = (part.database for part in plan.applications if part.database and part.database.way)
-    begun = [one for one in plan.steps if one.application == name and touched(run.steps[one.id])]
+    begun = [one for one in plan.steps if one.application == name and may_have_applied(run.steps[one.id])]
     stops = [one for one in begun if stops_a_writer(one)]
     if (
         any(name in move.beside for move in moves)
@@ -75,26 +75,30 @@ def _before_records(run: Run, step: ChangeRecordsStep, values: Values) -> Iterat
     for part in (one for one in plan.applications if one.application == name and one.database is None):
         # The last stage of a failback may only give a cluster back the share that an earlier stage took.
         targets = moved.gaining & moved_clients(part.records, values).gaining
-        writer = Writer.MOVED if stops else Writer.STAYS
+        writer = WriterMoveStage.MOVED if stops else WriterMoveStage.STAYS
         yield DueCheck(application=name, targets=tuple(sorted(targets)), moved=moved, writer=writer)
 
 
-def _before_writer(run: Run, step: Step, values: Values) -> Iterator[DueCheck]:
+def _checks_before_writer(run: Run, step: Step, values: Values) -> Iterator[DueCheck]:
     own = (one for one in run.plan.steps if one.application == step.application)
-    if any(touched(run.steps[one.id]) for one in own if stops_a_writer(one) or isinstance(one, DatabaseStep)):
+    if any(
+        may_have_applied(run.steps[one.id])
+        for one in own
+        if stops_a_writer(one) or isinstance(one, DatabaseStep)
+    ):
         return
-    for part in _following(run, step):
+    for part in _parts_following_writer(run, step):
         moved = moved_clients(part.records, values)
         yield DueCheck(
             application=part.application,
             targets=tuple(sorted(moved.gaining)),
             moved=moved,
-            writer=Writer.TO_MOVE,
+            writer=WriterMoveStage.TO_MOVE,
             awaited=_follows_ready_replicas(run, step, part.application),
         )
 
 
-def _following(run: Run, step: Step) -> list[ApplicationPlan]:
+def _parts_following_writer(run: Run, step: Step) -> list[ApplicationPlan]:
     """The parts of the applications whose clients follow the writer that this step moves."""
     parts = {part.application: part for part in run.plan.applications if part.left_out is None}
     move = parts[step.application].database
@@ -102,7 +106,7 @@ def _following(run: Run, step: Step) -> list[ApplicationPlan]:
 
 
 def _follows_ready_replicas(run: Run, step: Step, application: ApplicationName) -> bool:
-    earlier = (run.plan.by_id[name] for name in with_their_needs(step.needs, run.plan.steps))
+    earlier = (run.plan.by_id[name] for name in with_dependencies(step.needs, run.plan.steps))
     return any(isinstance(one, WaitReadyStep) and one.application == application for one in earlier)
 
 
@@ -115,32 +119,32 @@ def failing_check(application: ApplicationName, causes: Mapping[ClusterName, str
     )
 
 
-def ways_on(run: Run, step: Step) -> str:
+def advice_after_failed_check(run: Run, step: Step) -> str:
     """The advice after a run gives up on a check: whether traffic moved, and the commands to continue or roll back."""
     plan, name = run.plan, step.application
     changed = any(
-        isinstance(one, ChangeRecordsStep) and one.application == name and touched(run.steps[one.id])
+        isinstance(one, ChangeRecordsStep) and one.application == name and may_have_applied(run.steps[one.id])
         for one in plan.steps
     )
     stopped = "No further clients were moved" if changed else "No clients were moved"
     if is_drill(run.actor):
         return stopped
-    rules = (*(rule for rule in plan.overrides if rule not in ONE_TIME), FAILING_CHECK)
+    rules = (*(rule for rule in plan.overrides if rule not in ONE_TIME_OVERRIDES), FAILING_CHECK)
     options = [*override_options(plan.run_kind, rules), *connection_options(plan)]
     if plan.run_kind is RunKind.SWITCH:
         moves = (part.database for part in plan.applications if part.database is not None)
         options = ["--to", str(next(moves).target), *options]
     onwards = command_line(plan.run_kind, str(plan.domain), [name], options)
-    back = _way_back(run, name)
+    back = _rollback_command(run, name)
     return f"{stopped}. To continue anyway: `{onwards}`" + (f". To roll back: `{back}`" if back else "")
 
 
-def _way_back(run: Run, application: ApplicationName) -> str:
+def _rollback_command(run: Run, application: ApplicationName) -> str:
     """The command that undoes what the run has changed of this application; "" if there is none, or nothing to undo."""
     plan = run.plan
     move = next(part.database for part in plan.applications if part.application == application)
     names = move.beside if move is not None else (application,)
-    if not any(one.application in names and touched(run.steps[one.id]) for one in plan.steps):
+    if not any(one.application in names and may_have_applied(run.steps[one.id]) for one in plan.steps):
         return ""
     if plan.run_kind is RunKind.SWITCH:
         return command_line(RunKind.SYNC, "", names)

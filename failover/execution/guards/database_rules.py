@@ -9,7 +9,7 @@ from failover.execution.guards.admission import is_automatic
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
 from failover.model.changes import DatabaseChange
-from failover.model.database_steps import DatabaseAction, DatabaseStep, Way
+from failover.model.database_steps import DatabaseAction, DatabaseStep, PromotionMethod
 from failover.model.databases import Database
 from failover.model.journal import Run
 from failover.model.plan import RunKind
@@ -56,7 +56,7 @@ def database_refusals(
     elif change.action is DatabaseAction.FENCE and run.plan.run_kind is RunKind.FENCING and not deposed:
         yield refuse("one-writer", f"the database member in {change.cluster} no longer needs to be fenced")
     elif change.action is DatabaseAction.FENCE and run.plan.run_kind is not RunKind.FENCING:
-        yield from _writer_answers(state, run, situation)
+        yield from _writer_reachable_refusals(state, run, situation)
     elif change.action is DatabaseAction.DEMOTE and change.other is not None:
         other = state.member(change.other)
         if not other.is_now(MemberRole.COPY, situation.now) or other.look.configured is MemberRole.WRITER:
@@ -66,10 +66,10 @@ def database_refusals(
                 "database, so the current writer is not demoted",
             )
     elif change.action is DatabaseAction.PROMOTE:
-        yield from _promotion(database, state, step, run, situation)
+        yield from _promotion_refusals(database, state, step, run, situation)
 
 
-def _writer_answers(state: DatabaseState, run: Run, situation: GuardContext) -> Iterator[Refusal]:
+def _writer_reachable_refusals(state: DatabaseState, run: Run, situation: GuardContext) -> Iterator[Refusal]:
     """A writer that returns before anything was sent stays the writer."""
     if not run.role_written and state.writer is not None and state.writing(situation.now) == (state.writer,):
         yield refuse(
@@ -78,14 +78,16 @@ def _writer_answers(state: DatabaseState, run: Run, situation: GuardContext) -> 
         )
 
 
-def _promotion(
+def _promotion_refusals(
     database: Database, state: DatabaseState, step: DatabaseStep, run: Run, situation: GuardContext
 ) -> Iterator[Refusal]:
     record, member = state.record, state.member(step.cluster)
-    if step.way is Way.UNFENCED:
-        yield from _writer_answers(state, run, situation)
+    if step.way is PromotionMethod.UNFENCED:
+        yield from _writer_reachable_refusals(state, run, situation)
     else:
-        hands_over = step.other if step.way is Way.PLANNED and not database.driver.demotes_first else None
+        hands_over = (
+            step.other if step.way is PromotionMethod.PLANNED and not database.driver.demotes_first else None
+        )
         for other in (one for one in state.seen.members if one.cluster not in (step.cluster, hands_over)):
             writes = MemberRole.WRITER in (other.look.role, other.look.configured)
             running = (
@@ -98,7 +100,7 @@ def _promotion(
                     "one-writer",
                     f"cannot promote a new writer: the database member in {other.cluster} may still accept writes",
                 )
-    if step.way is Way.PLANNED and database.driver.demotes_first:
+    if step.way is PromotionMethod.PLANNED and database.driver.demotes_first:
         position = member.look.position
         if record.handover is None or position is None or position < record.handover.position:
             yield refuse(

@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from failover.execution.guards.guard_context import GuardContext
-from failover.execution.guards.open_losses import regions_away
+from failover.execution.guards.ongoing_outages import regions_awaiting_failback
 from failover.execution.guards.rules import refuse
 from failover.health import suspect_regions
 from failover.model.dns_names import absolute_name
@@ -19,11 +19,11 @@ from failover.model.reasons import Refusal
 from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
 from failover.model.verdict import Evidence, IntermittentFailure, SignalView, Verdict, VerdictKind, Vote
 
-LATELY_S = 120.0
+RECENT_FAILURE_S = 120.0
 """The maximum age of a flapping cluster's latest failure."""
-DOWN_NAMED = 3
+DOWN_LISTED_MAX = 3
 
-WORDS = {
+SIGNAL_LABELS = {
     Signal.DATA_PLANE: "data plane",
     Signal.CONTROL_PLANE: "control plane",
     Signal.WORKLOADS: "set of workloads",
@@ -72,7 +72,7 @@ def evidence_for(plan: Plan, situation: GuardContext) -> Iterator[Evidence]:
             yield from verdict.evidence
 
 
-def failing_again_and_again(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def flapping_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """Refusals of moving traffic off flapping clusters. A quorum must have seen them fail for much of ten minutes and recently, no
     outside vantage may see them serve well, and the other regions must be alive and not evacuated.
     """
@@ -89,14 +89,14 @@ def failing_again_and_again(plan: Plan, situation: GuardContext) -> Iterator[Ref
                 f"{failure.sentence}, but a quorum requires {fleet.quorum} vantages",
                 *failure.seen_by,
             )
-        if len(failure.seen_since(situation.now.mono - LATELY_S)) < fleet.quorum:
+        if len(failure.seen_since(situation.now.mono - RECENT_FAILURE_S)) < fleet.quorum:
             yield refuse(
                 "stale-evidence",
                 f"{name} failed again and again, but no quorum of vantages saw a failure in the last two minutes",
             )
-    yield from _others_alive(plan, situation, situation.now.mono - fleet.timing.evidence_max_age_s)
+    yield from _others_alive_refusals(plan, situation, situation.now.mono - fleet.timing.evidence_max_age_s)
     regions = {situation.region_of(name) for name in plan.sources}
-    if away := sorted(regions_away(situation.history, situation) - regions):
+    if away := sorted(regions_awaiting_failback(situation.history, situation) - regions):
         sentence = (
             f"traffic has already moved away from {', '.join(away)}, and that extra "
             f"traffic may be overloading {', '.join(sorted(regions))}"
@@ -104,7 +104,7 @@ def failing_again_and_again(plan: Plan, situation: GuardContext) -> Iterator[Ref
         yield refuse("regions-at-once", sentence, *away)
 
 
-def gone_by_quorum(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def unproven_outage_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """Refusals of an automatic move whose sources are not proven down (I2, I3, I4), or if other regions may be down as well."""
     firsts: list[float] = []
     for name, verdict in source_verdicts(plan, situation):
@@ -123,14 +123,14 @@ def gone_by_quorum(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
                 "not-confirmed",
                 f"{name} is {verdict.kind}: an automatic evacuation requires a quorum of vantages to see its control plane down",
             )
-        yield from without_dissent(name, verdict, plan, situation)
+        yield from quorum_refusals(name, verdict, plan, situation)
         yield from stale_evidence(name, verdict, situation)
         if verdict.first_failure_mono is not None:
             firsts.append(verdict.first_failure_mono)
-    yield from _others_alive(plan, situation, min(firsts, default=None))
+    yield from _others_alive_refusals(plan, situation, min(firsts, default=None))
 
 
-def without_dissent(name: str, verdict: Verdict, plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def quorum_refusals(name: str, verdict: Verdict, plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """Counts the votes again: a quorum says down, and no vantage outside the region says up (I3)."""
     signals = [verdict.data]
     if plan.run_kind is RunKind.EVACUATION:
@@ -140,12 +140,12 @@ def without_dissent(name: str, verdict: Verdict, plan: Plan, situation: GuardCon
         entry.name for entry in fleet.vantages if entry.region != situation.region_of(verdict.subject.cluster)
     }
     for signal in signals:
-        downs = _votes(signal, Vote.DOWN)
-        dissent = sorted(vote for vote in _votes(signal, Vote.UP) if vote in outside)
+        downs = _vantages_voting(signal, Vote.DOWN)
+        dissent = sorted(vote for vote in _vantages_voting(signal, Vote.UP) if vote in outside)
         if len(downs) < fleet.quorum:
             yield refuse(
                 "quorum",
-                f"{name}: {len(downs)} vantages see its {WORDS[signal.signal]} down, but a "
+                f"{name}: {len(downs)} vantages see its {SIGNAL_LABELS[signal.signal]} down, but a "
                 f"quorum requires {fleet.quorum} of {len(fleet.vantages)}",
                 *(f"down={vote}" for vote in sorted(downs)),
             )
@@ -157,7 +157,7 @@ def without_dissent(name: str, verdict: Verdict, plan: Plan, situation: GuardCon
             )
 
 
-def _votes(signal: SignalView, wanted: Vote) -> set[str]:
+def _vantages_voting(signal: SignalView, wanted: Vote) -> set[str]:
     return {view.vantage for view in signal.votes if view.vote is wanted}
 
 
@@ -173,7 +173,9 @@ def stale_evidence(name: str, verdict: Verdict, situation: GuardContext) -> Iter
         )
 
 
-def _others_alive(plan: Plan, situation: GuardContext, first_failure: float | None) -> Iterator[Refusal]:
+def _others_alive_refusals(
+    plan: Plan, situation: GuardContext, first_failure: float | None
+) -> Iterator[Refusal]:
     victims = tuple(dict.fromkeys(RegionName(situation.region_of(name)) for name in plan.sources))
     suspects = suspect_regions(situation.judgement, situation.policy.fleet, victims, first_failure)
     relied_on = {situation.region_of(name) for name in relied_on_by(plan, situation)}
@@ -205,12 +207,12 @@ def relied_on_by(plan: Plan, situation: GuardContext) -> set[ClusterName]:
     return found - set(plan.sources)
 
 
-def serves_still(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def still_serving_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """Refusals of evacuating a cluster that serves. A person may override them by name.
 
     The person may have typed the wrong region, so the first refusal names the regions that are down.
     """
-    instead = "".join(f". {sentence}" for sentence in _down_elsewhere(plan, situation))
+    instead = "".join(f". {sentence}" for sentence in _describe_other_outages(plan, situation))
     for name, verdict in source_verdicts(plan, situation):
         if verdict is not None and verdict.kind.serves:
             sentence = f"{name} is {verdict.kind}: use `failover drain` for a planned move{instead}"
@@ -218,7 +220,7 @@ def serves_still(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
             instead = ""
 
 
-def _down_elsewhere(plan: Plan, situation: GuardContext) -> Iterator[str]:
+def _describe_other_outages(plan: Plan, situation: GuardContext) -> Iterator[str]:
     """A sentence for each region outside the plan that does not serve, or for each such cluster of a region that partly does."""
     down = {
         one.subject.cluster: one.kind
@@ -234,7 +236,7 @@ def _down_elsewhere(plan: Plan, situation: GuardContext) -> Iterator[str]:
         for name, region in region_of.items()
         if name in down
     }
-    for domain, kind in list(domains.items())[:DOWN_NAMED]:
+    for domain, kind in list(domains.items())[:DOWN_LISTED_MAX]:
         yield (
             f"Did you mean {domain.replace('/', ' ')}, which is {kind}? `failover evacuate "
             f"{domain}` moves any applications that are still there"
@@ -250,7 +252,7 @@ def _serves_or_unprobed(verdict: Verdict | None, name: ClusterName, situation: G
     )
 
 
-def both_sides_alive(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def drain_source_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """Refusals of a drain whose sources do not serve."""
     for name in plan.sources:
         verdict = situation.judgement.of_cluster(name)
@@ -262,7 +264,7 @@ def both_sides_alive(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
             )
 
 
-def calm(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def rebalance_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """Refusals of a rebalancing during an outage, or before the failback after it."""
     gone = sorted(
         verdict.subject.cluster
@@ -275,7 +277,7 @@ def calm(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
             f"{', '.join(gone)} no longer serves traffic: cannot rebalance during an outage",
             *gone,
         )
-    away = sorted(regions_away(situation.history, situation))
+    away = sorted(regions_awaiting_failback(situation.history, situation))
     if away:
         yield refuse(
             "incident", f"{', '.join(away)} has not failed back yet: fail back before rebalancing", *away
@@ -289,7 +291,7 @@ def calm(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
             )
 
 
-def no_longer_failing(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def prescale_removal_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """Refuses to remove pre-scaled replicas while the clusters that they would replace are failing."""
     for name in plan.sources:
         verdict = situation.judgement.of_cluster(name)
@@ -301,7 +303,7 @@ def no_longer_failing(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
             )
 
 
-def returned(plan: Plan, situation: GuardContext, *, waits: bool = True) -> Iterator[Refusal]:
+def failback_refusals(plan: Plan, situation: GuardContext, *, waits: bool = True) -> Iterator[Refusal]:
     """Refusals of a failback to a cluster that has not been healthy for `stable`, or is held down (I26). `waits`: whether `stable`
     applies.
     """
@@ -311,7 +313,7 @@ def returned(plan: Plan, situation: GuardContext, *, waits: bool = True) -> Iter
         if verdict is None or kind is not VerdictKind.HEALTHY:
             yield refuse("not-stable", f"{name} is {kind}: a failback requires a healthy cluster")
         else:
-            yield from _unsettled(verdict, situation, waits)
+            yield from _not_stable_refusals(verdict, situation, waits)
 
 
 def stable_from(verdict: Verdict, stable_s: float) -> datetime:
@@ -320,7 +322,7 @@ def stable_from(verdict: Verdict, stable_s: float) -> datetime:
     return max(settled, verdict.hold_down_until or settled)
 
 
-def application_returned(
+def app_failback_refusals(
     application: ApplicationName, plan: Plan, situation: GuardContext, *, waits: bool = True
 ) -> Iterator[Refusal]:
     """Like `returned`, for an application with its own probe, which must have been healthy there for as long (I26).
@@ -339,11 +341,11 @@ def application_returned(
             sentence = f"{application} is {verdict.kind} at {name}: a failback needs it to be healthy there"
             yield refuse("not-stable", sentence, application=application)
         else:
-            for refusal in _unsettled(verdict, situation, waits):
+            for refusal in _not_stable_refusals(verdict, situation, waits):
                 yield replace(refusal, application=application)
 
 
-def _unsettled(verdict: Verdict, situation: GuardContext, waits: bool) -> Iterator[Refusal]:
+def _not_stable_refusals(verdict: Verdict, situation: GuardContext, waits: bool) -> Iterator[Refusal]:
     """Refusals because the verdict is too recent, or held down after flapping."""
     stable = timedelta(seconds=situation.policy.fleet.timing.stable_s)
     lasting = situation.now.wall - verdict.since

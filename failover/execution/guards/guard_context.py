@@ -22,7 +22,7 @@ ReadyReplicas = Mapping[tuple[ClusterName, WorkloadRef], int | str]
 
 
 @dataclass(frozen=True, slots=True)
-class ReadinessReading:
+class ReadinessSnapshot:
     """Ready replicas in the remaining clusters, read just before a removal; valid until `good_until` (monotonic seconds).
 
     `answered`: why clients may still reach the cluster being scaled down, although its routing record is disabled.
@@ -39,7 +39,7 @@ class ReadinessReading:
     """Ready replicas by the latest inventories, also in the clusters that lose clients."""
 
 
-NO_READING = ReadinessReading({})
+NO_READINESS = ReadinessSnapshot({})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,7 +72,7 @@ class GuardContext:
     sent_last_second: Mapping[str, int] = field(default_factory=dict)
     last_sent: Mapping[str, float] = field(default_factory=dict)
     owned: frozenset[OwnedName] = frozenset()
-    readiness: ReadinessReading = NO_READING
+    readiness: ReadinessSnapshot = NO_READINESS
     single_by_volume: frozenset[WorkloadRef] = frozenset()
     owned_objects: Mapping[ClusterName, Mapping[ObjectRef, OwnedObject]] = field(default_factory=dict)
     deletions: Mapping[ApplicationName, Deletion] = field(default_factory=dict)
@@ -90,7 +90,7 @@ class GuardContext:
         """Region of a cluster, "" for one that left the policy."""
         return next((entry.region for entry in self.policy.fleet.clusters if entry.name == cluster), "")
 
-    def sending(self, target: str) -> "GuardContext":
+    def with_change_sent(self, target: str) -> "GuardContext":
         """A copy that counts one more change to `target` against the rate limit (I12)."""
         return replace(
             self,

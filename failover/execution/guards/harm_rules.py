@@ -14,7 +14,7 @@ from failover.model.plan import Plan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, ZoneChange
-from failover.planner.clients.worse_off import ServedShares
+from failover.planner.clients.served_shares import ServedShares
 
 
 def may_harm(plan: Plan, changes: Iterable[RecordChange], situation: GuardContext) -> bool:

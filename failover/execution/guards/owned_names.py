@@ -13,7 +13,7 @@ from failover.model.records import FenceRecord, OwnedName, RecordChange
 from failover.model.steps import ChangeRecordsStep
 
 
-def owned_by(run: Run, event: EffectRecorded) -> frozenset[OwnedName]:
+def newly_managed_names(run: Run, event: EffectRecorded) -> frozenset[OwnedName]:
     """The DNS names that become managed through one applied change."""
     step = run.plan.by_id.get(event.step)
     if (
@@ -25,7 +25,7 @@ def owned_by(run: Run, event: EffectRecorded) -> frozenset[OwnedName]:
     return frozenset((step.zone, step.application, *change.after.key) for change in step.changes)
 
 
-def not_ours(
+def unmanaged_record_sets(
     changes: Iterable[RecordChange],
     zone: ZoneName,
     application: ApplicationName,

@@ -11,11 +11,11 @@ from failover.execution.guards.database_rules import database_refusals
 from failover.execution.guards.evidence import source_verdicts, stale_evidence, still_failing
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.object_rules import absence_refusal, cron_job_refusals, object_refusals
+from failover.execution.guards.rate_limit import changes_allowed_now
 from failover.execution.guards.record_rules import record_refusals
 from failover.execution.guards.rules import RULES, refuse
-from failover.execution.guards.scale_rules import control_plane, scale_refusals
-from failover.execution.guards.velocity import room
-from failover.execution.runs.step_gate import WAITING, may_begin
+from failover.execution.guards.scale_rules import control_plane_refusals, scale_refusals
+from failover.execution.runs.step_gate import TEMPORARY_REFUSALS, may_begin
 from failover.model.changes import (
     CronJobChange,
     DatabaseChange,
@@ -34,34 +34,34 @@ from failover.model.permit import Permit
 from failover.model.reasons import Refusal
 from failover.model.records import with_owners_edits
 from failover.model.scratch_names import SCRATCH, is_scratch
-from failover.model.step_names import name_in, step_name
+from failover.model.step_names import step_name, step_name_by_id
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.zones import Zone
 
 PAGE_COPY_S = 10.0
 """How long a permit for the copy of the open pages is valid."""
 
-HALTING = frozenset(
+HALTING_RULES = frozenset(
     {
         "lease", "epoch", "journal", "doubt", "halted", "paused", "frozen", "warm-up", "stale-evidence", "still-serving",
     }
 )  # fmt: skip
 """Refusals that halt the whole run. After any other, `step_gate.may_go` says whether the step waits or fails."""
 
-RULES_ASKED = (
+CHECKED_RULES = (
     "lease", "epoch", "journal", "doubt", "halted", "aborted", "paused", "frozen", "warm-up", "no-evidence", "stale-evidence",
     "still-serving", "off-plan", "order", "absolute", "velocity", "share-per-step", "control-plane",
     "add-before-remove", "capacity-floor", "shed", "single-writer", "not-ours", "conflict", "absence", "data", "never-empty", "own-names", "unknown-endpoint", "dead-endpoint",
     "serving-member", "still-answered",
 )  # fmt: skip
 """The rules that `grant` checks. Rules for other kinds of change pass trivially."""
-RULES_OF_A_ROLE = ("one-writer", "writer-answers", "copy-behind", "discard")
+DATABASE_ROLE_RULES = ("one-writer", "writer-answers", "copy-behind", "discard")
 """The further rules that a change of a database's role must pass."""
-RULES_OF_A_FENCE = ("lease", "epoch", "journal", "doubt", "off-plan")
+FENCE_RULES = ("lease", "epoch", "journal", "doubt", "off-plan")
 SCRATCH_PERMIT_S = 60.0
 """Longer than a provider may throttle one change."""
 
-assert {*RULES_ASKED, *RULES_OF_A_ROLE} | HALTING | WAITING <= set(RULES)
+assert {*CHECKED_RULES, *DATABASE_ROLE_RULES} | HALTING_RULES | TEMPORARY_REFUSALS <= set(RULES)
 
 
 def grant(intent: Intent, run: Run, situation: GuardContext) -> Permit | Refusal:
@@ -87,7 +87,7 @@ def grant_fence(intent: Intent, situation: GuardContext) -> Permit | Refusal:
         return refuse(
             "off-plan", "this change is not part of a run, and only a fence may be changed outside a run"
         )
-    return next(_leadership(intent.epoch, situation), None) or Permit(
+    return next(_leadership_refusals(intent.epoch, situation), None) or Permit(
         intent=intent.id,
         epoch=intent.epoch,
         target=change.target,
@@ -99,7 +99,7 @@ def grant_fence(intent: Intent, situation: GuardContext) -> Permit | Refusal:
 def grant_baseline_copy(cluster: str, situation: GuardContext) -> Permit | Refusal:
     """The permit to write a cluster's copy of the baselines. It has no intent, because the copy only repeats the journal."""
     epoch = situation.epoch or Epoch(0)
-    return next(_leadership(epoch, situation), None) or Permit(
+    return next(_leadership_refusals(epoch, situation), None) or Permit(
         intent=IntentId("baselines"),
         epoch=epoch,
         target=cluster,
@@ -145,13 +145,13 @@ def grant_scratch(
 
 
 def _refusals(intent: Intent, run: Run, situation: GuardContext) -> Iterator[Refusal]:
-    yield from _leadership(intent.epoch, situation)
+    yield from _leadership_refusals(intent.epoch, situation)
     if is_automatic(run.actor):
         yield from automation_refusals(run, situation)
     else:
-        yield from returned_sources(run, situation)
-    yield from _on_plan(intent, run)
-    yield from _velocity(intent, situation)
+        yield from recovered_source_refusals(run, situation)
+    yield from _off_plan_refusals(intent, run)
+    yield from _rate_limit_refusals(intent, situation)
     match change := intent.change:
         case ScaleChange():
             yield from scale_refusals(change, intent, run, situation)
@@ -165,15 +165,15 @@ def _refusals(intent: Intent, run: Run, situation: GuardContext) -> Iterator[Ref
                 yield from database_refusals(change, step, run, situation)
         case CronJobChange():
             yield from cron_job_refusals(change, run, situation)
-        case RaiseFence() if _waits_for_no_verdict(run, change.cluster):
+        case RaiseFence() if _needs_no_verdict(run, change.cluster):
             pass
         case RaiseFence() | RestartChange():
-            yield from control_plane(change.cluster, run, situation)
+            yield from control_plane_refusals(change.cluster, run, situation)
         case _:
             assert_never(change)
 
 
-def _waits_for_no_verdict(run: Run, cluster: str) -> bool:
+def _needs_no_verdict(run: Run, cluster: str) -> bool:
     """Whether the run changes a database member or suspends a CronJob in this cluster. Either has just responded, so no verdict is
     needed.
     """
@@ -185,7 +185,7 @@ def _waits_for_no_verdict(run: Run, cluster: str) -> bool:
     return any(isinstance(one, DatabaseStep) or one.suspend for one in urgent)
 
 
-def _leadership(epoch: Epoch, situation: GuardContext) -> Iterator[Refusal]:
+def _leadership_refusals(epoch: Epoch, situation: GuardContext) -> Iterator[Refusal]:
     if situation.now.mono >= situation.acting_until:
         yield refuse("lease", "this controller's leader lease has expired, or is about to expire")
     if situation.epoch is None or epoch != situation.epoch:
@@ -203,8 +203,8 @@ def automation_refusals(run: Run, situation: GuardContext) -> Iterator[Refusal]:
     """Refusals that halt an automatic run. After its first change of a DNS record or database role, the run needs no further
     evidence (I21).
     """
-    yield from _holding_back(run, situation)
-    yield from returned_sources(run, situation)
+    yield from _blocker_refusals(run, situation)
+    yield from recovered_source_refusals(run, situation)
     if run.committed or not run.plan.answers_loss:
         return
     for source in run.plan.sources:
@@ -215,7 +215,7 @@ def automation_refusals(run: Run, situation: GuardContext) -> Iterator[Refusal]:
             yield from stale_evidence(name, verdict, situation)
 
 
-def _holding_back(run: Run, situation: GuardContext) -> Iterator[Refusal]:
+def _blocker_refusals(run: Run, situation: GuardContext) -> Iterator[Refusal]:
     """Pause, freeze and warm-up. A pause does not stop a run that a person approved or resumed after it (I23)."""
     for refusal in blockers_of(run.plan, situation):
         person, paused = run.person_at, situation.paused_at
@@ -224,7 +224,7 @@ def _holding_back(run: Run, situation: GuardContext) -> Iterator[Refusal]:
         yield refusal
 
 
-def returned_sources(run: Run, situation: GuardContext) -> Iterator[Refusal]:
+def recovered_source_refusals(run: Run, situation: GuardContext) -> Iterator[Refusal]:
     """Refusals because a source serves again: they end an evacuation or steering before its first record change.
 
     After the first record change the run is finished. This holds for a person's runs too.
@@ -238,7 +238,7 @@ def returned_sources(run: Run, situation: GuardContext) -> Iterator[Refusal]:
             yield refuse("still-serving", f"{name} serves again: {verdict.sentence}")
 
 
-def _on_plan(intent: Intent, run: Run) -> Iterator[Refusal]:
+def _off_plan_refusals(intent: Intent, run: Run) -> Iterator[Refusal]:
     """The change matches a step of the plan, the steps that it needs are done, and the intent cites its evidence."""
     if not intent.evidence:
         yield refuse(
@@ -264,27 +264,32 @@ def _on_plan(intent: Intent, run: Run) -> Iterator[Refusal]:
     step = run.plan.by_id.get(intent.step)
     if not may_begin(run, intent.step):
         yield refuse(
-            "aborted", f"run {run.id} is being aborted: {name_in(run.plan, intent.step)} does not start"
+            "aborted",
+            f"run {run.id} is being aborted: {step_name_by_id(run.plan, intent.step)} does not start",
         )
     if step is None or run.state.final:
-        yield refuse("off-plan", f"{name_in(run.plan, intent.step)} is not a pending step of run {run.id}")
+        yield refuse(
+            "off-plan", f"{step_name_by_id(run.plan, intent.step)} is not a pending step of run {run.id}"
+        )
         return
-    if not _same(change, step):
+    if not _matches_step(change, step):
         yield refuse("off-plan", f"the change differs from the planned step: {step_name(step)}")
     missing = [
-        name_in(run.plan, needed) for needed in step.needs if run.steps[needed].state is not StepState.DONE
+        step_name_by_id(run.plan, needed)
+        for needed in step.needs
+        if run.steps[needed].state is not StepState.DONE
     ]
     if missing:
         yield refuse("order", f"{step_name(step)} must wait for {', '.join(missing)}")
 
 
-def _same(
+def _matches_step(
     change: ScaleChange | RecordsChange | ObjectChange | DatabaseChange | RestartChange | CronJobChange,
     step: object,
 ) -> bool:
     match change:
         case DatabaseChange():
-            return isinstance(step, DatabaseStep) and _of_role(change) == _of_role(step)
+            return isinstance(step, DatabaseStep) and _role_key(change) == _role_key(step)
         case RestartChange():
             planned = (step.cluster, step.workload, step.mark) if isinstance(step, RestartStep) else None
             return planned == (change.cluster, change.workload, change.mark)
@@ -292,24 +297,24 @@ def _same(
             wanted = (step.cluster, step.object, step.suspend) if isinstance(step, CronJobStep) else None
             return wanted == (change.cluster, change.object, change.suspend)
         case ObjectChange():
-            return isinstance(step, ObjectStep) and _of_object(change) == _of_object(step)
+            return isinstance(step, ObjectStep) and _object_key(change) == _object_key(step)
         case ScaleChange():
-            return isinstance(step, ScaleStep) and _of_scale(change) == _of_scale(step)
+            return isinstance(step, ScaleStep) and _scale_key(change) == _scale_key(step)
         case RecordsChange():
             return isinstance(step, ChangeRecordsStep) and _same_records(change, step)
         case _:
             assert_never(change)
 
 
-def _of_role(one: DatabaseChange | DatabaseStep) -> tuple[object, ...]:
+def _role_key(one: DatabaseChange | DatabaseStep) -> tuple[object, ...]:
     return one.database, one.cluster, one.action, one.other, one.way
 
 
-def _of_object(one: ObjectChange | ObjectStep) -> tuple[object, ...]:
+def _object_key(one: ObjectChange | ObjectStep) -> tuple[object, ...]:
     return one.cluster, one.object, one.api_version, one.digest, one.uid, one.action
 
 
-def _of_scale(one: ScaleChange | ScaleStep) -> tuple[object, ...]:
+def _scale_key(one: ScaleChange | ScaleStep) -> tuple[object, ...]:
     return one.cluster, one.workload, one.field, one.after, one.autoscaler_max
 
 
@@ -329,14 +334,17 @@ def _same_records(change: RecordsChange, step: ChangeRecordsStep) -> bool:
     )
 
 
-def _velocity(intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
+def _rate_limit_refusals(intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
     """The rate limit of the target (I12). Raising a fence is exempt: it happens once for each leader and cluster."""
     target, rate = intent.change.target, situation.policy.guards.changes_per_second
     if isinstance(intent.change, RecordsChange):
         rate = next((zone.changes_per_second for zone in situation.policy.zones if zone.name == target), rate)
     sent, last = situation.sent_last_second.get(target, 0), situation.last_sent.get(target)
     ago = None if last is None else situation.now.mono - last
-    if isinstance(intent.change, RaiseFence) or room(rate, sent_last_second=sent, since_last_s=ago) > 0:
+    if (
+        isinstance(intent.change, RaiseFence)
+        or changes_allowed_now(rate, sent_last_second=sent, since_last_s=ago) > 0
+    ):
         return
     if rate >= 1:
         sentence = f"{sent} changes went to {target} in the last second; the limit is {rate:g}"

@@ -15,7 +15,7 @@ from failover.model.reasons import Refusal
 from failover.model.records import RecordChange
 from failover.model.verdict import SignalState
 from failover.planner.clients.floor import keeps_floor
-from failover.planner.clients.service import Need, Service, service, while_draining
+from failover.planner.clients.service import Need, Service, need_during_drain, service
 
 
 def capacity_floor_refusal(
@@ -65,11 +65,11 @@ def capacity_floor_refusal(
         after = service(reading.clients.after(changes), need, ready, floor=application.floor)
         demand = min(after.demand, sum(row.after for row in staying)) if need.each else after.demand
         if not keeps_floor(ready=after.capacity, demand=demand, floor=application.floor):
-            yield _below_floor(application, plan, after, staying, situation, without)
+            yield _below_floor_refusal(application, plan, after, staying, situation, without)
             return
         if changes and not plan.run_kind.answers_loss:
             if plan.run_kind is RunKind.DRAIN:
-                whole = while_draining(reading.clients, need, plan.sources)
+                whole = need_during_drain(reading.clients, need, plan.sources)
                 after = service(reading.clients.after(changes), whole, ready, floor=application.floor)
             had = {row.cluster: row.ready for row in rows if row.workload == ref}
             for name, least in after.starved(
@@ -80,7 +80,7 @@ def capacity_floor_refusal(
                 return
 
 
-def _below_floor(
+def _below_floor_refusal(
     application: Application,
     plan: Plan,
     after: Service,
@@ -93,7 +93,9 @@ def _below_floor(
     """
     gone = sorted({row.cluster for row in rows if not _serves(row.cluster, application, situation)})
     silent = {
-        row.cluster: why for row in rows if (why := _unknown(row, situation)) and row.cluster not in gone
+        row.cluster: why
+        for row in rows
+        if (why := _why_ready_unknown(row, situation)) and row.cluster not in gone
     }
     unreached = sorted({row.cluster for row in rows} - {*after.ready, *gone, *silent})
     weak = sorted(
@@ -119,7 +121,9 @@ def _below_floor(
     )
 
 
-def unproven_refusal(application: Application, plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+def unreached_cluster_refusal(
+    application: Application, plan: Plan, situation: GuardContext
+) -> Iterator[Refusal]:
     """A refusal while any cluster that the plan relies on lacks a fresh success: it may be down without a verdict yet."""
     away = () if plan.run_kind is RunKind.FAILBACK else plan.sources
     relied_on = {
@@ -155,7 +159,7 @@ def _ready_replicas(row: Placement, need: Need, situation: GuardContext, *, shri
     Replicas that a person has added since the plan have raised the baseline and the demand, so they count too.
     `shrinks`: the change in question is in this cluster.
     """
-    ready = _ready(row, situation)
+    ready = _ready_count_or_reason(row, situation)
     if not isinstance(ready, int):
         return 0
     baseline = need.resting.get(row.cluster, 0)
@@ -163,13 +167,13 @@ def _ready_replicas(row: Placement, need: Need, situation: GuardContext, *, shri
     return ready if need.autoscaled else min(staying, ready)
 
 
-def _unknown(row: Placement, situation: GuardContext) -> str:
+def _why_ready_unknown(row: Placement, situation: GuardContext) -> str:
     """Why the ready replicas of a row are unknown, or ""."""
-    ready = _ready(row, situation)
+    ready = _ready_count_or_reason(row, situation)
     return ready if isinstance(ready, str) else ""
 
 
-def _ready(row: Placement, situation: GuardContext) -> int | str:
+def _ready_count_or_reason(row: Placement, situation: GuardContext) -> int | str:
     """The ready replicas as read for this removal, or why they are unknown. Older inventories do not count."""
     known = situation.readiness.ready.get((row.cluster, row.workload), "the count was not read")
     late = isinstance(known, int) and situation.now.mono >= situation.readiness.good_until

@@ -4,36 +4,36 @@ from collections.abc import Iterator
 
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.harm_rules import harm_refusal
-from failover.execution.guards.owned_names import not_ours
-from failover.execution.guards.ready_capacity import capacity_floor_refusal, unproven_refusal
+from failover.execution.guards.owned_names import unmanaged_record_sets
+from failover.execution.guards.ready_capacity import capacity_floor_refusal, unreached_cluster_refusal
 from failover.execution.guards.rules import refuse
 from failover.model.changes import Intent, RecordsChange
 from failover.model.databases import Database, part_name
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import Subject, ZoneName
 from failover.model.journal import Run
-from failover.model.owned_names import not_adopted
+from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Application, ClusterEntry, OnShortage, Policy, TrafficOrder
 from failover.model.reasons import Refusal
-from failover.model.records import RecordChange, RecordType, ZoneChange, changes_members
+from failover.model.records import RecordChange, RecordType, ZoneChange, why_exceeds_steering
 from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import VerdictKind
 from failover.model.zones import DNSName, Publish
-from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.databases.writer_steps import leads_to_a_member
 from failover.planner.moves.intermittent import with_floor_for_partial_outage
 
-CONVERGING = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY, RunKind.SWITCH)
+CONVERGING_RUN_KINDS = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY, RunKind.SWITCH)
 """Kinds of run that bring DNS records to their desired state."""
 
 
 def needs_ready_replicas(plan: Plan) -> bool:
     """Whether a plan may take clients from a cluster that serves them, so that the others must carry the floor."""
-    return plan.run_kind in (RunKind.DRAIN, RunKind.REBALANCE, *CONVERGING) or plan.intermittent
+    return plan.run_kind in (RunKind.DRAIN, RunKind.REBALANCE, *CONVERGING_RUN_KINDS) or plan.intermittent
 
 
-def holds_for_floor(plan: Plan, application: Application) -> bool:
+def waits_for_floor(plan: Plan, application: Application) -> bool:
     """Whether clients stay at a dead address until the others carry the floor."""
     waits = application.on_shortage is OnShortage.HOLD and application.traffic is not TrafficOrder.FIRST
     return waits and plan.run_kind.answers_loss
@@ -48,22 +48,24 @@ def record_refusals(
     if database := next(
         (one for one in situation.policy.databases if part_name(one.name) == change.application), None
     ):
-        yield from _fences(change, intent, situation)
-        yield from _writer_name(change, database, situation)
+        yield from _fence_refusals(change, intent, situation)
+        yield from _database_dns_refusals(change, database, situation)
         return
     if application is None:
         yield refuse("own-names", f"application {change.application} is not in the policy")
         return
-    yield from _fences(change, intent, situation)
-    yield from _unowned(change, situation)
+    yield from _fence_refusals(change, intent, situation)
+    yield from _unmanaged_refusals(change, situation)
     for item in change.changes:
-        yield from _names(item, change, application, situation)
-        yield from _values(item, application, run, situation)
+        yield from _dns_name_refusals(item, change, application, situation)
+        yield from _value_refusals(item, application, run, situation)
     yield from _capacity_refusals(change, application, run, situation)
     yield from harm_refusal(change, application, run, situation)
 
 
-def _writer_name(change: ZoneChange, database: Database, situation: GuardContext) -> Iterator[Refusal]:
+def _database_dns_refusals(
+    change: ZoneChange, database: Database, situation: GuardContext
+) -> Iterator[Refusal]:
     """Refuses any change to a database's DNS name except from a member's host to the current writer's."""
     state = situation.databases.get(database.name)
     writer, dns = state.writer if state is not None else None, database.dns
@@ -96,25 +98,28 @@ def _capacity_refusals(
     """Before clients leave a cluster: enough replicas are ready now behind the addresses that stay."""
     plan = run.plan
     part = next((one for one in plan.applications if one.application == application.name), None)
-    if part is None or not (needs_ready_replicas(plan) or holds_for_floor(plan, application)):
+    if part is None or not (needs_ready_replicas(plan) or waits_for_floor(plan, application)):
         return
     leaving = [
-        _owners(canonical_value(item.after.record_type, value), item.after.record_type, situation)
+        _clusters_with_endpoint(
+            canonical_value(item.after.record_type, value), item.after.record_type, situation
+        )
         for item in change.changes
         for value in set(item.before.answered if item.before else ()) - set(item.after.answered)
     ]
     holds = application.on_shortage is OnShortage.HOLD  # then even a dead address waits for the floor
     if not leaving or (
-        plan.run_kind in CONVERGING
+        plan.run_kind in CONVERGING_RUN_KINDS
         and all(
-            (_gone(entry, situation) and not holds) or _serves_nobody(entry, application, run, situation)
+            (_is_down(entry, situation) and not holds)
+            or _lacks_ready_workloads(entry, application, run, situation)
             for entries in leaving
             for entry in entries
         )
     ):
         return
     if needs_ready_replicas(plan):
-        yield from unproven_refusal(application, plan, situation)
+        yield from unreached_cluster_refusal(application, plan, situation)
     rules = with_floor_for_partial_outage(
         application, lost=part.lost, demand=part.demand, failing_percent=plan.failing_percent
     )
@@ -132,7 +137,7 @@ def _capacity_refusals(
     yield from capacity_floor_refusal(rules, plan, situation, without=without, changes=changes)
 
 
-def _fences(change: ZoneChange, intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
+def _fence_refusals(change: ZoneChange, intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
     """The change replaces our own fence record, or none, and writes one with our epoch."""
     before, after = change.fence_before, change.fence_after
     if before is not None and before.owner != situation.policy.fleet.name:
@@ -157,18 +162,20 @@ def _fences(change: ZoneChange, intent: Intent, situation: GuardContext) -> Iter
         )
 
 
-def _unowned(change: ZoneChange, situation: GuardContext) -> Iterator[Refusal]:
+def _unmanaged_refusals(change: ZoneChange, situation: GuardContext) -> Iterator[Refusal]:
     """An existing record set is changed only if failover wrote it, or a person or the policy adopted it."""
     zone = next((zone for zone in situation.policy.zones if zone.name == change.zone), None)
     if change.adopt or (zone is not None and zone.adopt):
         return
-    strange = not_ours(change.changes, change.zone, change.application, change.fence_before, situation.owned)
+    strange = unmanaged_record_sets(
+        change.changes, change.zone, change.application, change.fence_before, situation.owned
+    )
     if strange:
-        refusal = not_adopted(change.application, change.zone, strange)
+        refusal = not_adopted_refusal(change.application, change.zone, strange)
         yield refuse(refusal.code, refusal.sentence, *refusal.evidence)
 
 
-def _names(
+def _dns_name_refusals(
     item: RecordChange, change: ZoneChange, application: Application, situation: GuardContext
 ) -> Iterator[Refusal]:
     after = item.after
@@ -185,7 +192,7 @@ def _names(
         yield refuse("own-names", f"a CNAME at the apex of {zone.apex} would hide its NS and SOA")
     if item.before is not None and item.before.unwritable:
         yield refuse("own-names", f"{after.label} cannot be changed: {item.before.unwritable}")
-    if after.steered and (sentence := changes_members(item)):
+    if after.steered and (sentence := why_exceeds_steering(item)):
         yield refuse("own-names", f"{after.label}: {sentence}")
     if item.before is not None and item.before.key != after.key:
         yield refuse(
@@ -207,7 +214,7 @@ def _dns_name(item: RecordChange, application: Application, zone: ZoneName | Non
     )
 
 
-def _values(
+def _value_refusals(
     item: RecordChange, application: Application, run: Run, situation: GuardContext
 ) -> Iterator[Refusal]:
     kind = item.after.record_type
@@ -224,18 +231,18 @@ def _values(
             f"{what} would hold {len(after)} values, but a record set requires at least one (a CNAME exactly one)",
         )
     for value in sorted(after - before):
-        owners = _owners(value, kind, situation)
+        owners = _clusters_with_endpoint(value, kind, situation)
         if not owners and not item.after.steered:  # a foreign secondary gets clients without being touched
             yield refuse("unknown-endpoint", f"{value} in {what} is not the endpoint of any cluster")
-        elif owners and all(_gone(entry, situation) for entry in owners):
+        elif owners and all(_is_down(entry, situation) for entry in owners):
             names = ", ".join(entry.name for entry in owners)
             yield refuse("dead-endpoint", f"{value} in {what} belongs to {names}, which no longer serves")
-    leaving = [entry for value in before - after for entry in _owners(value, kind, situation)]
-    staying = [entry for value in after for entry in _owners(value, kind, situation)]
+    leaving = [entry for value in before - after for entry in _clusters_with_endpoint(value, kind, situation)]
+    staying = [entry for value in after for entry in _clusters_with_endpoint(value, kind, situation)]
     if (
         item.after.steered
-        and all(_gone(one, situation) for one in staying)
-        and not all(_gone(one, situation) for one in leaving)
+        and all(_is_down(one, situation) for one in staying)
+        and not all(_is_down(one, situation) for one in leaving)
     ):
         yield refuse(
             "never-empty", f"{what} would lose its last routing record that points to a serving cluster"
@@ -243,14 +250,14 @@ def _values(
     for value in sorted(before - after):
         if item.before is not None and item.before.is_standby(value):
             continue  # it gives back the clients that it took for another
-        owners = _owners(value, kind, situation)
+        owners = _clusters_with_endpoint(value, kind, situation)
         if not owners:
             yield refuse(
                 "serving-member",
                 f"{what} would lose {value}, which is not the endpoint of any cluster and may still serve",
             )
         for entry in owners:
-            if not _may_leave(entry, item, application, run, situation):
+            if not _may_remove_address(entry, item, application, run, situation):
                 verdict = situation.judgement.of_cluster(entry.name)
                 yield refuse(
                     "serving-member",
@@ -260,11 +267,13 @@ def _values(
                 )
 
 
-def _owners(value: str, kind: RecordType, situation: GuardContext) -> tuple[ClusterEntry, ...]:
-    return owners_in(situation.policy, value, kind)
+def _clusters_with_endpoint(
+    value: str, kind: RecordType, situation: GuardContext
+) -> tuple[ClusterEntry, ...]:
+    return clusters_with_endpoint(situation.policy, value, kind)
 
 
-def owners_in(policy: Policy, value: str, kind: RecordType) -> tuple[ClusterEntry, ...]:
+def clusters_with_endpoint(policy: Policy, value: str, kind: RecordType) -> tuple[ClusterEntry, ...]:
     """Clusters whose endpoint is this value."""
     return tuple(
         entry
@@ -284,13 +293,13 @@ def endpoint_values(entry: ClusterEntry, kind: RecordType) -> tuple[str, ...]:
     return (absolute_name(entry.hostname),) if entry.hostname else ()
 
 
-def _gone(entry: ClusterEntry, situation: GuardContext) -> bool:
+def _is_down(entry: ClusterEntry, situation: GuardContext) -> bool:
     """Whether a quorum judged the cluster down. A cluster in an unknown state may be published."""
     verdict = situation.judgement.of_cluster(entry.name)
     return verdict is not None and verdict.kind.no_longer_serves
 
 
-def _may_leave(
+def _may_remove_address(
     entry: ClusterEntry, item: RecordChange, application: Application, run: Run, situation: GuardContext
 ) -> bool:
     """Whether the run may remove this cluster's address.
@@ -304,7 +313,7 @@ def _may_leave(
     state = situation.databases.get(application.beside) if application.beside is not None else None
     if state is not None and state.writer is not None and situation.region_of(state.writer) != entry.region:
         return True
-    if kind is not RunKind.REBALANCE and kind not in CONVERGING:
+    if kind is not RunKind.REBALANCE and kind not in CONVERGING_RUN_KINDS:
         return entry.name in run.plan.sources
     used = (situation.databases.get(one.database) for one in application.databases)
     unfenced = (name for one in used if one is not None for name in one.unfenced(situation.now))
@@ -321,23 +330,25 @@ def _may_leave(
     ):
         return True
     own = situation.judgement.of(Subject(cluster=entry.name, application=application.name))
-    fails = _gone(entry, situation) or (own is not None and own.kind.no_longer_serves)
+    fails = _is_down(entry, situation) or (own is not None and own.kind.no_longer_serves)
     return kind is not RunKind.FAILBACK and (
-        entry.name not in name.clusters or fails or _serves_nobody(entry, application, run, situation)
+        entry.name not in name.clusters or fails or _lacks_ready_workloads(entry, application, run, situation)
     )
 
 
 def _stays_far_below_baseline(entry: ClusterEntry, application: Application, run: Run) -> bool:
     """Whether the plan leaves a workload there with less than two thirds of its baseline replicas."""
     return any(
-        row.cluster == entry.name and row.own is not None and row.after < LEAST_READY * row.own
+        row.cluster == entry.name and row.own is not None and row.after < MIN_READY_SHARE * row.own
         for part in run.plan.applications
         if part.application == application.name
         for row in part.placements
     )
 
 
-def _serves_nobody(entry: ClusterEntry, application: Application, run: Run, situation: GuardContext) -> bool:
+def _lacks_ready_workloads(
+    entry: ClusterEntry, application: Application, run: Run, situation: GuardContext
+) -> bool:
     """Whether the plan found no ready workload in this cluster or, with `together`, any workload not ready. A plan says nothing
     about clusters outside its own policy's placement.
     """

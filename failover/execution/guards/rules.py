@@ -9,7 +9,7 @@ from enum import StrEnum
 from failover.model.reasons import Refusal
 
 
-class Firmness(StrEnum):
+class RuleStrictness(StrEnum):
     """Whom a guard binds: everybody, everybody except a person who overrides it by name, or automation alone."""
 
     FIRM = "firm"
@@ -24,16 +24,16 @@ class Rule:
     code: str
     invariant: str
     about: str
-    firmness: Firmness
+    firmness: RuleStrictness
 
     @property
     def overridable(self) -> bool:
-        return self.firmness is Firmness.BY_NAME
+        return self.firmness is RuleStrictness.BY_NAME
 
 
-FIRM, BY_NAME, AUTOMATION = Firmness.FIRM, Firmness.BY_NAME, Firmness.AUTOMATION
+FIRM, BY_NAME, AUTOMATION = RuleStrictness.FIRM, RuleStrictness.BY_NAME, RuleStrictness.AUTOMATION
 
-_TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
+_TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     # leadership, journal and plan
     ("lease", "I22", FIRM, "only the controller that holds the lease sends changes, and it stops `leaseMargin` before the lease expires"),
     ("epoch", "I22", FIRM, "every change carries the current leader's epoch (the number of its term)"),
@@ -48,9 +48,9 @@ _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     ("frozen", "I6", AUTOMATION, "automation freezes when more than `correlatedLimit` regions start to fail at once"),
     ("warm-up", "I7", AUTOMATION, "after a controller starts, automation waits until there are enough probe results"),
     ("not-confirmed", "I3", AUTOMATION, "automation acts only on a confirmed verdict that justifies the run, such as `DOWN` for an evacuation"),
-    ("quorum", "I3", AUTOMATION, "a quorum of the configured vantages must see the outage, and no " "vantage outside the region may see the cluster up"),
+    ("quorum", "I3", AUTOMATION, ("a quorum of the configured vantages must see the outage, and no " "vantage outside the region may see the cluster up")),
     ("stale-evidence", "I2", AUTOMATION, "automation acts only on recent probe results"),
-    ("rate", "I8", AUTOMATION, "automation fails over at most `perHour` regions per hour and `perDay` " "per day; regions that have recovered do not count"),
+    ("rate", "I8", AUTOMATION, ("automation fails over at most `perHour` regions per hour and `perDay` " "per day; regions that have recovered do not count")),
     ("overloaded", "I8", AUTOMATION, "automation moves away from a second region only if its control plane is down too, since the region may just be overloaded"),
     ("retry-later", "I8", AUTOMATION, "automation waits longer after each run that failed"),
     ("mode", "modes", AUTOMATION, "automation acts only if the application's `mode` allows it"),
@@ -67,7 +67,7 @@ _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     ("incident", "I6", BY_NAME, "nothing is rebalanced from an outage until its failback; replicas pre-scaled for a cluster stay while that cluster fails"),
     ("others-alive", "I6", BY_NAME, "the regions that the plan relies on must have answered probes since the outage began"),
     ("capacity-floor", "I9", BY_NAME, "enough replicas must be ready elsewhere before clients move or replicas are removed"),
-    ("shed", "I9", BY_NAME, "only lower-priority applications are scaled down, and only where `onShortage` is `shed`. " "An application with a DNS name keeps a replica in each cluster"),
+    ("shed", "I9", BY_NAME, ("only lower-priority applications are scaled down, and only where `onShortage` is `shed`. " "An application with a DNS name keeps a replica in each cluster")),
     ("no-target", "I11", BY_NAME, "an application is moved only if another cluster can run it"),
     ("not-stable", "I26", BY_NAME, "a failback requires a cluster that has been healthy for the `stable` period"),
     ("held-down", "I26", BY_NAME, "a cluster that flapped receives no replicas or failback until its hold-down ends"),
@@ -101,9 +101,9 @@ _TABLE: tuple[tuple[str, str, Firmness, str], ...] = (
     ("due-elsewhere", "I53", FIRM, "a `once` CronJob is resumed only while it is not active in any other reachable cluster"),
     ("absence", "I36", FIRM, "only a person's command deletes objects: removing a file or an entry stops and deletes nothing"),
     ("data", "I36", BY_NAME, "objects that hold data are deleted only with `--with-data`"),
-    ("soak", "I38", BY_NAME, "a new version must serve in one cluster for the `soak` period before " "it rolls out to the others, region by region"),
+    ("soak", "I38", BY_NAME, ("a new version must serve in one cluster for the `soak` period before " "it rolls out to the others, region by region")),
     ("job-unknown", "I19", BY_NAME, "a `once` Job whose outcome is unknown does not run again"),
-    ("job-unproven", "I19", BY_NAME, "a deploy continues only after its `once` Job is confirmed to have " "succeeded; an override treats the Job as succeeded"),
+    ("job-unproven", "I19", BY_NAME, ("a deploy continues only after its `once` Job is confirmed to have " "succeeded; an override treats the Job as succeeded")),
     ("needed", "I36", BY_NAME, "objects that another application needs are not deleted"),
     ("published", "I13", BY_NAME, "objects are not deleted while DNS names send clients to them"),
     # single changes of record sets
@@ -150,7 +150,7 @@ def unexplained_overrides(commands: Iterable[str], shown: str) -> list[str]:
     ]
 
 
-def wrong_override(codes: Iterable[str]) -> str:
+def override_error(codes: Iterable[str]) -> str:
     """The error for the first code that is unknown or cannot be overridden; "" if there is none.
 
     Accepts rules that bind only automation: they never stop a person, so naming them is harmless.
@@ -162,6 +162,6 @@ def wrong_override(codes: Iterable[str]) -> str:
             close = difflib.get_close_matches(code[:120], allowed, n=1, cutoff=0.6)
             hint = f"; did you mean {close[0]}?" if close else "."
             return f"there is no rule {code!r}{hint} These can be overridden: {', '.join(allowed)}"
-        if rule.firmness is Firmness.FIRM:
+        if rule.firmness is RuleStrictness.FIRM:
             return f"{code} cannot be overridden by anybody: {rule.about}. These can be overridden: {', '.join(allowed)}"
     return ""

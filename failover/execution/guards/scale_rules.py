@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from failover.execution.guards.admission import is_automatic
 from failover.execution.guards.guard_context import GuardContext
-from failover.execution.guards.ready_capacity import capacity_floor_refusal, unproven_refusal
+from failover.execution.guards.ready_capacity import capacity_floor_refusal, unreached_cluster_refusal
 from failover.execution.guards.rules import refuse
 from failover.execution.guards.shed_rules import shed_refusals
 from failover.model.changes import Intent, ScaleChange
@@ -14,7 +14,7 @@ from failover.model.plan import RunKind, releases_stuck
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.step_names import step_name
-from failover.model.step_share import movable, running
+from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ChangeRecordsStep, Phase, ProveGoneStep, ScaleStep, WaitReadyStep, is_shed
 from failover.model.verdict import SignalState, VerdictKind
 
@@ -27,9 +27,9 @@ def scale_refusals(
         yield refuse(
             "absolute", "a scaling change requires a resourceVersion and a replica count of at least 0"
         )
-    yield from control_plane(change.cluster, run, situation)
-    yield from _share(change, run, situation)
-    yield from _single_writer(change, run, situation)
+    yield from control_plane_refusals(change.cluster, run, situation)
+    yield from _share_per_step_refusals(change, run, situation)
+    yield from _single_writer_refusals(change, run, situation)
     step = run.plan.by_id.get(intent.step)
     if step is not None and is_shed(step):
         yield from shed_refusals(step, run.plan, situation, automatic=is_automatic(run.actor))
@@ -39,11 +39,11 @@ def scale_refusals(
                 f"{step_name(step)} is meant to remove replicas, but would go from {change.before} to {change.after}",
             )
     elif isinstance(step, ScaleStep) and change.after < change.before:
-        yield from _removal(step, run)
+        yield from _early_removal_refusals(step, run)
         yield from _capacity_refusals(step, run, situation)
 
 
-def control_plane(cluster: str, run: Run, situation: GuardContext) -> Iterator[Refusal]:
+def control_plane_refusals(cluster: str, run: Run, situation: GuardContext) -> Iterator[Refusal]:
     """Refuses changes in a cluster whose control plane is not up.
 
     After a loss, automation may add replicas where clients are served, unless a quorum calls the control plane down. It may also
@@ -66,14 +66,14 @@ def control_plane(cluster: str, run: Run, situation: GuardContext) -> Iterator[R
         yield refuse("control-plane", f"{cluster} is {kind}: its control plane does not answer")
 
 
-def _share(change: ScaleChange, run: Run, situation: GuardContext) -> Iterator[Refusal]:
+def _share_per_step_refusals(change: ScaleChange, run: Run, situation: GuardContext) -> Iterator[Refusal]:
     """One change moves at most `sharePerStep` of the workload's replicas in the fleet (I12)."""
     share = situation.policy.guards.share_per_step
     if share >= 1:
         return
-    replicas = running(run.plan.applications, change.workload)
+    replicas = running_replicas(run.plan.applications, change.workload)
     moved = abs(change.after - change.before)
-    if moved > movable(replicas, share):
+    if moved > movable_replicas(replicas, share):
         yield refuse(
             "share-per-step",
             f"one change would move {moved} of {replicas} replicas of "
@@ -81,9 +81,9 @@ def _share(change: ScaleChange, run: Run, situation: GuardContext) -> Iterator[R
         )
 
 
-def _single_writer(change: ScaleChange, run: Run, situation: GuardContext) -> Iterator[Refusal]:
+def _single_writer_refusals(change: ScaleChange, run: Run, situation: GuardContext) -> Iterator[Refusal]:
     """Automation moves no single writer. A person's run starts one only after every old one is proven gone."""
-    if not _is_single(change.workload, situation):
+    if not _is_single_writer(change.workload, situation):
         return
     if is_automatic(run.actor):
         yield refuse(
@@ -104,7 +104,7 @@ def _single_writer(change: ScaleChange, run: Run, situation: GuardContext) -> It
         yield refuse("order", f"the old writer of {change.workload} may still be running", *unproven)
 
 
-def _is_single(workload: WorkloadRef, situation: GuardContext) -> bool:
+def _is_single_writer(workload: WorkloadRef, situation: GuardContext) -> bool:
     return any(
         item.ref == workload and situation.has_single_writer(item)
         for application in situation.policy.applications
@@ -112,7 +112,7 @@ def _is_single(workload: WorkloadRef, situation: GuardContext) -> bool:
     )
 
 
-def _removal(step: ScaleStep, run: Run) -> Iterator[Refusal]:
+def _early_removal_refusals(step: ScaleStep, run: Run) -> Iterator[Refusal]:
     """Replicas are removed only after the replacements are ready (I10). A single writer is stopped before its start elsewhere."""
     if step.phase is not Phase.RELEASE:
         if not is_single_writer_stop(step, run):
@@ -151,13 +151,13 @@ def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> It
         return
     if situation.readiness.answered:
         yield refuse("still-answered", situation.readiness.answered, application=application.name)
-    yield from unproven_refusal(application, run.plan, situation)
+    yield from unreached_cluster_refusal(application, run.plan, situation)
     clients, need = situation.readiness.clients, situation.readiness.needs.get(step.workload)
     drained = run.plan.run_kind is RunKind.DRAIN
     if not drained and clients is not None and clients.known and need is not None and need.follows_names:
         at_rest = any(row.cluster == step.cluster and row.own == row.after for row in part.placements)
         keeps_some = any(row.cluster == step.cluster and row.after for row in part.placements)
-        expects = keeps_some and step.cluster in clients.expecting
+        expects = keeps_some and step.cluster in clients.normally_published
         # The end of a preparation changes no name, so it need not wait for clients that only a `sync` would bring.
         may_go = run.plan.ends_preparation or (at_rest and not expects)
         if may_go and step.cluster not in clients.shares(need.resting):

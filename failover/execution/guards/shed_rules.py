@@ -15,7 +15,7 @@ from failover.model.step_names import step_name
 from failover.model.steps import ScaleStep, is_shed
 
 
-def plan_sheds(
+def plan_shed_refusals(
     part: ApplicationPlan, plan: Plan, situation: GuardContext, *, automatic: bool
 ) -> Iterator[Refusal]:
     """Refusals of all shed steps that free capacity for one application."""
@@ -28,21 +28,21 @@ def shed_refusals(
     step: ScaleStep, plan: Plan, situation: GuardContext, *, automatic: bool
 ) -> Iterator[Refusal]:
     """Refusals of one shed step."""
-    asking, owner = _named(situation, step.application), _named(situation, step.owner)
+    asking, owner = _find_application(situation, step.application), _find_application(situation, step.owner)
     mine = next((item for item in owner.workloads if item.ref == step.workload), None) if owner else None
     if mine is not None and situation.has_single_writer(mine):
         sentence = f"{step.workload} in {step.cluster} is a single writer, so it cannot be scaled down to free capacity"
         yield refuse("shed", sentence, application=step.application)
-    reasons = _reasons(step, plan, asking, owner, automatic)
+    reasons = _reasons_against_shed(step, plan, asking, owner, automatic)
     for sentence in reasons:
         yield refuse("shed", f"{step_name(step)}: {sentence}", application=step.application)
 
 
-def _named(situation: GuardContext, name: ApplicationName | None) -> Application | None:
+def _find_application(situation: GuardContext, name: ApplicationName | None) -> Application | None:
     return next((one for one in situation.policy.applications if one.name == name), None)
 
 
-def _reasons(
+def _reasons_against_shed(
     step: ScaleStep, plan: Plan, asking: Application | None, owner: Application | None, automatic: bool
 ) -> Iterator[str]:
     if asking is None or owner is None:
@@ -66,11 +66,11 @@ def _reasons(
         yield f"{step.workload} does not belong to {owner.name}"
     if not 0 <= step.after < step.before:
         yield f"a step that frees capacity must reduce the replicas, but this step goes from {step.before} to {step.after}"
-    if not any(_grows_into(item, step, plan) for item in plan.steps):
+    if not any(_uses_freed_capacity(item, step, plan) for item in plan.steps):
         yield f"the freed capacity would go unused: the plan adds no replicas of {asking.name} in {step.cluster} after this step"
 
 
-def _grows_into(item: object, step: ScaleStep, plan: Plan) -> bool:
+def _uses_freed_capacity(item: object, step: ScaleStep, plan: Plan) -> bool:
     """Whether `item` adds replicas of the asking application in the same cluster once this shed step, or a later part of it, is done."""
     chain = {step.id}
     for other in plan.steps:

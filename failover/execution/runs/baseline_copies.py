@@ -6,18 +6,18 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
+from failover.model.baseline_records import BaselineRecord, BaselineReplicas, RestingRecords
 from failover.model.baselines import COPY_BYTES_MAX, BaselineCopy, ClusterBaseline, WorkloadBaselines
 from failover.model.codec import canonical_json
 from failover.model.ids import ClusterName, RunId, StepId
 from failover.model.journal import BaselinesRecovered, Run, StepProgress, StepState
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.replica_owner import LastWrite
-from failover.model.resting import RestingRecord, RestingRecords, RestingReplicas
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Recovered:
+class RecoveredBaseline:
     """A workload whose records came from the copy of `written_at`.
 
     `open_runs`: the runs that were unfinished then, each with its steps that had already changed this workload. The copy includes those.
@@ -28,7 +28,7 @@ class Recovered:
     open_runs: tuple[tuple[RunId, tuple[StepId, ...]], ...] = ()
 
 
-def baselines_of(records: Mapping[ClusterName, RestingRecord]) -> WorkloadBaselines:
+def baselines_of(records: Mapping[ClusterName, BaselineRecord]) -> WorkloadBaselines:
     """The records of one workload, as a copy holds them."""
     last = records[max(records)]
     clusters = {
@@ -50,11 +50,11 @@ def baselines_of(records: Mapping[ClusterName, RestingRecord]) -> WorkloadBaseli
     )
 
 
-def records_in(baselines: WorkloadBaselines, written_at: datetime) -> dict[ClusterName, RestingRecord]:
+def records_in(baselines: WorkloadBaselines, written_at: datetime) -> dict[ClusterName, BaselineRecord]:
     """The inverse of `baselines_of`. An inventory from before `written_at` may not show the changes that the copy includes."""
     return {
-        name: RestingRecord(
-            resting=RestingReplicas(
+        name: BaselineRecord(
+            resting=BaselineReplicas(
                 application=baselines.application,
                 workload=baselines.workload,
                 cluster=name,
@@ -70,7 +70,7 @@ def records_in(baselines: WorkloadBaselines, written_at: datetime) -> dict[Clust
             set_to=one.set_to,
             limits=one.limits,
             recovered=True,
-            since=written_at if one.limits or one.set_to not in _untouched(one) else None,
+            since=written_at if one.limits or one.set_to not in _initial_counts(one) else None,
             replicas_write=LastWrite(at=written_at),
             minimum_write=LastWrite(at=written_at, number=one.limits.minimum_set) if one.limits else None,
         )
@@ -78,7 +78,7 @@ def records_in(baselines: WorkloadBaselines, written_at: datetime) -> dict[Clust
     }
 
 
-def _untouched(row: ClusterBaseline) -> tuple[int, ...]:
+def _initial_counts(row: ClusterBaseline) -> tuple[int, ...]:
     """The numbers that a record has before failover's first write. A cluster that was never read is recorded with none."""
     return (row.replicas, 0) if row.unread else (row.replicas,)
 
@@ -105,12 +105,12 @@ def wanted_copies(
     return {name: (tuple(listed), left_out[name]) for name, listed in kept.items()}
 
 
-def to_recover(
+def recovery_entry(
     cluster: ClusterName,
     copy: BaselineCopy,
     policy: Policy,
     runs: Iterable[Run],
-    recovered: Iterable[Recovered],
+    recovered: Iterable[RecoveredBaseline],
 ) -> BaselinesRecovered | None:
     """The journal entry that restores baselines from a cluster's copy; None if the journal is newer for every workload.
 
@@ -139,9 +139,9 @@ def to_recover(
         written_at=copy.written_at,
         workloads=tuple(taken),
         at_baseline=tuple(at_baseline),
-        sentence=f"the baseline replicas of {some(str(one.workload) for one in taken)} are recovered from {source}"
+        sentence=f"the baseline replicas of {join_abbreviated(str(one.workload) for one in taken)} are recovered from {source}"
         if taken
-        else f"{some(map(str, at_baseline))} ran at the baseline replicas, according to {source}",
+        else f"{join_abbreviated(map(str, at_baseline))} ran at the baseline replicas, according to {source}",
     )
 
 
@@ -151,7 +151,7 @@ def with_recovered(records: RestingRecords, event: BaselinesRecovered) -> Restin
     return kept | {one.workload: records_in(one, event.written_at) for one in event.workloads}
 
 
-def recovered_by(event: BaselinesRecovered, open_runs: Sequence[Run]) -> list[Recovered]:
+def recovered_by(event: BaselinesRecovered, open_runs: Sequence[Run]) -> list[RecoveredBaseline]:
     """One recovery record for each workload in the journal entry."""
 
     def changed(run: Run, ref: WorkloadRef) -> tuple[StepId, ...]:
@@ -159,7 +159,7 @@ def recovered_by(event: BaselinesRecovered, open_runs: Sequence[Run]) -> list[Re
         return tuple(one for one in steps if run.steps[one].state in (StepState.EFFECTED, StepState.DONE))
 
     return [
-        Recovered(
+        RecoveredBaseline(
             workload=ref,
             written_at=event.written_at,
             open_runs=tuple((run.id, changed(run, ref)) for run in open_runs),
@@ -168,8 +168,8 @@ def recovered_by(event: BaselinesRecovered, open_runs: Sequence[Run]) -> list[Re
     ]
 
 
-def after_recovery(run: Run, recovered: Iterable[Recovered]) -> Run:
-    """The run for `fold_resting`, without the baselines and changes that a copy has replaced while the run was unfinished."""
+def after_recovery(run: Run, recovered: Iterable[RecoveredBaseline]) -> Run:
+    """The run for `fold_baselines`, without the baselines and changes that a copy has replaced while the run was unfinished."""
     replaced = {one.workload: steps for one in recovered for name, steps in one.open_runs if name == run.id}
     if not replaced or run.plan.resting is None:
         return run

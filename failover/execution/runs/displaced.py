@@ -7,19 +7,19 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from failover.execution.runs.fold import AUTOMATION, touched
-from failover.execution.runs.step_gate import starts_again
+from failover.execution.runs.fold import AUTOMATION, may_have_applied
+from failover.execution.runs.step_gate import is_writer_restart
 from failover.model.cron_jobs import CronJobStep
 from failover.model.databases import is_database_part
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, StepId, ZoneName
 from failover.model.journal import Run, RunState, StepState
-from failover.model.plan import Plan, RunKind, counts_on
+from failover.model.plan import Plan, RunKind, clusters_relied_on
 from failover.model.policy import Fleet
 from failover.model.records import RecordSet
 from failover.model.snapshot import Displacement
 from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
 
-MOVING = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
+DISPLACING_RUN_KINDS = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,7 +63,7 @@ def summarise(run: Run, fleet: Fleet) -> RunSummary:
         if name in region_of or not run.state.final
     ]
     regions = dict.fromkeys(places)
-    moving = run.plan.run_kind in MOVING
+    moving = run.plan.run_kind in DISPLACING_RUN_KINDS
     return RunSummary(
         id=run.id,
         run_kind=run.plan.run_kind,
@@ -71,12 +71,12 @@ def summarise(run: Run, fleet: Fleet) -> RunSummary:
         automatic=run.actor == AUTOMATION,
         state=run.state,
         opened_at=run.opened_at,
-        changed=any(touched(item) for item in run.steps.values()),
-        whole=is_whole(run.plan),
+        changed=any(may_have_applied(item) for item in run.steps.values()),
+        whole=moves_whole_clusters(run.plan),
         closed_at=run.closed_at,
         applications=run.applications,
-        moved=moved(run) if moving else (),
-        returned=returned(run),
+        moved=moved_applications(run) if moving else (),
+        returned=returned_applications(run),
         undoes=run.plan.undoes,
         reverts=run.plan.reverts,
         aborted_by=_aborted_by(run),
@@ -92,7 +92,7 @@ def _aborted_by(run: Run) -> str:
     return run.abort.actor
 
 
-def is_whole(plan: Plan) -> bool:
+def moves_whole_clusters(plan: Plan) -> bool:
     """Whether a plan moves whole clusters. A steering away from clusters that serve concerns one broken application only."""
     verdicts = dict(plan.verdicts)
     return (
@@ -102,7 +102,7 @@ def is_whole(plan: Plan) -> bool:
     )
 
 
-def moved(run: Run) -> tuple[ApplicationName, ...]:
+def moved_applications(run: Run) -> tuple[ApplicationName, ...]:
     """Applications that a run displaced: all of its applications while it is unfinished, then those whose changes landed.
 
     Added replicas alone displace nothing: clients still reach the source until a record changes. An application without DNS names
@@ -114,12 +114,12 @@ def moved(run: Run) -> tuple[ApplicationName, ...]:
     back = {
         (step.cluster, step.workload)
         for step in run.plan.steps
-        if starts_again(step) and landed(run, step.id)
+        if is_writer_restart(step) and landed(run, step.id)
     }
     gone = {
         step.application
         for step in run.plan.steps
-        if touched(run.steps[step.id])
+        if may_have_applied(run.steps[step.id])
         and (
             isinstance(step, ChangeRecordsStep)
             or (
@@ -141,12 +141,14 @@ def moved(run: Run) -> tuple[ApplicationName, ...]:
     gone |= {
         step.application
         for step in run.plan.steps
-        if isinstance(step, CronJobStep) and step.application not in scaled and touched(run.steps[step.id])
+        if isinstance(step, CronJobStep)
+        and step.application not in scaled
+        and may_have_applied(run.steps[step.id])
     }
     return tuple(name for name in run.applications if name in gone | ready and not is_database_part(name))
 
 
-def returned(run: Run) -> tuple[ApplicationName, ...]:
+def returned_applications(run: Run) -> tuple[ApplicationName, ...]:
     """Applications for which a finished failback completed every step."""
     returns = run.plan.run_kind is RunKind.FAILBACK or run.plan.ends_preparation
     if not returns or run.state not in (RunState.DONE, RunState.PARTIAL):
@@ -172,7 +174,7 @@ def former_ttls(runs: Iterable[Run]) -> dict[tuple[ZoneName, str, str], int]:
     """By zone, name and type: the TTL that a move has replaced, until a run restores it or a repair sets the policy's for good."""
     found, written = dict[tuple[ZoneName, str, str], int](), dict[tuple[ZoneName, str, str], int]()
     for run in sorted(runs, key=lambda one: one.opened_at):
-        moves = run.plan.run_kind in (*MOVING, RunKind.FAILBACK)
+        moves = run.plan.run_kind in (*DISPLACING_RUN_KINDS, RunKind.FAILBACK)
         for step in (
             one for one in run.plan.steps if isinstance(one, ChangeRecordsStep) and landed(run, one.id)
         ):
@@ -194,11 +196,11 @@ def displacements(runs: Sequence[Run]) -> tuple[Displacement, ...]:
     """
     found = []
     for run in runs:
-        if run.plan.run_kind not in MOVING or not run.state.final or run.closed_at is None:
+        if run.plan.run_kind not in DISPLACING_RUN_KINDS or not run.state.final or run.closed_at is None:
             continue
         settled = returned_from(run, runs)
         plan = _still_in_effect(run, settled)
-        gone = tuple(name for name in moved(run) if name not in settled)
+        gone = tuple(name for name in moved_applications(run) if name not in settled)
         if plan.steps or gone:
             found.append(
                 Displacement(run=run.id, domain=plan.domain, plan=plan, finished_at=run.closed_at, moved=gone)
@@ -214,23 +216,31 @@ def moved_away(runs: Sequence[Run]) -> frozenset[tuple[ClusterName, ApplicationN
     """
     away: set[tuple[ClusterName, ApplicationName]] = set()
     for run in sorted(runs, key=lambda one: one.opened_at):
-        if run.plan.run_kind not in MOVING or not run.state.final:
+        if run.plan.run_kind not in DISPLACING_RUN_KINDS or not run.state.final:
             continue
-        gone = frozenset(moved(run)) - returned_from(run, runs)
+        gone = frozenset(moved_applications(run)) - returned_from(run, runs)
         away |= {(name, application) for application in gone for name in run.plan.sources}
-        away -= {(name, application) for application in gone for name in counts_on(run.plan, application)}
+        away -= {
+            (name, application) for application in gone for name in clusters_relied_on(run.plan, application)
+        }
     return frozenset(away)
 
 
-def standing_preparations(runs: Iterable[Run]) -> dict[ApplicationName, tuple[Run, ...]]:
+def active_prescaling_runs(runs: Iterable[Run]) -> dict[ApplicationName, tuple[Run, ...]]:
     """For each application, the pre-scaling runs that added replicas since the application was last moved or scaled back."""
     found: dict[ApplicationName, tuple[Run, ...]] = {}
     for run in runs:
         if run.plan.prepares:
-            for name in {step.application for step in run.plan.scales if touched(run.steps[step.id])}:
+            for name in {
+                step.application for step in run.plan.scales if may_have_applied(run.steps[step.id])
+            }:
                 found[name] = (*found.get(name, ()), run)
         elif found and run.state.final and run.plan.run_kind is not RunKind.FAILBACK:
-            for name in moved(run) if run.plan.run_kind in MOVING else returned(run):
+            for name in (
+                moved_applications(run)
+                if run.plan.run_kind in DISPLACING_RUN_KINDS
+                else returned_applications(run)
+            ):
                 found.pop(name, None)
     return found
 
@@ -242,7 +252,7 @@ def returned_from(run: Run, runs: Sequence[Run]) -> set[ApplicationName]:
         for other in runs
         if other.plan.run_kind is RunKind.FAILBACK or other.plan.undoes
         if any(undone == run.id for undone, _ in other.plan.reverts)
-        for name in returned(other)
+        for name in returned_applications(other)
         if (run.id, name) in other.plan.reverts
     }
 

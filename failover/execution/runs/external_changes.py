@@ -9,20 +9,20 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
-from failover.execution.runs.resting_records import last_write
+from failover.execution.runs.baseline_records import last_write
 from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.ids import ClusterName, RunId
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.journal import Run, StepState
 from failover.model.policy import WorkloadRef
-from failover.model.replica_owner import OUR_MANAGER, LastWrite, Owner, SeenNumber, owner_of
+from failover.model.replica_owner import FAILOVER_MANAGER, LastWrite, Owner, SeenNumber, owner_of
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ScaleField, ScaleStep
 from failover.model.time import Now
 
 LandedScale = tuple[RunId, ScaleStep, LastWrite]
 """A change of replicas that reached its cluster: the run, its step, and the time and version of the write."""
-WATCHED = timedelta(hours=1)
+REVERT_WINDOW = timedelta(hours=1)
 """How long a count is watched. A later change counts as a new decision, not as a reaction to the run."""
 
 
@@ -49,7 +49,7 @@ class OverwrittenScale:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SetBack:
+class RevertedCount:
     """A count that another manager overwrote. `what`: describes the field. `value`: its current value."""
 
     manager: str
@@ -83,7 +83,7 @@ class ScaleChanges:
 
     def latest(self, wall: datetime) -> Iterator[LandedScale]:
         """Like `last`, but only for changes within the last hour."""
-        oldest = wall - WATCHED
+        oldest = wall - REVERT_WINDOW
         for changes in self._landed.values():
             for change in reversed(changes):
                 if change[2].at >= oldest:
@@ -103,7 +103,7 @@ def with_later_scales(
         for _, step, write in changes.last()
         if (seen := inventories.get(step.cluster)) is not None and write.at > now.wall_of(seen.taken_mono)
     ]
-    found = _with_added(inventories, later)
+    found = _with_added_replicas(inventories, later)
     for step in (one for one in later if one.field is ScaleField.REPLICAS and one.after < one.before):
         seen = found.get(step.cluster, inventories[step.cluster])
         states = (
@@ -126,12 +126,12 @@ def with_sent_replicas(snapshot: Snapshot, runs: Sequence[Run]) -> Snapshot:
     inventories, names = {seen.cluster: seen for seen in snapshot.inventories}, {run.id for run in runs}
     return replace(
         snapshot,
-        inventories=tuple((inventories | _with_added(inventories, sent)).values()),
+        inventories=tuple((inventories | _with_added_replicas(inventories, sent)).values()),
         reserved=tuple(one for one in snapshot.reserved if one.run not in names or not one.sent),
     )
 
 
-def _with_added(
+def _with_added_replicas(
     inventories: Mapping[ClusterName, ClusterInventory], steps: Iterable[ScaleStep]
 ) -> dict[ClusterName, ClusterInventory]:
     """The inventories in which these steps add replicas."""
@@ -168,7 +168,7 @@ def find_overwritten_scales(
         state = seen.workload(ref) if seen is not None else None
         if seen is None or state is None:
             continue
-        if (other := set_back(step, state, write, now.wall_of(seen.taken_mono))) is None:
+        if (other := find_revert(step, state, write, now.wall_of(seen.taken_mono))) is None:
             continue
         if other.value > max(step.before, step.after):
             continue  # more than there was before the run: a new decision
@@ -187,9 +187,9 @@ def find_overwritten_scales(
     return tuple(sorted(found, key=lambda item: (item.cluster, str(item.workload), item.what)))
 
 
-def set_back(
+def find_revert(
     step: ScaleStep, state: WorkloadState, write: LastWrite | None = None, read_at: datetime | None = None
-) -> SetBack | None:
+) -> RevertedCount | None:
     """The change with which a person or a tool has undone a finished step; None if there is none.
 
     `write`: the step's own. Without it, the caller has to know that `state` was read after the step.
@@ -200,15 +200,15 @@ def set_back(
     if not state.exists:
         return None
     if step.field is ScaleField.AUTOSCALER_MIN:
-        if scaler is None or not _against(step, scaler.min_replicas):
+        if scaler is None or not _reverses_step(step, scaler.min_replicas):
             return None
         if owner_of(SeenNumber.minimum_of(scaler, read_at), step.after, write) is Owner.STALE:
             return None
         what = f"{limit_fields(scaler.name)[0]} of {autoscaler_text(state.ref.namespace, scaler.name)}"
         who = scaler.owner or other_manager(scaler.managers)
-        return SetBack(manager=who, what=what, value=scaler.min_replicas)
+        return RevertedCount(manager=who, what=what, value=scaler.min_replicas)
     if scaler is None:
-        owner, changed = "", _against(step, state.wanted)
+        owner, changed = "", _reverses_step(step, state.wanted)
     else:
         owner, changed = scaler.owner, state.wanted < min(step.after, scaler.min_replicas)
     if not changed:
@@ -217,15 +217,17 @@ def set_back(
     created_anew = set_by is Owner.OURS and not state.wanted  # failover creates a workload with 0 replicas
     if set_by is Owner.STALE or created_anew:
         return None
-    return SetBack(manager=owner or other_manager(state.managers), what=str(state.ref), value=state.wanted)
+    return RevertedCount(
+        manager=owner or other_manager(state.managers), what=str(state.ref), value=state.wanted
+    )
 
 
 def other_manager(managers: Collection[str]) -> str:
     """The last field manager that is not failover. The API server may not name one."""
-    others = [name for name in managers if not name.startswith(OUR_MANAGER)]
+    others = [name for name in managers if not name.startswith(FAILOVER_MANAGER)]
     return others[-1] if others else "another field manager"
 
 
-def _against(step: ScaleStep, now: int) -> bool:
+def _reverses_step(step: ScaleStep, now: int) -> bool:
     """Whether a number was changed against the step: less after it added, or more after it removed."""
     return now < step.after if step.after > step.before else now > step.after

@@ -31,11 +31,11 @@ from failover.model.journal import (
 from failover.model.steps import ChangeRecordsStep, ScaleStep, Step
 
 AUTOMATION = "automation"
-AFTERWARDS = (EffectRecorded, StepDone, ResolversAsked)
+ACCEPTED_AFTER_CLOSE = (EffectRecorded, StepDone, ResolversAsked)
 """Entries that still count after a run is closed."""
 
 
-class _Draft(dict[StepId, StepProgress]):
+class _MutableSteps(dict[StepId, StepProgress]):
     """The steps of a run while many entries are applied: changed in place as long as they are `open`. A copy for each entry of a
     run of 100,000 steps takes minutes.
     """
@@ -44,17 +44,17 @@ class _Draft(dict[StepId, StepProgress]):
 
 
 def _is_draft(run: Run) -> bool:
-    return isinstance(run.steps, _Draft) and run.steps.open
+    return isinstance(run.steps, _MutableSteps) and run.steps.open
 
 
-def drafted(run: Run) -> Run:
+def as_draft(run: Run) -> Run:
     """The run for `apply` to change in place. Do not share it before it is `finished`."""
-    return run if _is_draft(run) else replace(run, steps=_Draft(run.steps))
+    return run if _is_draft(run) else replace(run, steps=_MutableSteps(run.steps))
 
 
-def finished(run: Run) -> Run:
+def freeze_draft(run: Run) -> Run:
     """The run after the last entry: its steps do not change any more."""
-    if isinstance(run.steps, _Draft):
+    if isinstance(run.steps, _MutableSteps):
         run.steps.open = False
     return run
 
@@ -65,17 +65,17 @@ def fold(entries: Iterable[JournalEntry]) -> dict[RunId, Run]:
     for entry in entries:
         if isinstance(entry.entry, ClockJumped):
             by = timedelta(seconds=entry.entry.by_s)
-            runs = {name: shifted(run, by) for name, run in runs.items()}
+            runs = {name: shift_run_times(run, by) for name, run in runs.items()}
         if not entry.run:
             continue
         before = runs.get(RunId(entry.run))
-        run = apply(before and drafted(before), entry)
+        run = apply(before and as_draft(before), entry)
         if run is not None:
             runs[run.id] = run
-    return {name: finished(run) for name, run in runs.items()}
+    return {name: freeze_draft(run) for name, run in runs.items()}
 
 
-def shifted(run: Run, by: timedelta) -> Run:
+def shift_run_times(run: Run, by: timedelta) -> Run:
     """The run with all its times moved by a jump of the wall clock."""
 
     def later(at: datetime | None) -> datetime | None:
@@ -111,16 +111,16 @@ def apply(run: Run | None, entry: JournalEntry) -> Run | None:
     """The run after one more entry. An entry that does not fit (unknown run or step, closed run) changes nothing."""
     event = entry.entry
     if isinstance(event, RunOpened):
-        return run or _opened(entry, event)
+        return run or _on_opened(entry, event)
     if run is None:
         return None
     handler = _HANDLERS.get(type(event))
-    if handler is None or (run.state.final and not isinstance(event, AFTERWARDS)):
+    if handler is None or (run.state.final and not isinstance(event, ACCEPTED_AFTER_CLOSE)):
         return run
     return handler(run, event, entry)
 
 
-def _opened(entry: JournalEntry, event: RunOpened) -> Run:
+def _on_opened(entry: JournalEntry, event: RunOpened) -> Run:
     return Run(
         id=RunId(entry.run),
         state=RunState.RUNNING if event.approved else RunState.AWAITING_APPROVAL,
@@ -136,7 +136,7 @@ def _opened(entry: JournalEntry, event: RunOpened) -> Run:
     )
 
 
-def _approved(run: Run, event: RunApproved, entry: JournalEntry) -> Run:
+def _on_approved(run: Run, event: RunApproved, entry: JournalEntry) -> Run:
     if run.state is not RunState.AWAITING_APPROVAL:
         return run
     return replace(
@@ -149,7 +149,7 @@ def _approved(run: Run, event: RunApproved, entry: JournalEntry) -> Run:
     )
 
 
-def _widened(run: Run, event: RunWidened, entry: JournalEntry) -> Run:
+def _on_widened(run: Run, event: RunWidened, entry: JournalEntry) -> Run:
     """Replace the plan. A step keeps its progress if it still asks for the same result.
 
     The planner keeps every step that has landed or may have. If one is missing all the same, it is put back in front: a
@@ -160,24 +160,24 @@ def _widened(run: Run, event: RunWidened, entry: JournalEntry) -> Run:
     forgotten = tuple(
         replace(step, needs=())
         for step in run.plan.steps
-        if step.id not in named and touched(run.steps[step.id])
+        if step.id not in named and may_have_applied(run.steps[step.id])
     )
     plan = replace(event.plan, steps=(*forgotten, *event.plan.steps)) if forgotten else event.plan
     steps = {}
     for step in plan.steps:
-        same = step.id in before and _wish(before[step.id]) == _wish(step)
+        same = step.id in before and _desired_result(before[step.id]) == _desired_result(step)
         steps[step.id] = run.steps[step.id] if same else StepProgress(since=entry.at)
     return replace(run, plan=plan, steps=steps, widened=(*run.widened, event.reason), epoch=entry.epoch)
 
 
-def touched(progress: StepProgress) -> bool:
+def may_have_applied(progress: StepProgress) -> bool:
     """Whether the step's change has landed, or may have."""
     if progress.state is StepState.INTENDED:
         return True
     return progress.result is not None and (progress.result.landed or progress.result is EffectResult.UNKNOWN)
 
 
-def _wish(step: Step) -> object:
+def _desired_result(step: Step) -> object:
     """The result that a step asks for, whatever the state it started from."""
     if isinstance(step, ScaleStep):
         return (step.cluster, step.workload, step.field, step.after)
@@ -186,7 +186,7 @@ def _wish(step: Step) -> object:
     return replace(step, reason="", needs=())
 
 
-def _intended(run: Run, event: IntentRecorded, entry: JournalEntry) -> Run:
+def _on_intent(run: Run, event: IntentRecorded, entry: JournalEntry) -> Run:
     intent = event.intent
     before = run.steps.get(intent.step)
     run = replace(run, epoch=entry.epoch)
@@ -202,10 +202,10 @@ def _intended(run: Run, event: IntentRecorded, entry: JournalEntry) -> Run:
         since=entry.at,
         intended_at=entry.at,
     )
-    return _with(run, intent.step, progress)
+    return _with_step_progress(run, intent.step, progress)
 
 
-def _effected(run: Run, event: EffectRecorded, entry: JournalEntry) -> Run:
+def _on_effect(run: Run, event: EffectRecorded, entry: JournalEntry) -> Run:
     before = run.steps.get(event.step)
     if before is None or before.state in (StepState.DONE, StepState.FAILED):
         return run
@@ -227,10 +227,10 @@ def _effected(run: Run, event: EffectRecorded, entry: JournalEntry) -> Run:
         note=event.detail,
         scaled_version=event.object_version if isinstance(run.plan.by_id.get(event.step), ScaleStep) else "",
     )
-    return _with(run, event.step, progress)
+    return _with_step_progress(run, event.step, progress)
 
 
-def _step_done(run: Run, event: StepDone, entry: JournalEntry) -> Run:
+def _on_step_done(run: Run, event: StepDone, entry: JournalEntry) -> Run:
     before = run.steps.get(event.step)
     if before is None or before.state in (StepState.DONE, StepState.FAILED):
         return run
@@ -245,34 +245,34 @@ def _step_done(run: Run, event: StepDone, entry: JournalEntry) -> Run:
         note=event.note,
         verification=event.verification,
     )
-    run = _with(run, event.step, progress)
-    return replace(run, phases=_phases(run, entry.at))
+    run = _with_step_progress(run, event.step, progress)
+    return replace(run, phases=_reached_phases(run, entry.at))
 
 
-def _resolvers_asked(run: Run, event: ResolversAsked, _: JournalEntry) -> Run:
+def _on_resolvers_asked(run: Run, event: ResolversAsked, _: JournalEntry) -> Run:
     before = run.steps.get(event.step)
     if before is None:
         return run
     return replace(run, steps={**run.steps, event.step: replace(before, resolvers=event.answers)})
 
 
-def _step_failed(run: Run, event: StepFailed, entry: JournalEntry) -> Run:
+def _on_step_failed(run: Run, event: StepFailed, entry: JournalEntry) -> Run:
     before = run.steps.get(event.step)
     if before is None or before.state in (StepState.DONE, StepState.FAILED):
         return run
-    return _with(
+    return _with_step_progress(
         run, event.step, replace(before, state=StepState.FAILED, since=entry.at, refusal=event.refusal)
     )
 
 
-def _halted(run: Run, event: RunHalted, _: JournalEntry) -> Run:
+def _on_halted(run: Run, event: RunHalted, _: JournalEntry) -> Run:
     if run.state is not RunState.RUNNING:
         return run
     doubted = run.doubted or event.refusal.code == "doubt"
     return replace(run, state=RunState.HALTED, halted=event.refusal, doubted=doubted)
 
 
-def _resumed(run: Run, event: RunResumed, entry: JournalEntry) -> Run:
+def _on_resumed(run: Run, event: RunResumed, entry: JournalEntry) -> Run:
     """End a halt. A run that waits for approval is started by an approval only."""
     if run.state is not RunState.HALTED:
         return run
@@ -287,7 +287,7 @@ def _resumed(run: Run, event: RunResumed, entry: JournalEntry) -> Run:
     )
 
 
-def _abort(run: Run, event: AbortRequested, entry: JournalEntry) -> Run:
+def _on_abort(run: Run, event: AbortRequested, entry: JournalEntry) -> Run:
     """Request an abort, from any unfinished state. The step machine then resolves the changes already sent, and closes the run.
 
     A run that is already aborting can still be superseded, which makes it stop faster.
@@ -297,32 +297,32 @@ def _abort(run: Run, event: AbortRequested, entry: JournalEntry) -> Run:
     return replace(run, abort=event, state=RunState.RUNNING, halted=None, resumed_at=entry.at)
 
 
-def _closed(run: Run, event: RunClosed, entry: JournalEntry) -> Run:
+def _on_closed(run: Run, event: RunClosed, entry: JournalEntry) -> Run:
     return replace(run, state=event.state, sentence=event.sentence, closed_at=entry.at, halted=None)
 
 
 _HANDLERS: dict[type, Callable[..., Run]] = {
-    RunApproved: _approved,
-    RunWidened: _widened,
-    IntentRecorded: _intended,
-    EffectRecorded: _effected,
-    StepDone: _step_done,
-    ResolversAsked: _resolvers_asked,
-    StepFailed: _step_failed,
-    RunHalted: _halted,
-    RunResumed: _resumed,
-    AbortRequested: _abort,
-    RunClosed: _closed,
+    RunApproved: _on_approved,
+    RunWidened: _on_widened,
+    IntentRecorded: _on_intent,
+    EffectRecorded: _on_effect,
+    StepDone: _on_step_done,
+    ResolversAsked: _on_resolvers_asked,
+    StepFailed: _on_step_failed,
+    RunHalted: _on_halted,
+    RunResumed: _on_resumed,
+    AbortRequested: _on_abort,
+    RunClosed: _on_closed,
 }
 
 
-def _with(run: Run, step: StepId, progress: StepProgress) -> Run:
+def _with_step_progress(run: Run, step: StepId, progress: StepProgress) -> Run:
     """The run with one step's new progress, and with what it means for DNS."""
     if _is_draft(run):
         run.steps[step] = progress
     else:
         run = replace(run, steps={**run.steps, step: progress})
-    if isinstance(_step(run, step), DatabaseStep) and touched(progress):
+    if isinstance(_step(run, step), DatabaseStep) and may_have_applied(progress):
         return replace(run, role_written=True)
     if not isinstance(_step(run, step), ChangeRecordsStep):
         return run
@@ -341,7 +341,7 @@ def _step(run: Run, step_id: StepId) -> Step | None:
     return run.plan.by_id.get(step_id)
 
 
-def _phases(run: Run, at: datetime) -> tuple[PhaseTime, ...]:
+def _reached_phases(run: Run, at: datetime) -> tuple[PhaseTime, ...]:
     """The phases reached so far. A phase is reached when its last step is done."""
     reached = {item.phase for item in run.phases}
     new = [

@@ -13,13 +13,13 @@ from datetime import UTC
 from failover.model.codec import canonical_json
 from failover.model.journal import JournalEntry, PersonSaid
 
-PIECE = 65_536
+HASH_CHUNK_CHARS = 65_536
 """Characters of an entry's text that are hashed at once."""
 RETENTION_VERB = "retention"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Line:
+class StoredJournalLine:
     """One journal entry as it is stored. `at`: RFC 3339 in UTC; `text`: canonical JSON of the entry."""
 
     sequence: int
@@ -44,12 +44,12 @@ def genesis(install_id: str) -> str:
     return hashlib.sha256(f"failover journal of {install_id}".encode()).hexdigest()
 
 
-def hash_of(line: Line) -> str:
+def hash_of(line: StoredJournalLine) -> str:
     """The expected hash of a line. Hashes in chunks, to avoid holding a plan of 100,000 steps in memory four times."""
     head = _json([line.sequence, line.epoch, line.at, line.run])
     found = hashlib.sha256(line.previous_hash.encode() + head[:-1].encode() + b',"')
-    for start in range(0, len(line.text), PIECE):
-        found.update(_json(line.text[start : start + PIECE])[1:-1].encode())
+    for start in range(0, len(line.text), HASH_CHUNK_CHARS):
+        found.update(_json(line.text[start : start + HASH_CHUNK_CHARS])[1:-1].encode())
     found.update(b'"]')
     return found.hexdigest()
 
@@ -61,9 +61,9 @@ def _json(value: object) -> str:
     return _ENCODER.encode(value)
 
 
-def line_of(entry: JournalEntry) -> Line:
+def line_of(entry: JournalEntry) -> StoredJournalLine:
     """An entry as text, with the hashes that it already has."""
-    return Line(
+    return StoredJournalLine(
         sequence=entry.sequence,
         epoch=int(entry.epoch),
         at=entry.at.astimezone(UTC).isoformat(),
@@ -74,7 +74,7 @@ def line_of(entry: JournalEntry) -> Line:
     )
 
 
-def linked(entry: JournalEntry, previous_hash: str) -> tuple[JournalEntry, Line]:
+def link_entry(entry: JournalEntry, previous_hash: str) -> tuple[JournalEntry, StoredJournalLine]:
     """The entry with its hashes, linked to the previous entry; as a value and as text."""
     unsigned = replace(line_of(entry), previous_hash=previous_hash, hash="")
     line = replace(unsigned, hash=hash_of(unsigned))
@@ -83,10 +83,12 @@ def linked(entry: JournalEntry, previous_hash: str) -> tuple[JournalEntry, Line]
 
 def sealed(entry: JournalEntry, previous_hash: str) -> JournalEntry:
     """The entry with its hashes, linked to the previous entry."""
-    return linked(entry, previous_hash)[0]
+    return link_entry(entry, previous_hash)[0]
 
 
-def verify(lines: Iterable[Line], *, first_previous: str, first_sequence: int = 1) -> ChainFault | None:
+def verify(
+    lines: Iterable[StoredJournalLine], *, first_previous: str, first_sequence: int = 1
+) -> ChainFault | None:
     """The first fault of a stretch of lines, or None. `first_previous`: genesis, or the hash before the first line.
 
     A chain cannot show that its end was cut off, nor that all of it was written anew: `verify_anchors` does.
@@ -110,14 +112,16 @@ def verify(lines: Iterable[Line], *, first_previous: str, first_sequence: int = 
     return None
 
 
-def verify_anchors(lines: Iterable[Line], anchors: Iterable[tuple[int, str]]) -> ChainFault | None:
+def verify_anchors(
+    lines: Iterable[StoredJournalLine], anchors: Iterable[tuple[int, str]]
+) -> ChainFault | None:
     """Whether every anchor (sequence, hash) noted elsewhere is still in the journal; finds truncation and rewriting."""
     wanted = dict(anchors)
     found = {line.sequence: line.hash for line in lines if line.sequence in wanted}
-    return next(_missing(wanted, found), None)
+    return next(_anchor_faults(wanted, found), None)
 
 
-def _missing(wanted: dict[int, str], found: dict[int, str]) -> Iterator[ChainFault]:
+def _anchor_faults(wanted: dict[int, str], found: dict[int, str]) -> Iterator[ChainFault]:
     for sequence in sorted(wanted):
         if sequence not in found:
             sentence = (
@@ -139,7 +143,7 @@ class ChainCheck:
     def __init__(self, install_id: str) -> None:
         self.head, self.hash, self.deleted = 0, genesis(install_id), 0
 
-    def fault_in(self, page_after: Callable[[int], Sequence[Line]]) -> str:
+    def fault_in(self, page_after: Callable[[int], Sequence[StoredJournalLine]]) -> str:
         """Returns "" if the chain holds. Its first entries may be missing only if a later one says that a retention deleted them."""
         excused = 0
         while lines := page_after(self.head):
@@ -149,7 +153,7 @@ class ChainCheck:
             if fault := verify(lines, first_previous=self.hash, first_sequence=self.head + 1):
                 return fault.sentence
             self.head, self.hash = lines[-1].sequence, lines[-1].hash
-            excused = max([excused, *map(_deleted_by, lines if self.deleted else ())])
+            excused = max([excused, *map(_deleted_by_retention, lines if self.deleted else ())])
         return (
             f"entries {excused + 1} to {self.deleted} are missing, and the journal has "
             "no record that a retention cleanup deleted them"
@@ -158,7 +162,7 @@ class ChainCheck:
         )
 
 
-def _deleted_by(line: Line) -> int:
+def _deleted_by_retention(line: StoredJournalLine) -> int:
     said = json.loads(line.text) if not line.run and RETENTION_VERB in line.text else {}
     return (
         int(said["target"])

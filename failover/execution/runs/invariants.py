@@ -22,11 +22,11 @@ from failover.model.steps import ChangeRecordsStep
 
 def violations(entries: Iterable[JournalEntry]) -> tuple[str, ...]:
     """One sentence for each broken invariant of a run; `entries` are the run's own, in order."""
-    checker = _Checker()
+    checker = _RunInvariantChecker()
     return tuple(sentence for entry in entries for sentence in checker.check(entry))
 
 
-class _Checker:
+class _RunInvariantChecker:
     """Walks through a run's entries and knows the run as it was before each of them."""
 
     def __init__(self) -> None:
@@ -42,16 +42,16 @@ class _Checker:
             yield f"I22: the leader epoch went backwards: journal entry {entry.sequence} has epoch {entry.epoch} after {self._epoch}"
         self._epoch = max(self._epoch, int(entry.epoch))
         if isinstance(event, IntentRecorded):
-            yield from self._intent(event.intent, entry, run)
+            yield from self._check_intent(event.intent, entry, run)
         elif isinstance(event, EffectRecorded):
-            yield from self._effect(event)
+            yield from self._check_effect(event)
         elif isinstance(event, StepDone):
-            yield from _verified(event, run)
+            yield from _check_dns_verified(event, run)
         elif isinstance(event, RunClosed):
-            yield from self._close(event, run)
+            yield from self._check_close(event, run)
         self._run = apply(run, entry)
 
-    def _intent(self, intent: Intent, entry: JournalEntry, run: Run | None) -> Iterator[str]:
+    def _check_intent(self, intent: Intent, entry: JournalEntry, run: Run | None) -> Iterator[str]:
         if intent.id in self._intents:
             yield f"I30: change {intent.id} was written twice to the journal"
         self._intents[intent.id] = intent
@@ -72,9 +72,9 @@ class _Checker:
             for item in change.change.changes:
                 if not item.after.values:
                     yield f"I13: change {intent.id} empties the DNS record set {item.after.name}"
-        yield from _in_order(intent, run)
+        yield from _check_order(intent, run)
 
-    def _effect(self, event: EffectRecorded) -> Iterator[str]:
+    def _check_effect(self, event: EffectRecorded) -> Iterator[str]:
         if event.result is EffectResult.UNCHANGED:
             return
         if event.intent not in self._intents:
@@ -84,7 +84,7 @@ class _Checker:
                 yield f"I30: change {event.intent} was applied twice"
             self._landed.add(event.intent)
 
-    def _close(self, event: RunClosed, run: Run | None) -> Iterator[str]:
+    def _check_close(self, event: RunClosed, run: Run | None) -> Iterator[str]:
         self._closed = True
         if run is None or event.state is not RunState.DONE:
             return
@@ -93,7 +93,7 @@ class _Checker:
                 yield f"I19: the run was closed as done while step {step} was {progress.state}"
 
 
-def _in_order(intent: Intent, run: Run | None) -> Iterator[str]:
+def _check_order(intent: Intent, run: Run | None) -> Iterator[str]:
     if run is None:
         yield f"I16: change {intent.id} belongs to no run"
         return
@@ -107,7 +107,7 @@ def _in_order(intent: Intent, run: Run | None) -> Iterator[str]:
             yield f"I10: change {intent.id} was journaled before its prerequisite step {needed} was done"
 
 
-def _verified(event: StepDone, run: Run | None) -> Iterator[str]:
+def _check_dns_verified(event: StepDone, run: Run | None) -> Iterator[str]:
     """I15: a record change is done only when every server that answers serves it, and at least one does."""
     step = next((item for item in run.plan.steps if item.id == event.step), None) if run is not None else None
     if isinstance(step, ChangeRecordsStep) and (

@@ -2,18 +2,18 @@
 
 from collections.abc import Iterator
 
+from failover.model.baseline_records import UNDIVIDED, BaselineReplicas, RestingRecords
 from failover.model.ids import ApplicationName
 from failover.model.journal import Run
 from failover.model.plan import Placement, RunKind
-from failover.model.resting import UNDIVIDED, RestingRecords, RestingReplicas
 from failover.model.steps import ScaleField
 
 
-def resting_in_older_plan(run: Run, records: RestingRecords) -> list[RestingReplicas]:
+def baselines_in_older_plan(run: Run, records: RestingRecords) -> list[BaselineReplicas]:
     """The rows that the plan would record. `records`: those of all earlier runs."""
     plan = run.plan
     autoscaled = {step.workload for step in plan.scales if step.field is ScaleField.AUTOSCALER_MIN}
-    rows = list(_rows(run))
+    rows = list(_placement_rows(run))
     moved = {
         ref
         for ref in {row.workload for _, row in rows}
@@ -30,7 +30,7 @@ def resting_in_older_plan(run: Run, records: RestingRecords) -> list[RestingRepl
         else:
             replicas = row.after if deployed or plan.run_kind is RunKind.REBALANCE else row.before
         found.append(
-            RestingReplicas(
+            BaselineReplicas(
                 application=application,
                 workload=row.workload,
                 cluster=row.cluster,
@@ -43,7 +43,7 @@ def resting_in_older_plan(run: Run, records: RestingRecords) -> list[RestingRepl
     return found
 
 
-def _rows(run: Run) -> Iterator[tuple[ApplicationName, Placement]]:
+def _placement_rows(run: Run) -> Iterator[tuple[ApplicationName, Placement]]:
     """The plan's placements, plus a row for each workload that only sheds replicas for another application or gets them back."""
     named = set()
     for part in run.plan.applications:

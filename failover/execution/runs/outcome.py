@@ -9,12 +9,12 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from failover.execution.runs.fold import AUTOMATION
+from failover.execution.runs.interrupted_deploys import UNREACHABLE_CODES
 from failover.execution.runs.next_command import command_line, connection_options, override_options
-from failover.execution.runs.silent_deploys import SILENT
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.model.ids import StepId
 from failover.model.journal import Run, RunState
-from failover.model.objects import ObjectStanding
+from failover.model.objects import ObjectSyncStatus
 from failover.model.plan import ApplicationPlan, ObjectRow, Plan, RunKind
 from failover.model.reasons import (
     FAILING_CHECK,
@@ -26,28 +26,28 @@ from failover.model.reasons import (
 )
 from failover.model.step_names import step_name
 from failover.model.steps import WaitObjectStep, is_change
-from failover.model.text import counted, one_line, some
+from failover.model.text import counted, join_abbreviated, one_line
 
-OWED, UNPLACED = "owed", "unplaced"
+PENDING_CODE, UNPLACED = "owed", "unplaced"
 """Shortfall codes that belong to no guard: pending for an unreachable cluster, and replicas that fit nowhere."""
 BEST_EFFORT = (RunKind.REBALANCE, RunKind.PREPARATION)
 """These runs move what they can, and guarantee no final state."""
 NOT_ASKED_OF_AUTOMATION = ("mode", "busy", "no-writer")
 """Automation leaves such applications to a person or to another run."""
-NAMED = 2
+LISTED_MAX = 2
 """A summary names this many shortfalls, and counts the rest."""
 SENTENCE_MAX = 400
 
 NOT_APPLIED = {
-    ObjectStanding.MISSING: "is not created in",
-    ObjectStanding.DIFFERS: "differs from its manifest in",
-    ObjectStanding.CONFLICT: "has fields owned by another field manager in",
-    ObjectStanding.NOT_OURS: "is not managed by failover in",
-    ObjectStanding.REFUSED: "is refused by",
-    ObjectStanding.FAILED: "has failed in",
+    ObjectSyncStatus.MISSING: "is not created in",
+    ObjectSyncStatus.DIFFERS: "differs from its manifest in",
+    ObjectSyncStatus.CONFLICT: "has fields owned by another field manager in",
+    ObjectSyncStatus.NOT_OURS: "is not managed by failover in",
+    ObjectSyncStatus.REFUSED: "is refused by",
+    ObjectSyncStatus.FAILED: "has failed in",
 }
 """The wording for each state in which an unapplied object does not match its manifest."""
-CAUSES = (ObjectStanding.CONFLICT, ObjectStanding.NOT_OURS, ObjectStanding.REFUSED)
+BLOCKING_STATES = (ObjectSyncStatus.CONFLICT, ObjectSyncStatus.NOT_OURS, ObjectSyncStatus.REFUSED)
 """Objects in these states block other objects."""
 
 REMEDIES = {
@@ -67,14 +67,14 @@ REMEDIES = {
     "no-target": "add or free up capacity",
     "capacity-floor": "add or free up capacity",
     UNPLACED: "add or free up capacity",
-    OWED: "wait until the cluster is reachable",
+    PENDING_CODE: "wait until the cluster is reachable",
 }
 """The step that a person takes before the next command, by the code of a shortfall."""
 TO_OVERRIDE = ("conflict", "not-ours", "single-writer", STARTS_EMPTY)
 """Rules that hold until a person overrides them. The causes of all others can be removed."""
 _TO_REPLACE = re.compile(r"--replace ([\w.]+(?:/[\w.:-]*\w){1,2})")
 """The refusal of an immutable field names this option where the object may be replaced."""
-ONE_TIME = ("busy", "job-unknown", "job-unproven")
+ONE_TIME_OVERRIDES = ("busy", "job-unknown", "job-unproven")
 """Overrides about one run or Job, which the next command must not repeat."""
 
 
@@ -104,10 +104,10 @@ class RunOutcome:
     @property
     def summary(self) -> str:
         """The first shortfalls on one line; "" if nothing is missing."""
-        more = len(self.missing) - NAMED
+        more = len(self.missing) - LISTED_MAX
         return "; ".join(
             [
-                *(one_line(one.sentence, SENTENCE_MAX) for one in self.missing[:NAMED]),
+                *(one_line(one.sentence, SENTENCE_MAX) for one in self.missing[:LISTED_MAX]),
                 *([f"and {more} more"] * (more > 0)),
             ]
         )
@@ -119,18 +119,25 @@ def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> R
     `strict`: a cluster that does not answer counts as missing even if other clusters got the change.
     """
     automatic = run is not None and run.actor == AUTOMATION
-    missing = [*(_refused(one) for one in plan.refusals), *(_failed_steps(run) if run is not None else ())]
+    missing = [
+        *(_refusal_shortfall(one) for one in plan.refusals),
+        *(_failed_steps(run) if run is not None else ()),
+    ]
     warnings: list[Shortfall] = []
     for part in plan.applications if plan.run_kind not in BEST_EFFORT else ():
         if part.left_out is not None:
             asked = not (automatic and part.left_out.code in NOT_ASKED_OF_AUTOMATION)
-            missing += [_refused(part.left_out, part, "is left out")] if asked else []
+            missing += [_refusal_shortfall(part.left_out, part, "is left out")] if asked else []
         elif not plan.run_kind.about_applications or plan.run_kind is RunKind.SYNC:
-            missing += (one for one in _not_moved(part) if not (automatic and one.code == "no-writer"))
+            missing += (one for one in _move_shortfalls(part) if not (automatic and one.code == "no-writer"))
         elif not automatic:  # automation only pays what one cluster is owed
-            missing += _not_deployed(plan, part) if plan.run_kind is RunKind.DEPLOY else _unanswered(part)
-            (missing if strict or not _reaches_a_cluster(plan, part) else warnings).extend(_owed(plan, part))
-            warnings += _staying(plan, part)
+            missing += (
+                _deploy_shortfalls(plan, part) if plan.run_kind is RunKind.DEPLOY else _unknown_outcomes(part)
+            )
+            (missing if strict or not _reaches_a_cluster(plan, part) else warnings).extend(
+                _pending_shortfalls(plan, part)
+            )
+            warnings += _kept_object_warnings(plan, part)
     state = _state(plan, run, complete=not missing)
     if run is not None and state is RunState.ABORTED:
         missing.insert(0, Shortfall(application="", code="aborted", sentence=run.sentence))
@@ -147,29 +154,29 @@ def differs(plan: Plan, unread: Collection[str] = ()) -> bool:
     """
     rows = (row for part in plan.applications for row in part.objects)
     return (
-        _changes(plan)
+        _has_changes(plan)
         or any(part.unplaced and not unread for part in plan.applications)
         or any(
             _row_differs(row)
             for row in rows
-            if row.standing is not ObjectStanding.REFUSED or row.cluster not in unread
+            if row.standing is not ObjectSyncStatus.REFUSED or row.cluster not in unread
         )
     )
 
 
-def _changes(plan: Plan) -> bool:
+def _has_changes(plan: Plan) -> bool:
     return any(map(is_change, plan.steps))
 
 
 def is_refused_everywhere(plan: Plan, part: ApplicationPlan) -> bool:
     """Whether a deploy's version is refused, no cluster has it, and the plan does nothing for it."""
-    refused = bool(part.held_back or _left_undone(plan, part))
+    refused = bool(part.held_back or _unapplied_objects(plan, part))
     idle = not any(step.application == part.application for step in plan.steps)
     return refused and idle and not _reaches_a_cluster(plan, part)
 
 
 def _row_differs(row: ObjectRow) -> bool:
-    return row.applied or not (row.standing in (ObjectStanding.SAME, ObjectStanding.UNKNOWN) or row.equal)
+    return row.applied or not (row.standing in (ObjectSyncStatus.SAME, ObjectSyncStatus.UNKNOWN) or row.equal)
 
 
 def _state(plan: Plan, run: Run | None, *, complete: bool) -> RunState:
@@ -184,7 +191,7 @@ def _state(plan: Plan, run: Run | None, *, complete: bool) -> RunState:
         for part in plan.applications
         for one in part.held_back
     )
-    return RunState.PARTIAL if (_changes(plan) or stays) and not plan.refusals else RunState.REFUSED
+    return RunState.PARTIAL if (_has_changes(plan) or stays) and not plan.refusals else RunState.REFUSED
 
 
 # -- what is missing ---------------------------------------------------------------------------------------------------
@@ -194,13 +201,13 @@ def _shortfall(application: str, code: str, sentence: str) -> Shortfall:
     return Shortfall(application=application, code=code, sentence=one_line(sentence))
 
 
-def _refused(refusal: Refusal, part: ApplicationPlan | None = None, verb: str = "") -> Shortfall:
+def _refusal_shortfall(refusal: Refusal, part: ApplicationPlan | None = None, verb: str = "") -> Shortfall:
     if part is None:
         return _shortfall("", refusal.code, str(refusal))
     return _shortfall(part.application, refusal.code, f"{part.application} {verb}: {refusal.sentence}")
 
 
-def _causes(run: Run) -> Iterator[tuple[StepId, Refusal]]:
+def _root_failures(run: Run) -> Iterator[tuple[StepId, Refusal]]:
     """Failed steps, without those that failed only because they needed another one."""
     for step in run.plan.steps:
         refusal = run.steps[step.id].refusal
@@ -210,7 +217,7 @@ def _causes(run: Run) -> Iterator[tuple[StepId, Refusal]]:
 
 def _failed_steps(run: Run) -> Iterator[Shortfall]:
     steps = run.plan.by_id
-    for step_id, refusal in _causes(run) if run.state is not RunState.ABORTED else ():
+    for step_id, refusal in _root_failures(run) if run.state is not RunState.ABORTED else ():
         step = steps[step_id]
         code = refusal.code if refusal.code != "single-writer" else "step-failed"
         yield _shortfall(step.application, code, f"{step_name(step)} failed: {refusal.sentence}")
@@ -219,12 +226,12 @@ def _failed_steps(run: Run) -> Iterator[Shortfall]:
 def _only_refusals(run: Run) -> bool:
     """Whether each failed step is a change that a guard or its target refused, and not a target's silence or a timeout."""
     return all(
-        is_change(run.plan.by_id[step]) and refusal.code not in (*SILENT, TARGET_ERROR)
-        for step, refusal in _causes(run)
+        is_change(run.plan.by_id[step]) and refusal.code not in (*UNREACHABLE_CODES, TARGET_ERROR)
+        for step, refusal in _root_failures(run)
     )
 
 
-def _not_moved(part: ApplicationPlan) -> Iterator[Shortfall]:
+def _move_shortfalls(part: ApplicationPlan) -> Iterator[Shortfall]:
     """The shortfalls of a move. Workloads with `replicas: each` are never `unplaced`, because no other cluster needs their
     replicas.
     """
@@ -232,7 +239,7 @@ def _not_moved(part: ApplicationPlan) -> Iterator[Shortfall]:
         if refusal.code == WORKLOAD_MISSING:
             yield _shortfall(part.application, refusal.code, refusal.sentence)
         else:
-            yield _refused(refusal, part, "is held back")
+            yield _refusal_shortfall(refusal, part, "is held back")
     if part.unplaced:
         sentence = (
             f"{part.application}: no cluster can take {part.unplaced} of {counted(part.lost, 'replica')}"
@@ -240,38 +247,38 @@ def _not_moved(part: ApplicationPlan) -> Iterator[Shortfall]:
         yield _shortfall(part.application, UNPLACED, sentence)
 
 
-def _not_deployed(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
+def _deploy_shortfalls(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
     """The objects that hold a version back, or else the reasons that the plan gives; then the replicas."""
-    rows = _left_undone(plan, part)
-    causes = [row for row in rows if row.standing in CAUSES and row.standing not in plan.overrides]
+    rows = _unapplied_objects(plan, part)
+    causes = [row for row in rows if row.standing in BLOCKING_STATES and row.standing not in plan.overrides]
     explained = bool(causes or part.held_back)
     for row, clusters in _by_object(causes if explained else rows):
         detail = f": {row.detail}" if row.detail else ""
-        sentence = f"{row.object} {NOT_APPLIED[row.standing]} {some(clusters, 3)}{detail}"
+        sentence = f"{row.object} {NOT_APPLIED[row.standing]} {join_abbreviated(clusters, 3)}{detail}"
         yield _shortfall(part.application, row.standing.value, sentence)
     told = {f"cluster={row.cluster}" for row in causes}
     others = [one for one in part.held_back if told.isdisjoint(one.evidence)]
     others.sort(key=lambda one: one.code == "earlier-cluster")  # causes before their consequences
-    yield from _not_moved(replace(part, held_back=tuple(others)))
+    yield from _move_shortfalls(replace(part, held_back=tuple(others)))
 
 
-def _left_undone(plan: Plan, part: ApplicationPlan) -> list[ObjectRow]:
+def _unapplied_objects(plan: Plan, part: ApplicationPlan) -> list[ObjectRow]:
     """The objects that will still differ from their manifests, except Jobs that a person declared successful."""
     rows = [
         row
         for row in part.objects
-        if not row.applied and row.standing in NOT_APPLIED and not _is_only_used(row)
+        if not row.applied and row.standing in NOT_APPLIED and not _is_usable_unmanaged(row)
     ]
     waits = (step for step in plan.steps if isinstance(step, WaitObjectStep)) if rows else ()
     assumed = {(step.cluster, step.object) for step in waits if step.assumed}
     return [row for row in rows if (row.cluster, row.object) not in assumed]
 
 
-def _is_only_used(row: ObjectRow) -> bool:
+def _is_usable_unmanaged(row: ObjectRow) -> bool:
     """Whether an unmanaged object is usable as it is: it equals its manifest, or is a namespace that was not adopted."""
     namespace = row.object.kind == "Namespace" and row.standing in (
-        ObjectStanding.DIFFERS,
-        ObjectStanding.NOT_OURS,
+        ObjectSyncStatus.DIFFERS,
+        ObjectSyncStatus.NOT_OURS,
     )
     return not row.applied and (namespace or row.equal)
 
@@ -284,52 +291,52 @@ def _by_object(rows: Iterable[ObjectRow]) -> Iterable[tuple[ObjectRow, list[str]
     return found.values()
 
 
-def _unanswered(part: ApplicationPlan) -> Iterator[Shortfall]:
+def _unknown_outcomes(part: ApplicationPlan) -> Iterator[Shortfall]:
     """The objects that a removal may have left, because it is unknown whether they were created."""
     for one in part.held_back:
         if one.code == "outcome-unknown":
             yield _shortfall(part.application, one.code, one.sentence)
 
 
-def _owed(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
-    if clusters := sorted({row.cluster for row in part.objects if row.standing is ObjectStanding.OWED}):
+def _pending_shortfalls(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
+    if clusters := sorted({row.cluster for row in part.objects if row.standing is ObjectSyncStatus.OWED}):
         what = "the removal" if plan.run_kind.removes_objects else f"version {part.release}"
         verb = "is unreachable" if len(clusters) == 1 else "are unreachable"
-        sentence = f"{some(clusters)} {verb}, so {what} of {part.application} is pending there"
-        yield _shortfall(part.application, OWED, sentence)
+        sentence = f"{join_abbreviated(clusters)} {verb}, so {what} of {part.application} is pending there"
+        yield _shortfall(part.application, PENDING_CODE, sentence)
 
 
 def _reaches_a_cluster(plan: Plan, part: ApplicationPlan) -> bool:
     """Whether some cluster has the version or the removal after the plan."""
-    without = {row.cluster for row in part.objects if row.standing is ObjectStanding.OWED}
+    without = {row.cluster for row in part.objects if row.standing is ObjectSyncStatus.OWED}
     if plan.run_kind is RunKind.DEPLOY:
-        without |= {row.cluster for row in _left_undone(plan, part)}
+        without |= {row.cluster for row in _unapplied_objects(plan, part)}
     return any(row.cluster not in without for row in part.objects)
 
 
-def _staying(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
+def _kept_object_warnings(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
     """Objects that a removal keeps, and objects of others that a deploy only uses."""
     if plan.run_kind.removes_objects:
-        rows = (row for row in part.objects if not row.applied and row.standing is not ObjectStanding.OWED)
+        rows = (row for row in part.objects if not row.applied and row.standing is not ObjectSyncStatus.OWED)
         verb = "stays in"
     else:
-        rows, verb = (row for row in part.objects if _is_only_used(row)), "is left unchanged in"
+        rows, verb = (row for row in part.objects if _is_usable_unmanaged(row)), "is left unchanged in"
     for row, clusters in _by_object(rows):
         detail = f": {row.detail}" if row.detail else ""
-        sentence = f"{row.object} {verb} {some(clusters, 3)}"
+        sentence = f"{row.object} {verb} {join_abbreviated(clusters, 3)}"
         counts = [
             (item.before, item.after) for item in part.placements if item.workload == row.object.workload
         ]
         if any(before != after for before, after in counts) and not plan.run_kind.removes_objects:
             before, after = map(sum, zip(*counts, strict=True))
-            sentence = f"{row.object} is scaled from {before} to {after} replicas over all clusters, and otherwise {verb} {some(clusters, 3)}"
+            sentence = f"{row.object} is scaled from {before} to {after} replicas over all clusters, and otherwise {verb} {join_abbreviated(clusters, 3)}"
         yield _shortfall(part.application, "stays", f"{sentence}{detail}")
 
 
 # -- the next command --------------------------------------------------------------------------------------------------
 
 
-def _for_database(plan: Plan, first: Shortfall) -> str | None:
+def _database_command(plan: Plan, first: Shortfall) -> str | None:
     """The command of a database that waits for a person, or that the plan is about; None for other shortfalls."""
     for part in plan.applications:
         move = part.database
@@ -359,7 +366,7 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
         return "", ""
     if first.code == WORKLOAD_MISSING:
         return "", SUGGEST_COMMAND
-    if (command := _for_database(plan, first)) is not None:
+    if (command := _database_command(plan, first)) is not None:
         return remedy if command else "", command
     named = [first.code] if first.code in TO_OVERRIDE else []
     if (
@@ -368,7 +375,7 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
         remedy, named = "decide in which cluster the single writer should run", []
     concerned = [one.application for one in missing if not named or one.code == first.code]
     names = dict.fromkeys(concerned if all(concerned) else (part.application for part in plan.applications))
-    rules = dict.fromkeys((*(rule for rule in plan.overrides if rule not in ONE_TIME), *named))
+    rules = dict.fromkeys((*(rule for rule in plan.overrides if rule not in ONE_TIME_OVERRIDES), *named))
     options = [*override_options(plan.run_kind, rules), *(["--previous"] * (plan.previous and run is None))]
     options += connection_options(plan)
     if first.code == "missing-rights":
@@ -386,7 +393,7 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
         return "", command_line(RunKind.DEPLOY, "", [first.application])
     if first.code == "workload-deleted":  # the failback closes the move
         return remedy, command_line(RunKind.SYNC, "", [first.application])
-    closes_move = plan.run_kind is RunKind.FAILBACK and _changes(plan)
+    closes_move = plan.run_kind is RunKind.FAILBACK and _has_changes(plan)
     if closes_move and all(one.code == UNPLACED for one in missing):
         return remedy, command_line(RunKind.SYNC, "", names)
     domain = plan.domain.name if plan.run_kind.about_names else str(plan.domain) if plan.sources else ""

@@ -26,7 +26,7 @@ from failover.model.journal import (
     StepState,
 )
 from failover.model.records import PROXIED, ServerAnswer
-from failover.model.step_names import name_in
+from failover.model.step_names import step_name_by_id
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 
 
@@ -141,29 +141,29 @@ def report(run: Run, entries: Sequence[JournalEntry]) -> RunReport:
             f"{part.application}: {part.left_out}" for part in run.plan.applications if part.left_out
         ),
         failed=tuple(f"{step}: {refusal}" for step, refusal in failed.items()),
-        failures=tuple(f"{name_in(run.plan, step)}: {refusal}" for step, refusal in failed.items()),
-        silent_servers=_silent(run),
+        failures=tuple(f"{step_name_by_id(run.plan, step)}: {refusal}" for step, refusal in failed.items()),
+        silent_servers=_silent_servers(run),
         overrides=run.plan.overrides,
         attempts=sum(progress.attempts for progress in run.steps.values()),
         widened=run.widened,
         violations=violations(entries),
-        resolvers=_resolvers(run),
+        resolvers=_resolver_lines(run),
         timeline=_timeline(run, entries),
     )
 
 
 def _phases(run: Run, entries: Sequence[JournalEntry]) -> PhaseTimes:
     records = {step.id for step in run.plan.steps if isinstance(step, ChangeRecordsStep)}
-    acknowledged = _acknowledged(records, entries)
+    acknowledged = _acknowledged_times(records, entries)
     served = {step: run.steps[step].since for step in records if run.steps[step].state is StepState.DONE}
     approved_at = next((one.at for one in entries if isinstance(one.entry, RunApproved)), None)
     return PhaseTimes(
-        detect_s=_between(run.failed_at, run.verdict_at),
-        decide_s=_between(run.verdict_at, run.opened_at),
-        approval_s=_between(run.opened_at, approved_at),
-        capacity_s=_between(run.opened_at, _capacity_at(run)),
-        dns_change_s=_between(run.opened_at, _last(records, acknowledged)),
-        dns_effective_s=_between(run.opened_at, _last(records, served)),
+        detect_s=_seconds_between(run.failed_at, run.verdict_at),
+        decide_s=_seconds_between(run.verdict_at, run.opened_at),
+        approval_s=_seconds_between(run.opened_at, approved_at),
+        capacity_s=_seconds_between(run.opened_at, _capacity_at(run)),
+        dns_change_s=_seconds_between(run.opened_at, _latest_if_complete(records, acknowledged)),
+        dns_effective_s=_seconds_between(run.opened_at, _latest_if_complete(records, served)),
     )
 
 
@@ -171,10 +171,10 @@ def _capacity_at(run: Run) -> datetime | None:
     """The time when the last step of the capacity phase was done, if all are."""
     steps = [step.id for step in run.plan.steps if step.phase is Phase.CAPACITY]
     done = {step: run.steps[step].since for step in steps if run.steps[step].state is StepState.DONE}
-    return _last(set(steps), done)
+    return _latest_if_complete(set(steps), done)
 
 
-def _acknowledged(records: set[StepId], entries: Sequence[JournalEntry]) -> dict[StepId, datetime]:
+def _acknowledged_times(records: set[StepId], entries: Sequence[JournalEntry]) -> dict[StepId, datetime]:
     """The time when each record change was acknowledged."""
     return {
         entry.entry.step: entry.at
@@ -185,12 +185,12 @@ def _acknowledged(records: set[StepId], entries: Sequence[JournalEntry]) -> dict
     }
 
 
-def _last(wanted: set[StepId], times: dict[StepId, datetime]) -> datetime | None:
+def _latest_if_complete(wanted: set[StepId], times: dict[StepId, datetime]) -> datetime | None:
     """The latest time, if every wanted step has one."""
     return max(times.values()) if wanted and wanted <= set(times) else None
 
 
-def _between(start: datetime | None, end: datetime | None) -> float | None:
+def _seconds_between(start: datetime | None, end: datetime | None) -> float | None:
     return None if start is None or end is None else round((end - start).total_seconds(), 3)
 
 
@@ -223,7 +223,7 @@ def _records(run: Run) -> RecordCounts:
     return RecordCounts(changed=changed, verified=verified)
 
 
-def _silent(run: Run) -> tuple[str, ...]:
+def _silent_servers(run: Run) -> tuple[str, ...]:
     found = {
         server
         for item in run.steps.values()
@@ -233,9 +233,9 @@ def _silent(run: Run) -> tuple[str, ...]:
     return tuple(sorted(found))
 
 
-def _resolvers(run: Run) -> tuple[str, ...]:
+def _resolver_lines(run: Run) -> tuple[str, ...]:
     found = [
-        f"zone {step.zone}: {item.server}: {_given(item)}"
+        f"zone {step.zone}: {item.server}: {_describe_answer(item)}"
         for step in run.plan.steps
         if isinstance(step, ChangeRecordsStep)
         for item in run.steps[step.id].resolvers
@@ -243,7 +243,7 @@ def _resolvers(run: Run) -> tuple[str, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def _given(answer: ServerAnswer) -> str:
+def _describe_answer(answer: ServerAnswer) -> str:
     return "returns the new records" if answer.matches else answer.detail or "does not answer"
 
 
@@ -257,7 +257,7 @@ def _timeline(run: Run, entries: Sequence[JournalEntry]) -> tuple[tuple[datetime
     changing = [step.id for step in run.plan.steps if isinstance(step, ScaleStep | ChangeRecordsStep)]
     done = sum(1 for step in changing if run.steps[step].state is StepState.DONE)
     for entry in entries:
-        sentence = _sentence(run, entry.entry)
+        sentence = _describe_event(run, entry.entry)
         if sentence:
             lines.append((entry.at, sentence))
     lines += [(item.at, f"phase {item.phase} reached") for item in run.phases]
@@ -266,7 +266,7 @@ def _timeline(run: Run, entries: Sequence[JournalEntry]) -> tuple[tuple[datetime
     return tuple(sorted(lines, key=lambda line: line[0]))
 
 
-def _sentence(run: Run, event: object) -> str:
+def _describe_event(run: Run, event: object) -> str:
     """The sentence of one event, or "" for events that only the controller needs."""
     match event:
         case RunOpened():
@@ -283,7 +283,7 @@ def _sentence(run: Run, event: object) -> str:
         case AbortRequested():
             return f"abort requested by {event.actor}: {event.reason}".rstrip(": ")
         case StepFailed():
-            return f"{name_in(run.plan, event.step)} failed: {event.refusal.sentence}"
+            return f"{step_name_by_id(run.plan, event.step)} failed: {event.refusal.sentence}"
         case RunClosed():
             state = outcome_of(run.plan, run).state if event.state is RunState.DONE else event.state
             return f"closed as {state}: {event.sentence}"
@@ -292,27 +292,25 @@ def _sentence(run: Run, event: object) -> str:
             lags = [server.lag_s for server in event.verification.servers if server.lag_s is not None]
             last = f", the last {max(lags):.1f} s after the change" if lags else ""
             if len(servers := event.verification.servers) == 1 and servers[0].server.endswith(" API"):
-                return f"{_what(run, event.step)} verified only through the {servers[0].server}"
+                return f"{_step_label(run, event.step)} verified only through the {servers[0].server}"
             if any(server.server == PROXIED for server in event.verification.servers):
                 last += "; proxied DNS names were verified only through Cloudflare's API"
-            return f"{_what(run, event.step)} served by {answered} of {len(event.verification.servers)} servers{last}"
+            return f"{_step_label(run, event.step)} served by {answered} of {len(event.verification.servers)} servers{last}"
         case ResolversAsked():
             giving = sum(answer.matches for answer in event.answers)
-            return (
-                f"{_what(run, event.step)}: {giving} of {len(event.answers)} resolvers return the new records"
-            )
+            return f"{_step_label(run, event.step)}: {giving} of {len(event.answers)} resolvers return the new records"
         case EffectRecorded() if event.result in (
             EffectResult.UNKNOWN,
             EffectResult.FENCED,
             EffectResult.REJECTED,
         ):
-            return f"{name_in(run.plan, event.step)}: {event.result}: {event.detail}"
+            return f"{step_name_by_id(run.plan, event.step)}: {event.result}: {event.detail}"
         case _:
             return ""
 
 
-def _what(run: Run, step_id: StepId) -> str:
+def _step_label(run: Run, step_id: StepId) -> str:
     step = next((item for item in run.plan.steps if item.id == step_id), None)
     if isinstance(step, ChangeRecordsStep):
         return ", ".join(change.after.label for change in step.changes)
-    return name_in(run.plan, step_id)
+    return step_name_by_id(run.plan, step_id)

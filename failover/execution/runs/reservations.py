@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from failover.execution.runs.fold import touched
+from failover.execution.runs.fold import may_have_applied
 from failover.execution.runs.step_gate import is_stopping, unfinished_applications
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import Run, StepState
@@ -70,6 +70,6 @@ def reservations(
                     cluster=step.cluster,
                     workload=step.workload,
                     replicas=missing,
-                    sent=touched(run.steps[step.id]) or run.steps[step.id].state is StepState.DONE,
+                    sent=may_have_applied(run.steps[step.id]) or run.steps[step.id].state is StepState.DONE,
                 )
     return tuple(found[key] for key in sorted(found, key=str))

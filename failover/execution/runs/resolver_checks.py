@@ -34,12 +34,14 @@ class ResolverQuery:
     until: datetime
 
 
-def due_questions(runs: Iterable[Run], zones: Iterable[Zone], now: datetime) -> tuple[ResolverQuery, ...]:
+def due_resolver_queries(
+    runs: Iterable[Run], zones: Iterable[Zone], now: datetime
+) -> tuple[ResolverQuery, ...]:
     """Questions that are due and have no answer in the journal. Record sets that were changed again are left out."""
     asked = {zone.name for zone in zones if zone.resolvers}
     if not asked:
         return ()
-    landed = [item for run in runs for item in _landed(run) if item[1].zone in asked]
+    landed = [item for run in runs for item in _sent_record_steps(run) if item[1].zone in asked]
     latest: dict[tuple[ZoneName, str, str], datetime] = {}
     for run, step in landed:
         for change in step.changes:
@@ -70,7 +72,7 @@ def old_answers_until(runs: Iterable[Run], zone: ZoneName, now: datetime) -> dat
     ends = (
         run.steps[step.id].since + timedelta(seconds=_old_ttl_s(step))
         for run in runs
-        for _, step in _landed(run)
+        for _, step in _sent_record_steps(run)
         if step.zone == zone and run.steps[step.id].state is not StepState.INTENDED and _removes(step)
     )
     return max((end for end in ends if end > now), default=None)
@@ -84,7 +86,7 @@ def _removes(step: ChangeRecordsStep) -> bool:
     )
 
 
-def _landed(run: Run) -> Iterator[tuple[Run, ChangeRecordsStep]]:
+def _sent_record_steps(run: Run) -> Iterator[tuple[Run, ChangeRecordsStep]]:
     """Record changes that are served or on their way."""
     for step in run.plan.steps:
         if isinstance(step, ChangeRecordsStep) and run.steps[step.id].state in (

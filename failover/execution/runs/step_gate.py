@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import TypeGuard
 
-from failover.execution.runs.fold import AUTOMATION, touched
+from failover.execution.runs.fold import AUTOMATION, may_have_applied
 from failover.model.database_steps import DatabaseAction, DatabaseStep, WaitServedStep
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.journal import Run, RunState, StepProgress, StepState
@@ -31,7 +31,7 @@ from failover.model.steps import (
     target_of,
 )
 
-WAITING = frozenset(
+TEMPORARY_REFUSALS = frozenset(
     {
         "aborted",
         "velocity",
@@ -43,18 +43,18 @@ WAITING = frozenset(
         "due-elsewhere",
     }
 )
-"""Refusals that may be temporary: the step waits up to `PATIENCE_S`. Any other refusal fails the step."""
+"""Refusals that may be temporary: the step waits up to `BLOCKED_TIMEOUT_S`. Any other refusal fails the step."""
 
-MOMENTARY = frozenset({"velocity", "aborted"})
-"""Refusals that end within moments. They do not count towards `PATIENCE_S` or appear in `status`."""
+MOMENTARY_REFUSALS = frozenset({"velocity", "aborted"})
+"""Refusals that end within moments. They do not count towards `BLOCKED_TIMEOUT_S` or appear in `status`."""
 
 TARGET_ERROR = "target-error"
 """Not a guard's refusal: the cluster could not be read, or its fence not raised. `SILENCE_MAX_S` limits that wait."""
 
-OWN_LIMIT = frozenset({TARGET_ERROR, FAILING_CHECK})
-"""Reasons to wait that have a limit of their own, and use up none of `PATIENCE_S`."""
+CODES_WITH_OWN_TIMEOUT = frozenset({TARGET_ERROR, FAILING_CHECK})
+"""Reasons to wait that have a limit of their own, and use up none of `BLOCKED_TIMEOUT_S`."""
 
-PATIENCE_S = 120.0
+BLOCKED_TIMEOUT_S = 120.0
 """How long guards may block a step before it fails."""
 
 REFUSAL_GAP_MAX_S = 15.0
@@ -64,11 +64,11 @@ ATTEMPTS_MAX = 12
 SILENCE_MAX_S = 600.0
 """How long a step waits for a cluster that does not answer. A zone has a limit of its own (`patience`)."""
 
-HURRY_S = 15.0
+SUPERSEDED_TIMEOUT_S = 15.0
 """The shorter limit for guards, clusters and zones in a superseded run, because the new run is waiting."""
 
 
-class May(StrEnum):
+class StepClearance(StrEnum):
     """Whether a step may go now."""
 
     GO = "go"
@@ -80,7 +80,7 @@ class May(StrEnum):
 class StepAnswer:
     """`reason`: why it waits or fails. `until`: when the wait ends; None for a blocked step, which is tried again each round."""
 
-    may: May
+    may: StepClearance
     reason: Refusal | None = None
     until: datetime | None = None
 
@@ -97,10 +97,10 @@ class BlockedStep:
     blocked_s: float = 0.0
 
     def again(self, refusal: Refusal, now_mono: float) -> "BlockedStep":
-        """After one more refusal. Only time blocked by guards counts towards `PATIENCE_S`."""
-        if refusal.code in MOMENTARY:
+        """After one more refusal. Only time blocked by guards counts towards `BLOCKED_TIMEOUT_S`."""
+        if refusal.code in MOMENTARY_REFUSALS:
             return replace(self, refusal=None)
-        if refusal.code in OWN_LIMIT:
+        if refusal.code in CODES_WITH_OWN_TIMEOUT:
             return replace(self, refusal=refusal)
         gap = 0.0 if self.refused_mono is None else min(now_mono - self.refused_mono, REFUSAL_GAP_MAX_S)
         return BlockedStep(refusal=refusal, refused_mono=now_mono, blocked_s=self.blocked_s + gap)
@@ -110,7 +110,7 @@ Blocked = Mapping[StepId, BlockedStep]
 """The blocked steps of one run, the most recently blocked last."""
 
 NONE_BLOCKED: Blocked = {}
-GO = StepAnswer(may=May.GO)
+GO = StepAnswer(may=StepClearance.GO)
 
 
 def may_go(
@@ -123,7 +123,7 @@ def may_go(
     """
     if run.state is not RunState.RUNNING:
         return {}
-    finishing = _finishing(run) if is_stopping(run) else None
+    finishing = _steps_to_safe_point(run) if is_stopping(run) else None
     heard: dict[str, datetime | None] = {}
     answers: dict[StepId, StepAnswer] = {}
     for step in _idle_steps(run.plan, busy) if busy else run.plan.steps:
@@ -132,13 +132,15 @@ def may_go(
             continue
         if finishing is not None and step.id not in finishing:
             continue
-        needed = StepState.DONE if progress.state is not StepState.PENDING else _needed(run, step)
+        needed = StepState.DONE if progress.state is not StepState.PENDING else _prerequisite_state(run, step)
         if needed is StepState.FAILED:
             answers[step.id] = _fail("needed-step-failed", "skipped because a step that it depends on failed")
         elif needed is StepState.DONE:
-            answer = _by_journal(run, step, progress, heard, now)
-            patience_s = HURRY_S if gives_way(run) else PATIENCE_S
-            answers[step.id] = answer if answer is not GO else _by_guards(blocked.get(step.id), patience_s)
+            answer = _answer_from_journal(run, step, progress, heard, now)
+            patience_s = SUPERSEDED_TIMEOUT_S if is_superseded(run) else BLOCKED_TIMEOUT_S
+            answers[step.id] = (
+                answer if answer is not GO else _answer_from_guards(blocked.get(step.id), patience_s)
+            )
     return answers
 
 
@@ -148,7 +150,7 @@ def _idle_steps(plan: Plan, busy: Collection[str]) -> Iterator[Step]:
             yield from steps
 
 
-def _by_journal(
+def _answer_from_journal(
     run: Run, step: Step, progress: StepProgress, heard: dict[str, datetime | None], now: datetime
 ) -> StepAnswer:
     """The answer as far as the journal tells: waits that have an end, too many attempts, targets that do not answer."""
@@ -166,7 +168,7 @@ def _by_journal(
         return GO
     zone = step.zone if isinstance(step, ChangeRecordsStep) else ""
     limit_s = step.patience_s if isinstance(step, ChangeRecordsStep) else SILENCE_MAX_S
-    limit_s = min(limit_s, HURRY_S) if gives_way(run) else limit_s
+    limit_s = min(limit_s, SUPERSEDED_TIMEOUT_S) if is_superseded(run) else limit_s
     silent_s = _silent_s(run, step, heard, now, limit_s)
     gives_up = silent_s > limit_s
     repair = f"; run `failover dns repair {zone}` later to correct the records" if zone else ""
@@ -183,22 +185,24 @@ def _by_journal(
     return GO
 
 
-def _by_guards(blocked: BlockedStep | None, patience_s: float) -> StepAnswer:
+def _answer_from_guards(blocked: BlockedStep | None, patience_s: float) -> StepAnswer:
     """Decide from the refusal that blocked the step's last attempt, if any."""
     if blocked is None or blocked.refusal is None:
         return GO
     refusal = blocked.refusal
-    waits = refusal.code in OWN_LIMIT or (refusal.code in WAITING and blocked.blocked_s <= patience_s)
-    return StepAnswer(may=May.WAIT if waits else May.FAIL, reason=refusal)
+    waits = refusal.code in CODES_WITH_OWN_TIMEOUT or (
+        refusal.code in TEMPORARY_REFUSALS and blocked.blocked_s <= patience_s
+    )
+    return StepAnswer(may=StepClearance.WAIT if waits else StepClearance.FAIL, reason=refusal)
 
 
 def _fail(code: str, sentence: str) -> StepAnswer:
-    return StepAnswer(may=May.FAIL, reason=Refusal(code=code, sentence=sentence, overridable=False))
+    return StepAnswer(may=StepClearance.FAIL, reason=Refusal(code=code, sentence=sentence, overridable=False))
 
 
 def _wait(code: str, sentence: str, until: datetime) -> StepAnswer:
     reason = Refusal(code=code, sentence=sentence, overridable=False)
-    return StepAnswer(may=May.WAIT, reason=reason, until=until)
+    return StepAnswer(may=StepClearance.WAIT, reason=reason, until=until)
 
 
 def retry_order(steps: Sequence[ScaleStep], blocked: Blocked) -> list[ScaleStep]:
@@ -222,7 +226,7 @@ def is_stopping(run: Run) -> bool:
     return not finishes or not run.plan.run_kind.answers_loss
 
 
-def gives_way(run: Run) -> bool:
+def is_superseded(run: Run) -> bool:
     """Whether the run stops because another one supersedes it."""
     return run.abort is not None and bool(run.abort.gives_way_to)
 
@@ -234,27 +238,27 @@ def lost_clusters(run: Run) -> tuple[ClusterName, ...]:
 
 def may_begin(run: Run, step: StepId) -> bool:
     """False for steps that an aborted run no longer begins."""
-    return not is_stopping(run) or step in _finishing(run)
+    return not is_stopping(run) or step in _steps_to_safe_point(run)
 
 
 def steps_to_do(run: Run) -> Sequence[Step]:
     """The steps of the plan, without those that an aborted run no longer begins."""
     if not is_stopping(run):
         return run.plan.steps
-    finishing = _finishing(run)
+    finishing = _steps_to_safe_point(run)
     return [step for step in run.plan.steps if step.id in finishing]
 
 
 def unfinished_applications(run: Run) -> frozenset[ApplicationName]:
     """Applications that a stopping run still has to bring to a safe point. It changes no other one any more."""
-    finishing = _finishing(run)
+    finishing = _steps_to_safe_point(run)
     over = (StepState.DONE, StepState.FAILED)
     open_ = [step for step in run.plan.steps if step.id in finishing and run.steps[step.id].state not in over]
     owners = {step.owner for step in open_ if isinstance(step, ScaleStep) and step.owner is not None}
     return frozenset({*owners, *(step.application for step in open_)})
 
 
-def _finishing(run: Run) -> frozenset[StepId]:
+def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
     """The steps that an aborted run still completes to reach a safe point.
 
     Changes that were sent are read back. An application whose records changed in one zone changes in its other zones too, unless
@@ -271,7 +275,7 @@ def _finishing(run: Run) -> frozenset[StepId]:
     siblings = {
         (step.application, step.needs)
         for step in run.plan.steps
-        if isinstance(step, ChangeRecordsStep) and step.id in begun and not gives_way(run)
+        if isinstance(step, ChangeRecordsStep) and step.id in begun and not is_superseded(run)
     }
     stops: set[StepId] = set()
     chain: set[StepId] = set()
@@ -280,11 +284,11 @@ def _finishing(run: Run) -> frozenset[StepId]:
         if stops_a_writer(step) and (step.id in begun or needed & stops):
             stops.add(step.id)
         if (isinstance(step, ProveGoneStep) and needed & (begun | stops)) or (
-            isinstance(step, ScaleStep) and (needed & chain or starts_again(step))
+            isinstance(step, ScaleStep) and (needed & chain or is_writer_restart(step))
         ):
             chain.add(step.id)
-    finishing = begun | stops | chain | _replacing(run.plan, begun) | completing_moves(run)
-    finishing |= _resuming(run, begun)
+    finishing = begun | stops | chain | _recreation_steps(run.plan, begun) | database_steps_to_finish(run)
+    finishing |= _cron_job_resume_steps(run, begun)
     return frozenset(
         step.id
         for step in run.plan.steps
@@ -293,18 +297,18 @@ def _finishing(run: Run) -> frozenset[StepId]:
     )
 
 
-def _resuming(run: Run, begun: Collection[StepId]) -> set[StepId]:
+def _cron_job_resume_steps(run: Run, begun: Collection[StepId]) -> set[StepId]:
     """The steps that finish moving suspended CronJobs, unless they need other unfinished steps or would delay another run."""
     steps = [one for one in run.plan.steps if isinstance(one, CronJobMoveStep)]
     found: set[StepId] = set()
-    for ref in {one.object for one in steps if one.id in begun and not gives_way(run)}:
+    for ref in {one.object for one in steps if one.id in begun and not is_superseded(run)}:
         own = {one.id for one in steps if one.object == ref}
         needed = {name for one in steps if one.id in own for name in one.needs} - own
         found |= own if all(run.steps[name].state is StepState.DONE for name in needed) else set()
     return found
 
 
-def _replacing(plan: Plan, begun: Collection[StepId]) -> set[StepId]:
+def _recreation_steps(plan: Plan, begun: Collection[StepId]) -> set[StepId]:
     """The steps that bring back the objects whose replacement has begun, and those that send clients to their new pods."""
     replaces = [
         step
@@ -345,7 +349,7 @@ RESTART = "restart"
 """The first word in the id of a step that starts a single writer again where the run had stopped it."""
 
 
-def starts_again(step: Step) -> TypeGuard[ScaleStep]:
+def is_writer_restart(step: Step) -> TypeGuard[ScaleStep]:
     """Whether the step undoes the stop of a single writer."""
     return isinstance(step, ScaleStep) and step.id.startswith(f"{RESTART}:")
 
@@ -353,7 +357,7 @@ def starts_again(step: Step) -> TypeGuard[ScaleStep]:
 # -- since when it waits -------------------------------------------------------------------------------------------------
 
 
-def _last_heard(run: Run, target: str) -> datetime | None:
+def _last_progress_at(run: Run, target: str) -> datetime | None:
     """The last time that a step for this cluster or zone made progress."""
     heard: datetime | None = None
     for step in run.plan.by_target.get(target, ()):
@@ -394,12 +398,12 @@ def _silent_s(
         return 0.0
     target = target_of(step)
     if target not in heard:
-        heard[target] = _last_heard(run, target)
+        heard[target] = _last_progress_at(run, target)
     last = heard[target]
     return (now - (since if last is None else max(since, last))).total_seconds()
 
 
-def _needed(run: Run, step: Step) -> StepState:
+def _prerequisite_state(run: Run, step: Step) -> StepState:
     """What became of all steps that a step needs: FAILED if one has failed, DONE if all are done, else PENDING."""
     found = StepState.DONE
     for name in step.needs:
@@ -411,7 +415,7 @@ def _needed(run: Run, step: Step) -> StepState:
     return found
 
 
-def completing_moves(run: Run) -> set[StepId]:
+def database_steps_to_finish(run: Run) -> set[StepId]:
     """The steps that a stopping run must finish so that no database is left halfway through a change of writer.
 
     A fence alone need not be continued, because the next step loses writes. A person's switchover takes over at any stage.
@@ -423,7 +427,7 @@ def completing_moves(run: Run) -> set[StepId]:
         step.application
         for step in run.plan.steps
         if isinstance(step, DatabaseStep) and step.action in (DatabaseAction.DEMOTE, DatabaseAction.PROMOTE)
-        if touched(run.steps[step.id])
+        if may_have_applied(run.steps[step.id])
     }
     own = {
         step.id

@@ -10,13 +10,13 @@ from typing import TypeAlias
 
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.outcome import outcome_of
-from failover.execution.runs.step_gate import NONE_BLOCKED, Blocked, May, is_stopping, may_go
+from failover.execution.runs.step_gate import NONE_BLOCKED, Blocked, StepClearance, is_stopping, may_go
 from failover.model.journal import AbortRequested, Run, RunState, StepState
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
 from failover.model.step_names import step_name
 from failover.model.steps import ChangeRecordsStep, ChangeStep, ConditionStep, Step, WaitStep, is_change
-from failover.model.time import doubling_s
+from failover.model.time import exponential_backoff_s
 
 BACK_OFF_FIRST_S = 0.25
 BACK_OFF_MAX_S = 15.0
@@ -59,14 +59,14 @@ class FailStep:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Close:
+class CloseRun:
     """The run is over."""
 
     state: RunState
     sentence: str
 
 
-Action: TypeAlias = Attempt | ReadBack | Observe | FinishWait | FailStep | Close
+Action: TypeAlias = Attempt | ReadBack | Observe | FinishWait | FailStep | CloseRun
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -91,7 +91,7 @@ def next_actions(
     later: list[datetime] = []
     for step_id, answer in may_go(run, now, blocked, busy).items():
         step = steps[step_id]
-        if answer.may is May.FAIL and answer.reason is not None:
+        if answer.may is StepClearance.FAIL and answer.reason is not None:
             actions.append(FailStep(step=step, refusal=answer.reason))
         elif answer.until is not None:
             later.append(answer.until)
@@ -116,11 +116,11 @@ def _action(step: Step, state: StepState) -> Action:
 
 def back_off(attempts: int, retry_after_s: float | None) -> timedelta:
     """The pause before the next attempt: doubles up to a limit, and is no shorter than the target asked for (up to 5 minutes)."""
-    seconds = doubling_s(attempts, BACK_OFF_FIRST_S, BACK_OFF_MAX_S)
+    seconds = exponential_backoff_s(attempts, BACK_OFF_FIRST_S, BACK_OFF_MAX_S)
     return timedelta(seconds=max(seconds, min(retry_after_s or 0.0, 300.0)))
 
 
-def _close(run: Run, *, stopping: bool) -> Close | None:
+def _close(run: Run, *, stopping: bool) -> CloseRun | None:
     """The end of the run, or None while steps are still to come."""
     states = [run.steps[step.id].state for step in run.plan.steps]
     changing = [step for step in run.plan.steps if is_change(step)]
@@ -128,20 +128,22 @@ def _close(run: Run, *, stopping: bool) -> Close | None:
     failed = states.count(StepState.FAILED)
     complete = run.plan.run_kind is RunKind.PREPARATION and states.count(StepState.DONE) == len(states)
     if stopping and run.abort is not None and not complete:
-        return Close(state=RunState.ABORTED, sentence=_stopped(run, run.abort, changed, len(changing)))
+        return CloseRun(
+            state=RunState.ABORTED, sentence=_describe_abort(run, run.abort, changed, len(changing))
+        )
     if states.count(StepState.DONE) + failed < len(states):
         return None
     if not failed:
         left = outcome_of(run.plan, run).summary
         made = f"all {len(changing)} changes done and read back" if changing else "no change was needed"
         sentence = f"{made}; still missing: {left}" if left else made
-        return Close(state=RunState.DONE, sentence=sentence)
-    causes = "; ".join(missing(run))
+        return CloseRun(state=RunState.DONE, sentence=sentence)
+    causes = "; ".join(describe_failed_steps(run))
     sentence = f"{changed} of {len(changing)} changes done, the rest failed: {causes}"
-    return Close(state=_failed_state(run), sentence=sentence)
+    return CloseRun(state=_failed_state(run), sentence=sentence)
 
 
-def _stopped(run: Run, abort: AbortRequested, done: int, planned: int) -> str:
+def _describe_abort(run: Run, abort: AbortRequested, done: int, planned: int) -> str:
     """Why the run has stopped, and what it has changed."""
     if run.plan.run_kind is RunKind.PREPARATION and abort.actor == AUTOMATION:
         return f"pre-scaling run no longer needed: {abort.reason}; {done} of {planned} changes were done"
@@ -161,7 +163,7 @@ def _failed_state(run: Run) -> RunState:
     return RunState.PARTIAL if changed or unknown else RunState.FAILED
 
 
-def missing(run: Run, *, at_most: int = 5) -> tuple[str, ...]:
+def describe_failed_steps(run: Run, *, at_most: int = 5) -> tuple[str, ...]:
     """Steps that failed, with the reason. Steps that failed only because they needed another one are left out."""
     causes = [
         f"{step_name(step)}: {refusal.sentence}"

@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from failover.execution.runs.fold import touched
-from failover.execution.runs.step_gate import RESTART, lost_clusters, starts_again
+from failover.execution.runs.fold import may_have_applied
+from failover.execution.runs.step_gate import RESTART, is_writer_restart, lost_clusters
 from failover.model.changes import EffectResult
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.journal import Run, StepProgress, StepState
@@ -25,15 +25,15 @@ def with_restarts(run: Run) -> Plan | None:
     for step in run.plan.scales:
         if step.phase is Phase.CAPACITY and step.field is ScaleField.REPLICAS:
             moves.setdefault((step.application, step.workload), []).append(step)
-    again = [step for steps in moves.values() for step in _restarts(run, steps)]
+    again = [step for steps in moves.values() for step in _restart_steps(run, steps)]
     if not again:
         return None
     back = {(step.application, step.workload, step.cluster): step.after for step in again}
-    applications = tuple(_returned(part, back) for part in run.plan.applications)
+    applications = tuple(_without_writer_moves(part, back) for part in run.plan.applications)
     return replace(run.plan, steps=(*run.plan.steps, *again), applications=applications)
 
 
-def _returned(
+def _without_writer_moves(
     part: ApplicationPlan, back: Mapping[tuple[ApplicationName, WorkloadRef, ClusterName], int]
 ) -> ApplicationPlan:
     """The application's part without the moves of these writers: their replicas are replaced nowhere."""
@@ -44,18 +44,18 @@ def _returned(
         else row
         for row in part.placements
     )
-    fewer = min(part.replaced, _added(part.placements) - _added(rows))
+    fewer = min(part.replaced, _added_replicas(part.placements) - _added_replicas(rows))
     return replace(part, placements=rows, replaced=part.replaced - fewer, unplaced=part.unplaced + fewer)
 
 
-def _added(rows: Iterable[Placement]) -> int:
+def _added_replicas(rows: Iterable[Placement]) -> int:
     return sum(max(0, row.after - row.before) for row in rows)
 
 
-def _restarts(run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
-    stops = [step for step in steps if step.after < step.before and touched(run.steps[step.id])]
+def _restart_steps(run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
+    stops = [step for step in steps if step.after < step.before and may_have_applied(run.steps[step.id])]
     starts = [step for step in steps if step.after > step.before]
-    if not stops or not starts or any(starts_again(step) for step in starts):
+    if not stops or not starts or any(is_writer_restart(step) for step in starts):
         return []
     if not all(_never_began(run.steps[step.id]) for step in starts):
         return []

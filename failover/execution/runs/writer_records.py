@@ -6,11 +6,17 @@ from dataclasses import replace
 from datetime import datetime
 
 from failover.model.changes import DatabaseChange
-from failover.model.database_steps import DatabaseAction, DatabaseStep, Until, WaitDatabaseStep, Way
+from failover.model.database_steps import (
+    AwaitedMemberState,
+    DatabaseAction,
+    DatabaseStep,
+    PromotionMethod,
+    WaitDatabaseStep,
+)
 from failover.model.ids import ClusterName, DatabaseName
 from failover.model.journal import IntentRecorded, MemberRejoined, Run, StepDone
 from failover.model.plan import RunKind
-from failover.model.replication import Deposed, WriterRecord
+from failover.model.replication import DeposedWriter, WriterRecord
 
 WriterRecords = dict[DatabaseName, WriterRecord]
 
@@ -24,43 +30,45 @@ def note_step(records: WriterRecords, run: Run, event: IntentRecorded | StepDone
         return
     record = records.get(step.database, WriterRecord(database=step.database))
     if isinstance(step, WaitDatabaseStep):
-        record = _waited(record, step, event) if isinstance(event, StepDone) else record
+        record = _after_wait(record, step, event) if isinstance(event, StepDone) else record
     elif step.action is DatabaseAction.DEMOTE:
         record = replace(record, demoted=step.cluster, handover=None, pending=False, at=at)
     elif step.action is DatabaseAction.PROMOTE and record.run != run.id:
         sent = event.intent.change if isinstance(event, IntentRecorded) else None
-        record = _promoted(record, run, step, sent if isinstance(sent, DatabaseChange) else None, at)
+        record = _after_promotion(record, run, step, sent if isinstance(sent, DatabaseChange) else None, at)
     records[step.database] = record
 
 
 def note_rejoined(records: WriterRecords, event: MemberRejoined) -> None:
     if event.database in records:
-        records[event.database] = _without(records[event.database], event.cluster)
+        records[event.database] = _without_deposed(records[event.database], event.cluster)
 
 
-def _without(record: WriterRecord, cluster: ClusterName) -> WriterRecord:
+def _without_deposed(record: WriterRecord, cluster: ClusterName) -> WriterRecord:
     return replace(record, deposed=tuple(one for one in record.deposed if one.cluster != cluster))
 
 
-def _waited(record: WriterRecord, step: WaitDatabaseStep, event: StepDone) -> WriterRecord:
-    if step.until is Until.DEMOTED:
+def _after_wait(record: WriterRecord, step: WaitDatabaseStep, event: StepDone) -> WriterRecord:
+    if step.until is AwaitedMemberState.DEMOTED:
         return replace(record, handover=event.handover)
-    if step.until is Until.STEADY:
+    if step.until is AwaitedMemberState.STEADY:
         return replace(record, pending=False, demoted=None, handover=None)
-    return _without(record, step.cluster) if step.until is Until.FOLLOWS else record
+    return _without_deposed(record, step.cluster) if step.until is AwaitedMemberState.FOLLOWS else record
 
 
-def _promoted(
+def _after_promotion(
     record: WriterRecord, run: Run, step: DatabaseStep, sent: DatabaseChange | None, at: datetime
 ) -> WriterRecord:
-    record = _without(record, step.cluster)
+    record = _without_deposed(record, step.cluster)
     fork, safe_until = (sent.position, sent.safe_until) if sent is not None else (None, None)
     deposed = tuple(
-        Deposed(cluster=name, at=at, fork=fork, safe_until=safe_until)
+        DeposedWriter(cluster=name, at=at, fork=fork, safe_until=safe_until)
         for name in step.deposes
         if record.deposal(name) is None
     )
-    moves = step.other not in (None, step.cluster) or (step.way is not Way.RESTORED and not record.pending)
+    moves = step.other not in (None, step.cluster) or (
+        step.way is not PromotionMethod.RESTORED and not record.pending
+    )
     return replace(
         record,
         writer=step.cluster,
@@ -69,13 +77,15 @@ def _promoted(
         promotions=record.promotions + moves,
         pending=True,
         lossy=step.way.lossy,
-        homes=_homes(record.homes, run, step),
+        homes=_failback_destinations(record.homes, run, step),
         deposed=(*record.deposed, *deposed),
         forked=next((one for one in deposed if one.cluster == step.other), record.forked),
     )
 
 
-def _homes(homes: tuple[ClusterName, ...], run: Run, step: DatabaseStep) -> tuple[ClusterName, ...]:
+def _failback_destinations(
+    homes: tuple[ClusterName, ...], run: Run, step: DatabaseStep
+) -> tuple[ClusterName, ...]:
     """The failback destinations after a promotion. A person's switchover clears them. A failback removes its own and all later
     ones.
     """

@@ -3,24 +3,24 @@
 import math
 from typing import NamedTuple
 
-from failover.health.checks.chance import beyond_chance
+from failover.health.checks.significance import significantly_exceeds
 from failover.model.checks import CheckFinding, ServiceState
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
 LIMIT_PERCENT = 5.0
-LASTING_S = 60.0
-STILL_S = 10.0
+PAGE_AFTER_S = 60.0
+RECENT_FAILURE_S = 10.0
 QUIET_S = 20.0
 """Failures with a shorter pause between them count as one stretch."""
 RECOVERY_BY_CHANCE = 0.0001
 """A failure ends when the consecutive passes are this improbable at the observed failure rate: 4 passes if all requests failed, 31
 if a quarter did.
 """
-RECOVERY_OF_A_PAGE = 0.000001
+PAGED_RECOVERY_BY_CHANCE = 0.000001
 """Replaces `RECOVERY_BY_CHANCE` once a failure has lasted a minute. Stricter, because a page that resolves by chance would be sent
 again.
 """
-DOUBT = 2
+ASSUMED_PASSES = 2
 """Passes that are added to the estimate of the failing share: three failures in a row do not show that every request fails."""
 SAMPLES_MAX = 240
 
@@ -80,14 +80,14 @@ class CheckSeries:
         failed = [one for one in self._samples if not one.passed]
         if self.failing:
             partial = any(one.passed and one.at_mono < failed[-1].at_mono for one in self._samples)
-            vantages = some(sorted({one.vantage for one in failed}), 3)
+            vantages = join_abbreviated(sorted({one.vantage for one in failed}), 3)
             sentence = f"{self._failure} ({len(failed)} of {len(self._samples)} requests, from {vantages})"
             return CheckFinding(
                 state=ServiceState.FAILING,
                 sentence=sentence,
                 since_mono=self._since,
                 lasting=self.lasting,
-                recent=now_mono - failed[-1].at_mono <= STILL_S,
+                recent=now_mono - failed[-1].at_mono <= RECENT_FAILURE_S,
                 partial=partial,
             )
         if now_mono - self._passed_mono > fresh_s or [one.passed for one in self._samples[-2:]] == [
@@ -114,8 +114,8 @@ class CheckSeries:
         latest = {one.vantage: index for index, one in enumerate(samples) if not one.passed}
         confirmed = sorted(latest.values())[-vantages] if len(latest) >= vantages else None
         last = confirmed or 0
-        share = sum(not one.passed for one in samples[: last + 1]) / (last + 1 + DOUBT)
-        chance = RECOVERY_OF_A_PAGE if self.lasting else RECOVERY_BY_CHANCE
+        share = sum(not one.passed for one in samples[: last + 1]) / (last + 1 + ASSUMED_PASSES)
+        chance = PAGED_RECOVERY_BY_CHANCE if self.lasting else RECOVERY_BY_CHANCE
         needed = math.log(chance) / math.log(1 - min(0.9, max(0.1, share)))
         recovered = sum(one.passed for one in samples[last:]) >= round(needed)
         if recovered and now_mono - samples[last].at_mono >= QUIET_S:
@@ -124,7 +124,7 @@ class CheckSeries:
         self.failing = (
             confirmed is not None
             and not recovered
-            and (self.failing or beyond_chance(len(failed), len(samples), LIMIT_PERCENT))
+            and (self.failing or significantly_exceeds(len(failed), len(samples), LIMIT_PERCENT))
         )
         self.lasting = self.failing and (self.lasting or self._has_lasted(failed, now_mono))
 
@@ -135,5 +135,5 @@ class CheckSeries:
         ago, and a failure that has just ended.
         """
         ages = [now_mono - one.at_mono for one in failed]
-        early = any(LASTING_S / 2 < age <= 1.5 * LASTING_S for age in ages)
-        return now_mono - self._since >= LASTING_S and early and min(ages) <= STILL_S
+        early = any(PAGE_AFTER_S / 2 < age <= 1.5 * PAGE_AFTER_S for age in ages)
+        return now_mono - self._since >= PAGE_AFTER_S and early and min(ages) <= RECENT_FAILURE_S

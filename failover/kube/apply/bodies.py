@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
-from failover.kube.apply.field_owners import entries_of, is_own, owns_replicas
-from failover.kube.apply.immutable import deletes_claims, is_part
+from failover.kube.apply.field_owners import is_failover_manager, managed_field_entries, owns_replicas
+from failover.kube.apply.immutable import deletes_claims, matches_ignoring_defaults
 from failover.kube.apply.readiness import readiness_of
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
 from failover.kube.workloads import scaled_objects as keda
@@ -24,11 +24,11 @@ ONLY_CREATE = "1"
 _STRATEGIES = ("strategy", "updateStrategy")
 
 
-def body_to_try(body: str, application: str, digest: str, state: ObjectState) -> dict[str, Any]:
+def body_for_dry_run(body: str, application: str, digest: str, state: ObjectState) -> dict[str, Any]:
     """The body for a dry run, which fails unless the object still matches `state`. The body has no epoch, which the fence allows
     only in dry runs.
     """
-    item = _marked(body, application, {DIGEST_ANNOTATION: digest})
+    item = _with_markers(body, application, {DIGEST_ANNOTATION: digest})
     if state.exists:
         item["metadata"]["resourceVersion"] = state.resource_version
     _set_replicas(item, state.ref, state.replicas if state.owns_replicas else None, creates=not state.exists)
@@ -38,7 +38,7 @@ def body_to_try(body: str, application: str, digest: str, state: ObjectState) ->
 def body_to_apply(body: str, change: ObjectChange, epoch: Epoch) -> dict[str, Any]:
     """The body for an apply, which fails unless the object still has the UID and resourceVersion in `change`."""
     marks = {DIGEST_ANNOTATION: change.digest, EPOCH_ANNOTATION: str(int(epoch))}
-    item = _marked(body, change.application, marks)
+    item = _with_markers(body, change.application, marks)
     _set_replicas(item, change.object, change.replicas, creates=not change.uid)
     if change.uid:
         item["metadata"] |= {"uid": change.uid, "resourceVersion": change.resource_version}
@@ -52,7 +52,7 @@ def _parsed(body: str) -> dict[str, Any]:
     """Parses and normalizes a body. Cached because the same body goes to many clusters: callers must not change the result."""
     found: dict[str, Any] = json.loads(body)
     if (found.get("apiVersion"), found.get("kind")) == ("v1", "Secret"):
-        return _as_data(found)
+        return _string_data_to_data(found)
     if (found.get("apiVersion"), found.get("kind")) == ("batch/v1", "Job"):
         return _with_labels_of_pods(found)
     strategies = [
@@ -73,7 +73,7 @@ def _with_labels_of_pods(job: dict[str, Any]) -> dict[str, Any]:
     return {**job, "metadata": {**job["metadata"], "labels": labels}}
 
 
-def _as_data(secret: dict[str, Any]) -> dict[str, Any]:
+def _string_data_to_data(secret: dict[str, Any]) -> dict[str, Any]:
     """Moves a Secret's `stringData` into `data`. The server would do so without recording an owner, and a key removed from the
     manifest would then remain.
     """
@@ -89,7 +89,7 @@ def _as_data(secret: dict[str, Any]) -> dict[str, Any]:
     return {**rest, "data": {**data, **coded}} if coded else rest
 
 
-def fitted(sent: dict[str, Any], live: Mapping[str, Any], held_minimum: int) -> dict[str, Any]:
+def with_preserved_values(sent: dict[str, Any], live: Mapping[str, Any], held_minimum: int) -> dict[str, Any]:
     """The body, with the values that the live object has to keep. `held_minimum`: see `WantedObject`."""
     spec, was = sent.get("spec"), live.get("spec") or {}
     if not isinstance(spec, dict):
@@ -97,7 +97,7 @@ def fitted(sent: dict[str, Any], live: Mapping[str, Any], held_minimum: int) -> 
     if (
         sent["kind"] == "PersistentVolume"
         and spec.get("claimRef")
-        and is_part(spec["claimRef"], was.get("claimRef"))
+        and matches_ignoring_defaults(spec["claimRef"], was.get("claimRef"))
     ):
         return {
             **sent,
@@ -109,7 +109,7 @@ def fitted(sent: dict[str, Any], live: Mapping[str, Any], held_minimum: int) -> 
         case "CronJob":
             return with_live_suspension(sent, live)
         case "HorizontalPodAutoscaler" | keda.KIND | keda.JOB_KIND:
-            pauses = keda.is_paused_by_us(live) if live else keda.pauses_in_standby(sent)
+            pauses = keda.is_paused_by_failover(live) if live else keda.pauses_in_standby(sent)
             sent = keda.paused(sent) if pauses else sent
             return sent if sent["kind"] == keda.JOB_KIND else _with_held_limits(sent, live, held_minimum)
     return sent
@@ -119,8 +119,10 @@ def _with_held_limits(sent: dict[str, Any], live: Mapping[str, Any], held_minimu
     spec, (low, high) = sent["spec"], limit_fields(SCALED_OBJECT * (sent["kind"] == keda.KIND))
     held = min(held_minimum, (live.get("spec") or {}).get(low, held_minimum))
     scaled = any(
-        is_own(entry["manager"]) and entry["operation"] == "Update" and "f:spec" in entry["fieldsV1"]
-        for entry in entries_of(live)
+        is_failover_manager(entry["manager"])
+        and entry["operation"] == "Update"
+        and "f:spec" in entry["fieldsV1"]
+        for entry in managed_field_entries(live)
     )
     least, most = keda.limits_in(sent["kind"], spec)
     if not (held or scaled) or not (isinstance(least, int) and isinstance(most, int) and least <= most):
@@ -130,11 +132,11 @@ def _with_held_limits(sent: dict[str, Any], live: Mapping[str, Any], held_minimu
 
 def is_unclaimed_account(live: Mapping[str, Any]) -> bool:
     """Whether a `default` ServiceAccount is still as Kubernetes created it: no application or person has configured it."""
-    by_people = any(entry["manager"].startswith(("kubectl", "helm")) for entry in entries_of(live))
+    by_people = any(entry["manager"].startswith(("kubectl", "helm")) for entry in managed_field_entries(live))
     return not by_people and APPLICATION_LABEL not in (live["metadata"].get("labels") or {})
 
 
-def _marked(body: str, application: str, annotations: dict[str, str]) -> dict[str, Any]:
+def _with_markers(body: str, application: str, annotations: dict[str, str]) -> dict[str, Any]:
     item = _parsed(body)
     metadata = dict(item.get("metadata") or {})
     metadata["labels"] = {**(metadata.get("labels") or {}), APPLICATION_LABEL: application}

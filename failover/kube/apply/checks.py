@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from failover.kube.apply.discovery import KindDiscovery
 from failover.kube.apply.field_owners import MANAGER
-from failover.kube.apply.rights import APPLYING, JOBS, Plurals, with_resources
+from failover.kube.apply.object_permissions import APPLY_VERBS, JOBS, Plurals, with_resources
 from failover.kube.connection.responses import FenceUnreadable
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import (
@@ -19,36 +19,38 @@ from failover.kube.fence import (
     OBJECTS_FENCE,
 )
 from failover.kube.permissions.access import GrantedPermissions
-from failover.kube.permissions.rights import missing_rights
+from failover.kube.permissions.permission_checks import missing_permission_problems
 from failover.kube.reading.reader import SINGLE_GETS_MAX
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.objects import Manifest
-from failover.model.rbac import Right, delegations
+from failover.model.rbac import RbacPermission, delegations
 
 
-async def check_object_rights(
+async def check_object_permissions(
     transport: Transport, name: ClusterName, manifests: Sequence[Manifest], *, fence: bool
-) -> list[RightProblem]:
+) -> list[PermissionProblem]:
     """Reports every missing permission, or a fence that does not cover objects. Changes nothing. Raises TargetError."""
     options = "--fence --cluster" if fence else "--cluster"
     remedy = f"apply the output of `failover rbac {options} {name}` in that cluster"
-    lacking = await lacking_to_apply(transport, manifests)
-    problems = missing_rights(name, lacking, f"use `failover deploy --grant`, or {remedy}")
+    lacking = await missing_apply_permissions(transport, manifests)
+    problems = missing_permission_problems(name, lacking, f"use `failover deploy --grant`, or {remedy}")
     if manifests and fence and not problems and await objects_fenced(transport) is False:
         sentence = (
             "does not reject object changes from a former leader: the admission policy "
             f"{OBJECTS_FENCE} is missing or out of date; {remedy}"
         )
-        problems.append(RightProblem(target=name, sentence=sentence))
+        problems.append(PermissionProblem(target=name, sentence=sentence))
     return problems
 
 
-async def lacking_to_apply(transport: Transport, manifests: Sequence[Manifest]) -> list[Right]:
+async def missing_apply_permissions(
+    transport: Transport, manifests: Sequence[Manifest]
+) -> list[RbacPermission]:
     """The permissions that are missing to apply these objects. Raises TargetError."""
     access, plurals = GrantedPermissions(transport), await served_plurals(KindDiscovery(transport), manifests)
-    found = await access.lacking(_needed(manifests, plurals))
+    found = await access.lacking(_required_permissions(manifests, plurals))
     for delegation in delegations(manifests):
         found += await access.lacking_for(delegation)
     return found
@@ -69,7 +71,7 @@ async def served_plurals(discovery: KindDiscovery, manifests: Iterable[Manifest]
     return found
 
 
-def _needed(manifests: Sequence[Manifest], plurals: Plurals) -> Iterator[Right]:
+def _required_permissions(manifests: Sequence[Manifest], plurals: Plurals) -> Iterator[RbacPermission]:
     """The permissions needed on the objects themselves. A deploy also lists kinds with many objects, scales workloads and replaces
     Jobs.
     """
@@ -80,7 +82,7 @@ def _needed(manifests: Sequence[Manifest], plurals: Plurals) -> Iterator[Right]:
             yield "list", group, plural, "", namespace, ""
     for (group, plural), item in objects:
         ref = item.ref
-        for verb in (*APPLYING, "delete", "watch") if (group, plural) == JOBS else APPLYING:
+        for verb in (*APPLY_VERBS, "delete", "watch") if (group, plural) == JOBS else APPLY_VERBS:
             yield verb, group, plural, "", ref.namespace, ref.name
         if item.traits.due_once:
             yield "patch", group, plural, "status", ref.namespace, ref.name

@@ -7,17 +7,28 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
-from failover.kube.apply.at_once import at_once
-from failover.kube.apply.bodies import body_to_try, fitted, is_unclaimed_account, read_state
-from failover.kube.apply.differences import differing_fields, lacking_notes
+from failover.kube.apply.bodies import (
+    body_for_dry_run,
+    is_unclaimed_account,
+    read_state,
+    with_preserved_values,
+)
+from failover.kube.apply.concurrency import map_concurrently
+from failover.kube.apply.deleted_namespaces import NamespacedRequests, detect_deleted_namespace
+from failover.kube.apply.differences import differing_fields, missing_metadata
 from failover.kube.apply.discovery import KindDiscovery, ObjectGetter
-from failover.kube.apply.field_owners import MANAGER, OURS, entries_of, gives_way, manager_of
+from failover.kube.apply.field_owners import (
+    FAILOVER_APPLY_MANAGER,
+    MANAGER,
+    managed_field_entries,
+    manager_of,
+    may_take_fields_from,
+)
 from failover.kube.apply.handover import handover_for, is_applier, unowned_keys
 from failover.kube.apply.immutable import immutable_fields, immutable_sentence
-from failover.kube.apply.lost_namespaces import NamespacedRequests, unless_lost
 from failover.kube.apply.prerequisites import after_prerequisites
 from failover.kube.apply.preview import preview_patch
-from failover.kube.apply.repeated_keys import repeats_a_key, stand_in_for, taken_fields
+from failover.kube.apply.repeated_keys import fallback_write_for, is_duplicate_key_error, taken_fields
 from failover.kube.apply.writer import (
     APPLY,
     ATTEMPTS_MAX,
@@ -25,15 +36,15 @@ from failover.kube.apply.writer import (
     ObjectWriter,
     RawObject,
     SendObject,
-    not_served,
+    describe_unserved_kind,
     without_values,
 )
-from failover.kube.connection.refusals import is_of_older_version
-from failover.kube.connection.responses import FieldsOwned, Invalid, MissingRight, Undecided
+from failover.kube.connection.refusals import is_older_version_error
+from failover.kube.connection.responses import AdmissionUndecided, FieldsOwned, Invalid, MissingPermission
 from failover.kube.fence import DIGEST_ANNOTATION, MARKS
-from failover.kube.permissions.rights import NO_DRY_RUN
+from failover.kube.permissions.permission_checks import NO_DRY_RUN
 from failover.kube.reading.reader import SINGLE_GETS_MAX
-from failover.kube.workloads.argo_rollouts import as_controller_reads
+from failover.kube.workloads.argo_rollouts import with_normalized_spec
 from failover.model.changes import ObjectChange
 from failover.model.errors import Conflict, FencedOff, NotFound, OutcomeUnknown, Rejected, Unavailable
 from failover.model.malformed import why_malformed
@@ -45,14 +56,14 @@ __all__ = ["APPLY", "ATTEMPTS_MAX", "MERGE", "ObjectClient", "SendObject"]
 
 AUTOSCALERS = ("HorizontalPodAutoscaler", "ScaledObject")
 RUNS_AGAIN = "the Job's manifest has changed, so it runs again"
-UNTRIED = "unknown fields (an admission webhook does not support dry runs)"
-HELD = "the autoscaler's limits (the minimum raised for a failover is kept until the failback)"
+NO_DRY_RUN_NOTE = "unknown fields (an admission webhook does not support dry runs)"
+HELD_MINIMUM_NOTE = "the autoscaler's limits (the minimum raised for a failover is kept until the failback)"
 UNTYPED = "failed to create typed patch object"
 """The error for a field that the kind does not have. Only server-side apply reports it."""
 ReadNamed = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]]]
 """Reads the list under a path, and returns the metadata of the objects of these names."""
 
-VALUES = ("data", "stringData")
+SECRET_DATA_FIELDS = ("data", "stringData")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -78,7 +89,7 @@ class ObjectComparison:
     missing_namespaces: frozenset[str] = frozenset()
     created: frozenset[str] = frozenset()
 
-    def is_ours(self, state: ObjectState) -> bool:
+    def is_managed(self, state: ObjectState) -> bool:
         """Whether failover manages the object: the ledger of applied objects has the same UID."""
         return state.ref in self.owned and self.owned[state.ref].uid == state.uid
 
@@ -88,7 +99,7 @@ class ObjectComparison:
         return (
             self.unchanged_since_apply(wanted, state)
             and row is not None
-            and not _may_hide_a_difference(wanted, row, item)
+            and not _may_hide_drift(wanted, row, item)
         )
 
     def unchanged_since_apply(self, wanted: WantedObject, state: ObjectState) -> bool:
@@ -128,16 +139,16 @@ class ObjectClient:
             listed=await self._list_many([item for item, _ in wanted]),
         )
         namespaces = [pair for pair in wanted if pair[0].ref.kind == "Namespace"]
-        states = await at_once(namespaces, lambda pair: self._compare(comparison, *pair))
+        states = await map_concurrently(namespaces, lambda pair: self._compare(comparison, *pair))
         made = {row.ref.name for row in owned if row.ref.kind == "Namespace" and not row.adopted}
-        made -= {state.ref.name for state in states if not comparison.is_ours(state)}
+        made -= {state.ref.name for state in states if not comparison.is_managed(state)}
         comparison = replace(
             comparison,
             missing_namespaces=frozenset(state.ref.name for state in states if not state.exists),
             created=frozenset(made | {state.ref.name for state in states if state.created_for}),
         )
         others = [pair for pair in wanted if pair[0].ref.kind != "Namespace"]
-        states += await at_once(others, lambda pair: self._compare(comparison, *pair))
+        states += await map_concurrently(others, lambda pair: self._compare(comparison, *pair))
         return tuple(after_prerequisites(wanted, {state.ref: state for state in states}))
 
     async def _list_many(self, wanted: Iterable[WantedObject]) -> dict[ObjectRef, dict[str, Any] | None]:
@@ -162,7 +173,7 @@ class ObjectClient:
             if resource is not None:
                 reading = self._read_named(resource.list_path(namespace), {ref.name for ref in refs})
                 with suppress(NotFound):  # the objects are then read one by one
-                    listed = await unless_lost(self._transport, namespace, reading)
+                    listed = await detect_deleted_namespace(self._transport, namespace, reading)
                     found |= {ref: listed.get(ref.name) for ref in refs}
         return found
 
@@ -172,26 +183,26 @@ class ObjectClient:
         resource = await self.discovery.find(wanted.api_version, ref.kind)
         if resource is None:
             found = await self._in_another_version(ref) or absent
-            return replace(found, differs=None, refused=not_served(wanted.api_version, ref))
+            return replace(found, differs=None, refused=describe_unserved_kind(wanted.api_version, ref))
         path, item = resource.path(ref), comparison.listed.get(ref)
         if item is not None and comparison.is_as_applied(wanted, state := self._read(ref, item), item):
             return replace(state, differs=())
         if ref.namespace in comparison.missing_namespaces or (ref in comparison.listed and item is None):
-            return await self._try(comparison, path, wanted, body, absent, {})
+            return await self._compare_by_dry_run(comparison, path, wanted, body, absent, {})
         for _ in range(ATTEMPTS_MAX):
             try:
                 item = await self._transport.get(path)
             except NotFound:
-                return await self._try(comparison, path, wanted, body, absent, {})
+                return await self._compare_by_dry_run(comparison, path, wanted, body, absent, {})
             state = self._read(ref, item)
             if comparison.is_as_applied(wanted, state, item):
                 return replace(state, differs=())
             if ref.is_default_account and ref.namespace in comparison.created and is_unclaimed_account(item):
-                return await self._try(comparison, path, wanted, body, absent, {})
+                return await self._compare_by_dry_run(comparison, path, wanted, body, absent, {})
             if ref.is_job and state.application == comparison.application:  # it is replaced, never changed
                 return replace(state, differs=() if state.digest == wanted.digest else (RUNS_AGAIN,))
             try:
-                return await self._try(comparison, path, wanted, body, state, item)
+                return await self._compare_by_dry_run(comparison, path, wanted, body, state, item)
             except Conflict:
                 continue  # it moved between the two requests
         sentence = f"{self._target}: {ref} keeps changing, so it cannot be compared with its manifest"
@@ -207,7 +218,7 @@ class ObjectClient:
         except NotFound:
             return None
 
-    async def _try(
+    async def _compare_by_dry_run(
         self,
         comparison: ObjectComparison,
         path: str,
@@ -217,18 +228,18 @@ class ObjectClient:
         live: RawObject,
     ) -> ObjectState:
         """Adds the result of a dry run to the state. Raises Conflict if the object has changed meanwhile."""
-        ref, ours = wanted.ref, comparison.is_ours(state)
-        sent = fitted(
-            body_to_try(body, comparison.application, wanted.digest, state), live, wanted.held_minimum
+        ref, managed = wanted.ref, comparison.is_managed(state)
+        sent = with_preserved_values(
+            body_for_dry_run(body, comparison.application, wanted.digest, state), live, wanted.held_minimum
         )
         sent = self._writer.keeping_role(ref, sent, live)
         try:
-            trial = await self._trial(path, live, sent, adopts=False)
+            trial = await self._preview_apply(path, live, sent, adopts=False)
             differs, adoption = _differences(wanted, state, live, trial), None
-            if _has_an_applier(live) and (not ours or comparison.owned[ref].adopted):
-                adopted = await self._trial(path, live, sent, adopts=True)
+            if _has_an_applier(live) and (not managed or comparison.owned[ref].adopted):
+                adopted = await self._preview_apply(path, live, sent, adopts=True)
                 adoption = _differences(wanted, state, live, adopted)
-                if not ours:
+                if not managed:
                     trial = replace(adopted, conflicts=trial.conflicts)
                     differs = adoption if differs is None else differs
                 elif adopted.conflicts or (adoption == differs and not trial.conflicts):
@@ -240,19 +251,21 @@ class ObjectClient:
         if live and (fields := immutable_fields(trial.causes, live, sent)):
             refused = immutable_sentence(ref, fields, live)
             return replace(state, differs=None, conflicts=trial.conflicts, refused=refused, immutable=fields)
-        if live and ref.kind == "Namespace" and (not ours or state.application != comparison.application):
-            differs = lacking_notes(live, sent)
+        if live and ref.kind == "Namespace" and (not managed or state.application != comparison.application):
+            differs = missing_metadata(live, sent)
         return replace(
             state, differs=differs, adoption=adoption, conflicts=trial.conflicts, refused=trial.refused
         )
 
-    async def _trial(self, path: str, live: RawObject, sent: RawObject, *, adopts: bool) -> DryRunResult:
+    async def _preview_apply(
+        self, path: str, live: RawObject, sent: RawObject, *, adopts: bool
+    ) -> DryRunResult:
         """The object as it would be after a forced apply, and the fields of other managers that need the force."""
         plain, path = path, f"{path}?dryRun=All&fieldManager={MANAGER}"
         trial = await self._dry_run(path, sent, sent, APPLY)
-        if repeats_a_key(trial.refused):
-            return await self._trial_without_apply(plain, live, sent, adopts=adopts)
-        migrates = is_of_older_version(trial.refused)
+        if is_duplicate_key_error(trial.refused):
+            return await self._preview_fallback_write(plain, live, sent, adopts=adopts)
+        migrates = is_older_version_error(trial.refused)
         handover = handover_for(live, sent, adopts=adopts, migrates=migrates) if live else None
         conflicts = trial.conflicts
         if handover is not None and UNTYPED not in trial.refused:
@@ -264,17 +277,17 @@ class ObjectClient:
             conflicts = (*left, *handover.conflicts)
         elif conflicts:
             trial = await self._dry_run(f"{path}&force=true", sent, sent, APPLY)
-        foreign = tuple(one for one in conflicts if not gives_way(one.manager, sent))
+        foreign = tuple(one for one in conflicts if not may_take_fields_from(one.manager, sent))
         return replace(
             trial, conflicts=foreign, refused=trial.refused and without_values(trial.refused, live)
         )
 
-    async def _trial_without_apply(
+    async def _preview_fallback_write(
         self, path: str, live: RawObject, sent: RawObject, *, adopts: bool
     ) -> DryRunResult:
-        """Like `_trial`, for a manifest with a duplicate list key."""
+        """Like `_preview_apply`, for a manifest with a duplicate list key."""
         handover = handover_for(live, sent, adopts=adopts) if live else None
-        write = stand_in_for(path, live, sent, handover, dry_run=True)
+        write = fallback_write_for(path, live, sent, handover, dry_run=True)
         trial = await self._dry_run(write.path, sent, write.body, write.content_type, write.method)
         conflicts = taken_fields(live, trial.item, handover) if trial.item else ()
         return replace(
@@ -291,7 +304,7 @@ class ObjectClient:
             )
         except FieldsOwned as error:
             return DryRunResult(conflicts=error.conflicts)
-        except (Rejected, MissingRight, Undecided, FencedOff) as error:
+        except (Rejected, MissingPermission, AdmissionUndecided, FencedOff) as error:
             if NO_DRY_RUN in str(error):
                 return DryRunResult()
             causes = error.causes if isinstance(error, Invalid) else ()
@@ -329,7 +342,7 @@ class ObjectClient:
             raise Unavailable(sentence, target=self._target) from None
 
 
-def _may_hide_a_difference(wanted: WantedObject, row: OwnedObject, item: Mapping[str, Any]) -> bool:
+def _may_hide_drift(wanted: WantedObject, row: OwnedObject, item: Mapping[str, Any]) -> bool:
     """Whether an object can differ from its manifest although neither has changed since our apply."""
     if wanted.ref.kind == "Secret" and unowned_keys(item):
         return True
@@ -337,7 +350,7 @@ def _may_hide_a_difference(wanted: WantedObject, row: OwnedObject, item: Mapping
 
 
 def _has_an_applier(item: Mapping[str, Any]) -> bool:
-    return item.get("kind") != "Namespace" and any(map(is_applier, entries_of(item)))
+    return item.get("kind") != "Namespace" and any(map(is_applier, managed_field_entries(item)))
 
 
 def _differences(
@@ -347,12 +360,12 @@ def _differences(
     if not live:
         return None if trial.item is None else ()
     if trial.item is None:
-        return None if trial.refused else () if state.digest == wanted.digest else (UNTRIED,)
-    is_scaled_job = wanted.ref.is_of_keda and wanted.ref.kind == "ScaledJob"
+        return None if trial.refused else () if state.digest == wanted.digest else (NO_DRY_RUN_NOTE,)
+    is_scaled_job = wanted.ref.is_keda_object and wanted.ref.kind == "ScaledJob"
     if is_scaled_job or (wanted.ref.workload is not None and wanted.ref.workload.is_rollout):
-        return differing_fields(as_controller_reads(live), as_controller_reads(trial.item))
+        return differing_fields(with_normalized_spec(live), with_normalized_spec(trial.item))
     found = differing_fields(live, trial.item)
-    return (*found, HELD) if wanted.held_minimum and state.digest != wanted.digest else found
+    return (*found, HELD_MINIMUM_NOTE) if wanted.held_minimum and state.digest != wanted.digest else found
 
 
 def applied_secret(item: Mapping[str, Any], row: OwnedObject) -> str | None:
@@ -364,25 +377,30 @@ def applied_secret(item: Mapping[str, Any], row: OwnedObject) -> str | None:
     entries = [
         (manager_of(entry), entry.get("fieldsV1") or {}) for entry in metadata.get("managedFields") or ()
     ]
-    ours = next((fields for manager, fields in entries if manager == OURS), None)
-    if metadata["uid"] != row.uid or ours is None or _digest(metadata) != row.digest:
+    managed = next((fields for manager, fields in entries if manager == FAILOVER_APPLY_MANAGER), None)
+    if metadata["uid"] != row.uid or managed is None or _digest(metadata) != row.digest:
         return None
-    if any(f"f:{part}" in fields for manager, fields in entries if manager != OURS for part in VALUES):
+    if any(
+        f"f:{part}" in fields
+        for manager, fields in entries
+        if manager != FAILOVER_APPLY_MANAGER
+        for part in SECRET_DATA_FIELDS
+    ):
         return None
     kept = {key: item[key] for key in ("apiVersion", "kind", "type", "immutable", "data") if key in item}
     named = {"name": metadata["name"], "namespace": metadata["namespace"]}
-    return json.dumps({**kept, "metadata": {**named, **_notes(metadata, ours)}}, sort_keys=True)
+    return json.dumps({**kept, "metadata": {**named, **_applied_metadata(metadata, managed)}}, sort_keys=True)
 
 
 def _digest(metadata: Mapping[str, Any]) -> Any:
     return (metadata.get("annotations") or {}).get(DIGEST_ANNOTATION)
 
 
-def _notes(metadata: Mapping[str, Any], ours: Mapping[str, Any]) -> dict[str, dict[str, str]]:
+def _applied_metadata(metadata: Mapping[str, Any], managed: Mapping[str, Any]) -> dict[str, dict[str, str]]:
     """The labels and annotations that failover applied, without the markers that every apply sets again."""
     found = {}
     for part in ("labels", "annotations"):
-        named = (ours.get("f:metadata") or {}).get(f"f:{part}") or {}
+        named = (managed.get("f:metadata") or {}).get(f"f:{part}") or {}
         notes = {
             key: value
             for key, value in (metadata.get(part) or {}).items()

@@ -15,7 +15,9 @@ SERVING = Readiness(progress=Progress.READY, runs_template=True)
 APPLIED = Readiness(progress=Progress.APPLIED)
 WITHOUT_STATUS = Readiness(progress=Progress.APPLIED)
 """A custom resource without a status. Readers recognise it by identity, and ask whether its kind has one."""
-UNSEEN = Readiness(progress=Progress.PENDING, detail="the object's controller has not seen the latest change")
+GENERATION_NOT_OBSERVED = Readiness(
+    progress=Progress.PENDING, detail="the object's controller has not seen the latest change"
+)
 UNREPORTED = Readiness(
     progress=Progress.WAITING, detail="the object's controller has not reported a status yet", tentative=True
 )
@@ -43,22 +45,22 @@ def conditions_in(part: Item) -> dict[str, Item]:
     return {str(one.get("type")): one for one in part.get("conditions") or () if isinstance(one, dict)}
 
 
-def is_behind(item: Item, observed: object) -> bool:
+def is_older_generation(item: Item, observed: object) -> bool:
     """Whether `observed`, a number or its text, names an earlier generation than the object's."""
     return str(observed).lstrip("-").isdigit() and int(str(observed)) < int(
         item["metadata"].get("generation") or 0
     )
 
 
-def denies(condition: Item | None) -> bool:
+def condition_is_false(condition: Item | None) -> bool:
     return condition is not None and str(condition.get("status")).lower() == "false"
 
 
-def holds(condition: Item | None) -> bool:
+def condition_is_true(condition: Item | None) -> bool:
     return condition is not None and str(condition.get("status")).lower() == "true"
 
 
-def words_of(condition: Item) -> str:
+def describe_condition(condition: Item) -> str:
     words = ": ".join(str(condition[key]) for key in ("reason", "message") if condition.get(key))
     return one_line(words or f"{condition.get('type')} is {condition.get('status')}", DETAIL_MAX)
 
@@ -75,7 +77,7 @@ def failed(detail: str) -> Readiness:
     return Readiness(progress=Progress.FAILED, detail=detail)
 
 
-def pauses_itself(item: Item) -> bool:
+def is_paused_by_manifest(item: Item) -> bool:
     return any(
         entry.get("manager") == MANAGER and "f:paused" in (entry.get("fieldsV1") or {}).get("f:spec", ())
         for entry in item["metadata"].get("managedFields") or ()

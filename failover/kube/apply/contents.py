@@ -5,26 +5,32 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from failover.kube.apply.at_once import at_once
+from failover.kube.apply.concurrency import map_concurrently
 from failover.kube.apply.discovery import KindDiscovery, Resource
 from failover.kube.connection.responses import Forbidden
 from failover.kube.permissions import spare_roles
 from failover.model.deletion import holds_data
 from failover.model.errors import NotFound, TargetError
-from failover.model.objects import Listing, ObjectRef, Occupant
-from failover.model.text import one_line, some
+from failover.model.objects import ContainedObject, Listing, ObjectRef
+from failover.model.text import join_abbreviated, one_line
 
 RawMetadata = dict[str, Any]
 ReadMetadata = Callable[[str], Awaitable[list[RawMetadata]]]
 """Reads the list under a path, and returns the metadata of each object."""
 
-OF_KUBERNETES = frozenset({("", "ConfigMap", "kube-root-ca.crt"), ("", "ServiceAccount", "default")})
+NAMESPACE_DEFAULT_OBJECTS = frozenset(
+    {("", "ConfigMap", "kube-root-ca.crt"), ("", "ServiceAccount", "default")}
+)
 """(group, kind, name) of the objects that Kubernetes puts into every namespace."""
 EVENTS = frozenset({("", "Event"), ("events.k8s.io", "Event")})
 """Events are ignored: they only describe other objects, and expire by themselves."""
-OUR_RIGHTS = frozenset({("rbac.authorization.k8s.io", kind, "failover") for kind in ("Role", "RoleBinding")})
+FAILOVER_RBAC_OBJECTS = frozenset(
+    {("rbac.authorization.k8s.io", kind, "failover") for kind in ("Role", "RoleBinding")}
+)
 """The Role and RoleBinding that `failover join` creates in a namespace."""
-ROUTINE = frozenset({"customresourcecleanup.apiextensions.k8s.io", "foregroundDeletion", "orphan"})
+BUILT_IN_FINALIZERS = frozenset(
+    {"customresourcecleanup.apiextensions.k8s.io", "foregroundDeletion", "orphan"}
+)
 """Finalizers that Kubernetes sets and removes by itself."""
 SINGLE_NAMESPACES_MAX = 8
 """For more namespaces than these, each kind is listed once in the whole cluster."""
@@ -32,7 +38,9 @@ SINGLE_NAMESPACES_MAX = 8
 
 def finalizers_of(metadata: Mapping[str, Any]) -> tuple[str, ...]:
     """The finalizers that a controller has to remove before the object can go."""
-    return tuple(one_line(name) for name in metadata.get("finalizers") or () if name not in ROUTINE)
+    return tuple(
+        one_line(name) for name in metadata.get("finalizers") or () if name not in BUILT_IN_FINALIZERS
+    )
 
 
 class ContentsReader:
@@ -54,17 +62,21 @@ class ContentsReader:
         if namespaces and only:
             kinds = [one] if (one := await self._discovery.find("v1", only)) is not None else []
         elif namespaces:
-            kinds, silent = await self._discovery.in_namespaces()
+            kinds, silent = await self._discovery.namespaced_kinds()
             kinds = [one for one in kinds if (one.group, one.kind) not in EVENTS]
-        unknown = [f"the API group {some(silent, 3)} does not answer"] if silent else []
+        unknown = [f"the API group {join_abbreviated(silent, 3)} does not answer"] if silent else []
         return tuple(
             [
-                await (self._listing(kinds, ref.name, unknown) if ref.kind == "Namespace" else self._of(ref))
+                await (
+                    self._listing(kinds, ref.name, unknown)
+                    if ref.kind == "Namespace"
+                    else self._list_custom_resources(ref)
+                )
                 for ref in refs
             ]
         )
 
-    async def _of(self, definition: ObjectRef) -> Listing:
+    async def _list_custom_resources(self, definition: ObjectRef) -> Listing:
         """The objects of a definition in all namespaces. Its name tells their kind: `widgets.example.com`."""
         plural, _, group = definition.name.partition(".")
         kinds = [one for one in await self._discovery.of_group(group) if one.plural == plural]
@@ -88,12 +100,12 @@ class ContentsReader:
                     failed[kind.name] = error
                 return []
 
-        found = [pair for pairs in await at_once(kinds, objects_of) for pair in pairs]
+        found = [pair for pairs in await map_concurrently(kinds, objects_of) for pair in pairs]
         owners, gone = await self._owners([item for _, item in found])
         objects = (_occupant(kind, item) for kind, item in found if not _is_standard(kind, item))
         return Listing(
             objects=tuple(sorted(objects, key=lambda one: (not one.holds_data, one.ref.rank))),
-            unknown=(*unknown, *_sentences(failed)),
+            unknown=(*unknown, *_describe_list_errors(failed)),
             owners=owners,
             gone=gone,
         )
@@ -149,12 +161,12 @@ def _owner_uids(item: RawMetadata) -> tuple[str, ...]:
     return tuple(owner["uid"] for owner in item.get("ownerReferences") or ())
 
 
-def _occupant(kind: Resource, item: RawMetadata) -> Occupant:
+def _occupant(kind: Resource, item: RawMetadata) -> ContainedObject:
     ref = ObjectRef(
         group=kind.group, kind=kind.kind, namespace=item.get("namespace", ""), name=one_line(item["name"])
     )
     ephemeral = any(owner["kind"] == "Pod" for owner in item.get("ownerReferences") or ())
-    return Occupant(
+    return ContainedObject(
         ref=ref,
         uid=item["uid"],
         finalizers=finalizers_of(item),
@@ -166,7 +178,9 @@ def _occupant(kind: Resource, item: RawMetadata) -> Occupant:
 def _is_standard(kind: Resource, item: RawMetadata) -> bool:
     """Whether Kubernetes or `failover join` has created the object, and it is of no use without its namespace."""
     key, labels = (kind.group, kind.kind, item["name"]), item.get("labels") or {}
-    if key in OUR_RIGHTS or (kind.kind == "RoleBinding" and spare_roles.namespace_of(item["name"])):
+    if key in FAILOVER_RBAC_OBJECTS or (
+        kind.kind == "RoleBinding" and spare_roles.namespace_of(item["name"])
+    ):
         return labels.get("app.kubernetes.io/name") == "failover"
     if key[:2] == ("", "Endpoints"):  # they name no owner, and go with their Service
         managers = {entry.get("manager") for entry in item.get("managedFields") or ()}
@@ -174,16 +188,20 @@ def _is_standard(kind: Resource, item: RawMetadata) -> bool:
         return managers == {"kube-controller-manager"} or any(
             mark.startswith("endpoints.kubernetes.io/") for mark in marks
         )
-    return key in OF_KUBERNETES
+    return key in NAMESPACE_DEFAULT_OBJECTS
 
 
-def _sentences(failed: Mapping[str, TargetError]) -> list[str]:
+def _describe_list_errors(failed: Mapping[str, TargetError]) -> list[str]:
     """Why these kinds could not be listed."""
     forbidden = sorted(name for name, error in failed.items() if isinstance(error, Forbidden))
     others = sorted(failed.keys() - set(forbidden))
     found = (
-        [f"failover lacks permission to list {some(forbidden, 3)} (see `failover rbac --namespaces`)"]
+        [
+            f"failover lacks permission to list {join_abbreviated(forbidden, 3)} (see `failover rbac --namespaces`)"
+        ]
         if forbidden
         else []
     )
-    return found + ([f"{some(others, 3)} cannot be listed ({failed[others[0]]})"] if others else [])
+    return found + (
+        [f"{join_abbreviated(others, 3)} cannot be listed ({failed[others[0]]})"] if others else []
+    )

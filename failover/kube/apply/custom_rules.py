@@ -7,40 +7,40 @@ from dataclasses import replace
 from failover.kube.apply.conditions import (
     APPLIED,
     DETAIL_MAX,
+    GENERATION_NOT_OBSERVED,
     READY,
     SERVING,
     UNREPORTED,
-    UNSEEN,
     WITHOUT_STATUS,
     Item,
+    condition_is_false,
+    condition_is_true,
     conditions_of,
     count_of,
-    denies,
+    describe_condition,
     failed,
-    holds,
-    is_behind,
-    pauses_itself,
+    is_older_generation,
+    is_paused_by_manifest,
     pending,
     spec_of,
     status_of,
     waiting,
-    words_of,
 )
 from failover.kube.apply.gateway_rules import gateway_rule
 from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.text import counted, one_line
 
-_NO_TIME = re.compile(r"(0+[a-z]*)+")
+_ZERO_DURATION = re.compile(r"(0+[a-z]*)+")
 
 
 def custom_readiness(ref: ObjectRef, item: Item) -> Readiness:
     """The readiness of a custom resource. Raises KeyError, TypeError, ValueError or AttributeError for a malformed status."""
     if rule := _RULES.get((ref.group, ref.kind)) or gateway_rule(ref, item):
         return rule(item)
-    return _knative(item) if ref.group.endswith(".knative.dev") else _by_convention(item)
+    return _knative(item) if ref.group.endswith(".knative.dev") else _kstatus_readiness(item)
 
 
-def _by_convention(item: Item) -> Readiness:
+def _kstatus_readiness(item: Item) -> Readiness:
     """The conventions of kstatus. A controller that names no generation may be reporting on an earlier one."""
     if not status_of(item):
         return WITHOUT_STATUS
@@ -48,17 +48,17 @@ def _by_convention(item: Item) -> Readiness:
     ready = conditions.get("Ready")
     named = (one.get("observedGeneration") for one in (status_of(item), ready or {}))
     seen = [one for one in named if str(one).lstrip("-").isdigit()]
-    if any(is_behind(item, one) for one in seen):
-        said = f" ({words_of(ready)})" if ready is not None and not holds(ready) else ""
-        return pending(f"{UNSEEN.detail}{said}")
-    if holds(conditions.get("Stalled")):
-        found = failed(words_of(conditions["Stalled"]))
-    elif holds(conditions.get("Reconciling")):
-        found = pending(words_of(conditions["Reconciling"]))
+    if any(is_older_generation(item, one) for one in seen):
+        said = f" ({describe_condition(ready)})" if ready is not None and not condition_is_true(ready) else ""
+        return pending(f"{GENERATION_NOT_OBSERVED.detail}{said}")
+    if condition_is_true(conditions.get("Stalled")):
+        found = failed(describe_condition(conditions["Stalled"]))
+    elif condition_is_true(conditions.get("Reconciling")):
+        found = pending(describe_condition(conditions["Reconciling"]))
     elif ready is None:
         found = APPLIED
     else:
-        found = READY if holds(ready) else pending(words_of(ready))
+        found = READY if condition_is_true(ready) else pending(describe_condition(ready))
     return found if seen and ready is not None else replace(found, tentative=True)
 
 
@@ -71,13 +71,13 @@ def _rollout(item: Item) -> Readiness:
     referred = (
         notes.get("rollout.argoproj.io/workload-generation") if spec_of(item).get("workloadRef") else None
     )
-    if not status.get("observedGeneration") or is_behind(item, status["observedGeneration"]):
-        return UNSEEN
+    if not status.get("observedGeneration") or is_older_generation(item, status["observedGeneration"]):
+        return GENERATION_NOT_OBSERVED
     if referred and status.get("workloadObservedGeneration", referred) != referred:
-        return UNSEEN
+        return GENERATION_NOT_OBSERVED
     if not wanted and status.get("pauseConditions") and not status.get("abort"):
         detail = (
-            f"the Rollout has no replicas, and is paused {_pause_of(item)}: promote or abort "
+            f"the Rollout has no replicas, and is paused {_describe_pause(item)}: promote or abort "
             "it in this cluster too, before a failover scales it up"
         )
         return waiting(detail)
@@ -96,14 +96,14 @@ def _rollout(item: Item) -> Readiness:
         return pending(f"{message}: {pods}" if message else pods)
     if status.get("pauseConditions"):
         if up < wanted:
-            return pending(f"the Rollout is paused {_pause_of(item)}: {pods}")
-        detail = f"the Rollout is paused {_pause_of(item)} ({pods}); failover never promotes it"
+            return pending(f"the Rollout is paused {_describe_pause(item)}: {pods}")
+        detail = f"the Rollout is paused {_describe_pause(item)} ({pods}); failover never promotes it"
         return replace(waiting(detail), runs_template=new > 0, keeps_old_pods=not new)
     if min(new, up) >= wanted and status.get("stableRS") == status.get("currentPodHash"):
         return SERVING
     if new >= count_of(item, "replicas") > up:
         return pending(pods)
-    if pauses_itself(item):
+    if is_paused_by_manifest(item):
         return replace(waiting(f"the Rollout is paused by its manifest: {pods}"), keeps_old_pods=not new)
     return Readiness(
         progress=Progress.PAUSED,
@@ -111,7 +111,7 @@ def _rollout(item: Item) -> Readiness:
     )
 
 
-def _pause_of(item: Item) -> str:
+def _describe_pause(item: Item) -> str:
     """Where a Rollout is paused, for example `at step 2 of 4`, counted from 1."""
     reason = status_of(item)["pauseConditions"][0].get("reason")
     steps = ((spec_of(item).get("strategy") or {}).get("canary") or {}).get("steps") or ()
@@ -123,10 +123,12 @@ def _pause_of(item: Item) -> str:
 # -- cert-manager, External Secrets, Knative ---------------------------------------------------------------------------
 
 
-def _reported(item: Item) -> Readiness:
+def _by_ready_condition(item: Item) -> Readiness:
     """Judges a kind whose controller always writes `Ready`."""
     return (
-        _by_convention(item) if "Ready" in conditions_of(item) else replace(UNREPORTED, needs_patience=True)
+        _kstatus_readiness(item)
+        if "Ready" in conditions_of(item)
+        else replace(UNREPORTED, needs_patience=True)
     )
 
 
@@ -136,19 +138,23 @@ def _certificate(item: Item) -> Readiness:
     """
     conditions = conditions_of(item)
     issuing = conditions.get("Issuing") or {}
-    has_failed = denies(issuing) and issuing.get("reason") != "Issued"
+    has_failed = condition_is_false(issuing) and issuing.get("reason") != "Issued"
     if (
         has_failed
-        and not holds(conditions.get("Ready"))
-        and not is_behind(item, issuing.get("observedGeneration"))
+        and not condition_is_true(conditions.get("Ready"))
+        and not is_older_generation(item, issuing.get("observedGeneration"))
     ):
-        return failed(words_of(issuing))
-    return _reported(item)
+        return failed(describe_condition(issuing))
+    return _by_ready_condition(item)
 
 
 def _certificate_request(item: Item) -> Readiness:
     ready = conditions_of(item).get("Ready") or {}
-    return failed(words_of(ready)) if ready.get("reason") in ("Failed", "Denied") else _reported(item)
+    return (
+        failed(describe_condition(ready))
+        if ready.get("reason") in ("Failed", "Denied")
+        else _by_ready_condition(item)
+    )
 
 
 def _fails_if_unready(item: Item) -> Readiness:
@@ -156,16 +162,16 @@ def _fails_if_unready(item: Item) -> Readiness:
     error.
     """
     ready = conditions_of(item).get("Ready") or {}
-    if denies(ready) and not is_behind(item, status_of(item).get("observedGeneration")):
-        return replace(failed(words_of(ready)), needs_patience=True)
-    return _reported(item)
+    if condition_is_false(ready) and not is_older_generation(item, status_of(item).get("observedGeneration")):
+        return replace(failed(describe_condition(ready)), needs_patience=True)
+    return _by_ready_condition(item)
 
 
 def _cluster_external_secret(item: Item) -> Readiness:
     """Judges a ClusterExternalSecret. Older releases report `Ready`, `PartiallyReady` or `NotReady` as separate conditions."""
     conditions = conditions_of(item)
-    for name in (one for one in ("NotReady", "PartiallyReady") if holds(conditions.get(one))):
-        return replace(failed(words_of(conditions[name])), needs_patience=True)
+    for name in (one for one in ("NotReady", "PartiallyReady") if condition_is_true(conditions.get(one))):
+        return replace(failed(describe_condition(conditions[name])), needs_patience=True)
     return _fails_if_unready(item)
 
 
@@ -179,14 +185,14 @@ def _external_secret(item: Item) -> Readiness:
         return found
     policy = spec.get("refreshPolicy")
     once = policy == "CreatedOnce" or (
-        policy != "OnChange" and _NO_TIME.fullmatch(str(spec.get("refreshInterval")))
+        policy != "OnChange" and _ZERO_DURATION.fullmatch(str(spec.get("refreshInterval")))
     )
-    return UNSEEN if is_behind(item, synced) and not once else READY
+    return GENERATION_NOT_OBSERVED if is_older_generation(item, synced) and not once else READY
 
 
 def _knative(item: Item) -> Readiness:
     """`Ready` is unknown while Knative works, and false once that has failed."""
-    return _fails_if_unready(item) if "Ready" in conditions_of(item) else _by_convention(item)
+    return _fails_if_unready(item) if "Ready" in conditions_of(item) else _kstatus_readiness(item)
 
 
 _RULES: dict[tuple[str, str], Callable[[Item], Readiness]] = {

@@ -7,12 +7,12 @@ from typing import Any
 from failover.kube.fence import MARKS
 
 _ABSENT = object()
-_KEYS = ("name", "mountPath", "devicePath", "containerPort", "port", "topologyKey", "ip", "type", "key")
+_LIST_KEYS = ("name", "mountPath", "devicePath", "containerPort", "port", "topologyKey", "ip", "type", "key")
 """Fields that tell the elements of a list apart, in this order."""
 _METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
 _NAMED_ONE_BY_ONE = ("labels", "annotations", "data", "env")
 """Fields whose entries are reported individually, even when the whole field is added or removed."""
-_UNTOLD = frozenset({*MARKS, "deprecated.daemonset.template.generation"})
+_IGNORED_METADATA_KEYS = frozenset({*MARKS, "deprecated.daemonset.template.generation"})
 """Ignored labels and annotations: failover's markers, and a counter that the server keeps."""
 _ELEMENT = re.compile(r'\[\w+="?([^",\]]*)"?[^\]]*\]')
 
@@ -24,7 +24,7 @@ def differing_fields(live: Mapping[str, Any], wanted: Mapping[str, Any]) -> tupl
     return tuple(_differing("", _manifest_fields(live), _manifest_fields(wanted)))
 
 
-def lacking_notes(live: Mapping[str, Any], wanted: Mapping[str, Any]) -> tuple[str, ...]:
+def missing_metadata(live: Mapping[str, Any], wanted: Mapping[str, Any]) -> tuple[str, ...]:
     """The labels and annotations of a manifest that the live object lacks, or has with another value."""
     has, wants = _manifest_fields(live)["metadata"], _manifest_fields(wanted)["metadata"]
     return tuple(
@@ -46,7 +46,9 @@ def _manifest_fields(item: Mapping[str, Any]) -> dict[str, Any]:
     kept = {key: metadata[key] for key in _METADATA if metadata.get(key)}
     for key in ("labels", "annotations"):
         if key in kept:
-            kept[key] = {name: value for name, value in kept[key].items() if name not in _UNTOLD}
+            kept[key] = {
+                name: value for name, value in kept[key].items() if name not in _IGNORED_METADATA_KEYS
+            }
     parts = {key: value for key, value in item.items() if key not in ("metadata", "status")}
     return {**parts, "metadata": {key: value for key, value in kept.items() if value}}
 
@@ -65,7 +67,7 @@ def _differing(path: str, one: Any, other: Any) -> Iterator[str]:
             )
         return
     if isinstance(one, list) and isinstance(other, list):
-        for key in _KEYS:
+        for key in _LIST_KEYS:
             before, after = _by_key(one, key), _by_key(other, key)
             if before is not None and after is not None and before.keys() | after.keys():
                 changed = [

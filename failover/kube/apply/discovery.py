@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 from urllib.parse import quote
 
-from failover.kube.apply.at_once import at_once
+from failover.kube.apply.concurrency import map_concurrently
 from failover.model.errors import NotFound, TargetError, Unavailable
 from failover.model.objects import ObjectRef
 
@@ -77,9 +77,9 @@ class KindDiscovery:
 
     async def of_group(self, group: str) -> list[Resource]:
         """All kinds of a group, each once; none if the server has no such group. Raises Unavailable."""
-        return await self._all((await self._versions()).get(group, ()))
+        return await self._kinds_in_versions((await self._versions()).get(group, ()))
 
-    async def in_namespaces(self) -> tuple[list[Resource], list[str]]:
+    async def namespaced_kinds(self) -> tuple[list[Resource], list[str]]:
         """Returns every namespaced, deletable kind once, and the groups whose discovery failed.
 
         Raises Unavailable if the server does not list its groups.
@@ -88,15 +88,15 @@ class KindDiscovery:
 
         async def kinds_of(group: str) -> list[Resource]:
             try:
-                return await self._all(groups[group])
+                return await self._kinds_in_versions(groups[group])
             except TargetError:
                 silent.append(group or "v1")
                 return []
 
-        found = [one for kinds in await at_once(list(groups), kinds_of) for one in kinds]
+        found = [one for kinds in await map_concurrently(list(groups), kinds_of) for one in kinds]
         return [one for one in found if one.namespaced and one.can_delete], sorted(silent)
 
-    async def _all(self, versions: Iterable[str]) -> list[Resource]:
+    async def _kinds_in_versions(self, versions: Iterable[str]) -> list[Resource]:
         """The kinds of a group, each in the first version that serves it."""
         found: dict[str, Resource] = {}
         for version in versions:

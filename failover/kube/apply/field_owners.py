@@ -20,18 +20,18 @@ FieldPath = tuple[str, ...]
 
 MANAGER = "failover"
 """Field manager of every apply. It has no epoch in its name: one epoch's manager would conflict with the next one's."""
-OURS = (MANAGER, "Apply")
+FAILOVER_APPLY_MANAGER = (MANAGER, "Apply")
 REWRITERS = ((CONTROLLER, ROLLOUT), ("keda", "ScaledJob"), ("keda", "ScaledObject"))
 """Operators that write an object of this kind back whole, and so come to own each value that they spell another way."""
 _OWN = re.compile(rf"{MANAGER}(-e\d+)?")
 
 
-def is_own(manager: str) -> bool:
+def is_failover_manager(manager: str) -> bool:
     """Whether failover writes under this name: it applies objects as `failover`, and scales as `failover-eEPOCH`."""
     return _OWN.fullmatch(manager) is not None
 
 
-def is_our_patch(entry: Mapping[str, Any]) -> bool:
+def is_failover_patch(entry: Mapping[str, Any]) -> bool:
     """Whether a `managedFields` entry comes from a write that failover sent instead of an apply. Excludes the patch of a field
     handover, which sets only the epoch.
     """
@@ -41,12 +41,12 @@ def is_our_patch(entry: Mapping[str, Any]) -> bool:
     )
 
 
-def gives_way(manager: str, item: Mapping[str, Any]) -> bool:
+def may_take_fields_from(manager: str, item: Mapping[str, Any]) -> bool:
     """Whether an apply of this object may take fields from this manager without a person's approval."""
-    return is_own(manager) or (manager, item.get("kind")) in REWRITERS
+    return is_failover_manager(manager) or (manager, item.get("kind")) in REWRITERS
 
 
-def entries_of(item: Mapping[str, Any]) -> list[dict[str, Any]]:
+def managed_field_entries(item: Mapping[str, Any]) -> list[dict[str, Any]]:
     """The entries of an object's `managedFields` that own something."""
     entries = (item.get("metadata") or {}).get("managedFields") or ()
     return [entry for entry in entries if entry.get("fieldsV1")]
@@ -57,7 +57,7 @@ def element_name(keys: Mapping[str, Any]) -> str:
     return "k:" + json.dumps(dict(keys), separators=(",", ":"), sort_keys=True, ensure_ascii=False)
 
 
-def name_of(path: FieldPath) -> str:
+def format_field_path(path: FieldPath) -> str:
     """Formats a path for people, for example `spec.containers[web].image`."""
     parts = (
         f".{part[2:]}" if part.startswith("f:") else f"[{next(iter(json.loads(part[2:]).values()))}]"
@@ -76,9 +76,9 @@ def field_set(paths: Iterable[FieldPath]) -> dict[str, Any]:
     return found
 
 
-def has(fields: FieldSet, path: FieldPath) -> bool:
+def has_field(fields: FieldSet, path: FieldPath) -> bool:
     """Whether a set has this field, or a part of it."""
-    return not path or (path[0] in fields and has(fields[path[0]], path[1:]))
+    return not path or (path[0] in fields and has_field(fields[path[0]], path[1:]))
 
 
 def union(one: FieldSet, other: FieldSet) -> dict[str, Any]:
@@ -129,23 +129,27 @@ def after_adoption(metadata: Mapping[str, Any], *, forced: bool) -> list[dict[st
     """
     before = list(metadata.get("managedFields") or ())
     entries = _with_patch_joined(before)
-    ours = next((entry.get("fieldsV1") or {} for entry in entries if manager_of(entry) == OURS), {})
+    managed = next(
+        (entry.get("fieldsV1") or {} for entry in entries if manager_of(entry) == FAILOVER_APPLY_MANAGER), {}
+    )
     found = []
     for entry in entries:
         fields = entry.get("fieldsV1") or {}
-        if manager_of(entry) == OURS or not (forced or is_own(str(entry.get("manager")))):
+        if manager_of(entry) == FAILOVER_APPLY_MANAGER or not (
+            forced or is_failover_manager(str(entry.get("manager")))
+        ):
             found.append(entry)
-        elif left := without(fields, ours):
+        elif left := without(fields, managed):
             found.append({**entry, "fieldsV1": left})
     return None if found == before else found
 
 
 def _with_patch_joined(entries: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """The entries, with the fields of failover's patch merged into its apply entry."""
-    patched = [entry for entry in entries if is_our_patch(entry)]
+    patched = [entry for entry in entries if is_failover_patch(entry)]
     if not patched:
         return entries
-    own = [*patched, *(entry for entry in entries if manager_of(entry) == OURS)]
+    own = [*patched, *(entry for entry in entries if manager_of(entry) == FAILOVER_APPLY_MANAGER)]
     fields = reduce(union, (entry.get("fieldsV1") or {} for entry in own), dict[str, Any]())
     joined = {**patched[0], "manager": MANAGER, "operation": "Apply", "fieldsV1": fields}
     return [joined, *(entry for entry in entries if entry not in own)]
@@ -158,7 +162,7 @@ def owns_replicas(metadata: Mapping[str, Any], field: str = "replicas") -> bool:
         for entry in metadata.get("managedFields") or ()
         if f"f:{field}" in ((entry.get("fieldsV1") or {}).get("f:spec") or {})
     ]
-    return owners == [OURS]
+    return owners == [FAILOVER_APPLY_MANAGER]
 
 
 def manager_of(entry: Mapping[str, Any]) -> tuple[str, str]:

@@ -6,20 +6,20 @@ from typing import Any
 
 from failover.kube.apply.conditions import (
     APPLIED,
+    GENERATION_NOT_OBSERVED,
     READY,
     UNREPORTED,
-    UNSEEN,
     Item,
+    condition_is_false,
+    condition_is_true,
     conditions_in,
-    denies,
+    describe_condition,
     failed,
-    holds,
-    is_behind,
+    is_older_generation,
     pending,
     spec_of,
     status_of,
     waiting,
-    words_of,
 )
 from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.text import one_line
@@ -27,10 +27,10 @@ from failover.model.text import one_line
 GROUP = "gateway.networking.k8s.io"
 _GROUPS = (GROUP, "gateway.networking.x-k8s.io")
 _UNANSWERED = replace(UNREPORTED, needs_patience=True)
-_GOOD = ("Accepted", "ResolvedRefs", "Programmed")
-_BAD = ("Conflicted", "PartiallyInvalid")
-_UNDER_WAY = ("Pending", "Waiting", "NotReconciled", "NoResources")
-_LATE = (
+_POSITIVE_CONDITIONS = ("Accepted", "ResolvedRefs", "Programmed")
+_NEGATIVE_CONDITIONS = ("Conflicted", "PartiallyInvalid")
+_IN_PROGRESS_REASONS = ("Pending", "Waiting", "NotReconciled", "NoResources")
+_TRANSIENT_REASONS = (
     "BackendNotFound",
     "RefNotPermitted",
     "TargetNotFound",
@@ -55,7 +55,7 @@ def gateway_rule(ref: ObjectRef, item: Item) -> Callable[[Item], Readiness] | No
 
 
 def _accepted(item: Item) -> Readiness:
-    return _judged(item, status_of(item), "", needs=("Accepted",))
+    return _judge_conditions(item, status_of(item), "", needs=("Accepted",))
 
 
 def _gateway(item: Item) -> Readiness:
@@ -64,10 +64,10 @@ def _gateway(item: Item) -> Readiness:
     listeners = [one for one in status_of(item).get("listeners") or () if one.get("name") in named]
     for one in listeners:
         refs = conditions_in(one).get("ResolvedRefs") or {}
-        if denies(refs) and refs.get("reason") == "InvalidCertificateRef":
-            return pending(f"listener {one_line(one['name'])}: {words_of(refs)}")
-    own = _judged(item, status_of(item), "", needs=("Accepted", "Programmed"))
-    parts = [_judged(item, one, f"listener {one['name']}", needs=()) for one in listeners]
+        if condition_is_false(refs) and refs.get("reason") == "InvalidCertificateRef":
+            return pending(f"listener {one_line(one['name'])}: {describe_condition(refs)}")
+    own = _judge_conditions(item, status_of(item), "", needs=("Accepted", "Programmed"))
+    parts = [_judge_conditions(item, one, f"listener {one['name']}", needs=()) for one in listeners]
     if own.progress is Progress.WAITING:  # listeners are not programmed before their Gateway is
         parts = [one for one in parts if one.progress is Progress.FAILED]
     return _worst([*parts, own])
@@ -77,58 +77,67 @@ def _route(item: Item) -> Readiness:
     """Every parent that the route names must accept it. Reports on former parents do not count."""
     reports, parents = status_of(item).get("parents") or (), spec_of(item).get("parentRefs") or ()
     if not parents:
-        return _worst(_of_reports(item, reports, "parentRef")) if reports else APPLIED
+        return _worst(_judge_reports(item, reports, "parentRef")) if reports else APPLIED
     found: list[Readiness] = []
     for parent in parents:
-        key = _key(item, parent)
-        near = [one for one in reports if _key(item, one["parentRef"])[:4] == key[:4]]
-        exact = [one for one in near if _key(item, one["parentRef"]) == key]
-        whole = [one for one in near if not any(_key(item, one["parentRef"])[4:])]
+        key = _parent_key(item, parent)
+        near = [one for one in reports if _parent_key(item, one["parentRef"])[:4] == key[:4]]
+        exact = [one for one in near if _parent_key(item, one["parentRef"]) == key]
+        whole = [one for one in near if not any(_parent_key(item, one["parentRef"])[4:])]
         silent = replace(
-            _UNANSWERED, detail=f"{one_line(_name(parent))} has not reported a status for this route yet"
+            _UNANSWERED,
+            detail=f"{one_line(_parent_label(parent))} has not reported a status for this route yet",
         )
-        found += list(_of_reports(item, exact or whole, "parentRef")) or [silent]
+        found += list(_judge_reports(item, exact or whole, "parentRef")) or [silent]
     return _worst(found)
 
 
 def _policy(item: Item) -> Readiness:
     reports = status_of(item).get("ancestors") or ()
     current = [one for one in reports if not _is_stale(item, conditions_in(one).values())]
-    return _worst(_of_reports(item, current or reports, "ancestorRef")) if reports else _UNANSWERED
+    return _worst(_judge_reports(item, current or reports, "ancestorRef")) if reports else _UNANSWERED
 
 
-def _of_reports(item: Item, reports: Iterable[Item], field: str) -> Iterator[Readiness]:
-    return (_judged(item, one, _name(one[field]), needs=("Accepted",)) for one in reports)
+def _judge_reports(item: Item, reports: Iterable[Item], field: str) -> Iterator[Readiness]:
+    return (_judge_conditions(item, one, _parent_label(one[field]), needs=("Accepted",)) for one in reports)
 
 
-def _key(item: Item, parent: Item) -> tuple[Any, ...]:
+def _parent_key(item: Item, parent: Item) -> tuple[Any, ...]:
     """A reference with its defaults: four parts name the object, and two the listener."""
     namespace = parent.get("namespace") or item["metadata"].get("namespace")
     named = (parent.get("group", GROUP), parent.get("kind") or "Gateway", namespace, parent.get("name"))
     return (*named, parent.get("sectionName"), parent.get("port"))
 
 
-def _name(parent: Item) -> str:
+def _parent_label(parent: Item) -> str:
     return f"{parent.get('kind') or 'Gateway'} {parent.get('name')}"
 
 
 def _is_stale(item: Item, conditions: Iterable[Item]) -> bool:
     """Whether all of these conditions are about an earlier generation."""
-    behind = [is_behind(item, one.get("observedGeneration")) for one in conditions]
+    behind = [is_older_generation(item, one.get("observedGeneration")) for one in conditions]
     return bool(behind) and all(behind)
 
 
-def _judged(item: Item, part: Item, source: str, *, needs: tuple[str, ...]) -> Readiness:
+def _judge_conditions(item: Item, part: Item, source: str, *, needs: tuple[str, ...]) -> Readiness:
     """Judges one list of conditions. `needs`: those that must be true; the others count where they are reported."""
-    known = {name: one for name, one in conditions_in(part).items() if name in (*_GOOD, *_BAD)}
+    known = {
+        name: one
+        for name, one in conditions_in(part).items()
+        if name in (*_POSITIVE_CONDITIONS, *_NEGATIVE_CONDITIONS)
+    }
     current = {name: one for name, one in known.items() if not _is_stale(item, [one])}
     if needs and all(map(_is_default, known.values())):
         return _UNANSWERED
-    found = [_of_condition(one) for name, one in current.items() if holds(one) == (name in _BAD)]
+    found = [
+        _judge_unhealthy_condition(one)
+        for name, one in current.items()
+        if condition_is_true(one) == (name in _NEGATIVE_CONDITIONS)
+    ]
     for name in needs:
         if name not in current:
             found.append(
-                UNSEEN
+                GENERATION_NOT_OBSERVED
                 if name in known
                 else replace(_UNANSWERED, detail=f"the {name} condition is not reported yet")
             )
@@ -143,15 +152,19 @@ def _is_default(condition: Item) -> bool:
     return condition.get("status") == "Unknown" and "observedGeneration" not in condition
 
 
-def _of_condition(condition: Item) -> Readiness:
+def _judge_unhealthy_condition(condition: Item) -> Readiness:
     """Judges an unhealthy condition. As with a load balancer, a missing address does not block the deploy."""
-    reason, words = condition.get("reason"), words_of(condition)
+    reason, words = condition.get("reason"), describe_condition(condition)
     if reason == "AddressNotAssigned":
         return replace(waiting(words), tentative=True)
     programs = condition.get("type") == "Programmed" and reason not in ("Invalid", "AddressNotUsable")
-    if programs or reason in _UNDER_WAY or not (holds(condition) or denies(condition)):
+    if (
+        programs
+        or reason in _IN_PROGRESS_REASONS
+        or not (condition_is_true(condition) or condition_is_false(condition))
+    ):
         return pending(words)
-    return replace(failed(words), needs_patience=reason in _LATE)
+    return replace(failed(words), needs_patience=reason in _TRANSIENT_REASONS)
 
 
 def _worst(found: Iterable[Readiness]) -> Readiness:

@@ -8,19 +8,19 @@ from dataclasses import dataclass
 from functools import reduce
 from typing import Any
 
-from failover.kube.apply.alternatives import excluded_fields, renumbered_ports
+from failover.kube.apply.exclusive_fields import excluded_fields, renumbered_ports
 from failover.kube.apply.field_owners import (
+    FAILOVER_APPLY_MANAGER,
     MANAGER,
-    OURS,
     FieldPath,
     FieldSet,
-    entries_of,
     field_set,
-    has,
-    is_our_patch,
-    is_own,
+    format_field_path,
+    has_field,
+    is_failover_manager,
+    is_failover_patch,
+    managed_field_entries,
     manager_of,
-    name_of,
     union,
     without_paths,
 )
@@ -41,7 +41,7 @@ APPLIERS = frozenset(
 )
 """Managers that write whole manifests. Changes by hand (`kubectl edit`, `label`, `rollout restart`) have other managers, and stay."""
 AGGREGATOR = "clusterrole-aggregation-controller"
-_KEPT = {
+_PRESERVED_FIELDS = {
     "": ("spec/replicas", "metadata/finalizers", "metadata/ownerReferences", "status"),
     "Service": ("spec/clusterIP", "spec/clusterIPs", "spec/healthCheckNodePort", "spec/ports/*/nodePort"),
     "PersistentVolumeClaim": ("spec/volumeName", "spec/storageClassName"),
@@ -54,7 +54,7 @@ _KEPT = {
     "ValidatingWebhookConfiguration": ("webhooks/*/clientConfig/caBundle",),
 }
 """Fields that stay although the previous applier has set them, by kind ("": all): the cluster depends on their values."""
-_KEPT_NOTES = (
+_PRESERVED_ANNOTATIONS = (
     "f:pv.kubernetes.io/",
     "f:volume.kubernetes.io/",
     "f:volume.beta.kubernetes.io/",
@@ -78,37 +78,39 @@ def handover_for(live: Item, sent: Item, *, adopts: bool, migrates: bool = False
     """The ownership change needed before an apply, or None. `adopts`: also take the previous applier's fields. `migrates`: give
     all owners the manifest's `apiVersion`, because the server cannot convert the manifest to theirs.
     """
-    entries = entries_of(live)
+    entries = managed_field_entries(live)
     if migrates:
         entries = [{**entry, "apiVersion": sent["apiVersion"]} for entry in entries]
     if sent["kind"] == "Namespace":
-        return _of_namespace(live, sent)
-    previous = [entry for entry in entries if (adopts and is_applier(entry)) or is_our_patch(entry)]
-    foreign = [entry["fieldsV1"] for entry in entries if manager_of(entry) != OURS]
+        return _namespace_handover(live, sent)
+    previous = [entry for entry in entries if (adopts and is_applier(entry)) or is_failover_patch(entry)]
+    foreign = [entry["fieldsV1"] for entry in entries if manager_of(entry) != FAILOVER_APPLY_MANAGER]
     excluded = excluded_fields(live, sent)
-    excluded += [path for path in renumbered_ports(live, sent) if any(has(one, path) for one in foreign)]
+    excluded += [
+        path for path in renumbered_ports(live, sent) if any(has_field(one, path) for one in foreign)
+    ]
     rightful = [*_secret_keys(live, previous), *_aggregated_rules(live, sent), *_shared_epoch(entries)]
     if not (previous or excluded or rightful or migrates):
         return None
-    ours = [entry for entry in entries if manager_of(entry) == OURS]
-    others = [entry for entry in entries if entry not in ours and entry not in previous]
-    fields = reduce(union, (entry["fieldsV1"] for entry in (*ours, *previous)), dict[str, Any]())
+    managed = [entry for entry in entries if manager_of(entry) == FAILOVER_APPLY_MANAGER]
+    others = [entry for entry in entries if entry not in managed and entry not in previous]
+    fields = reduce(union, (entry["fieldsV1"] for entry in (*managed, *previous)), dict[str, Any]())
     if previous:
-        fields = without_paths(fields, _kept(live, sent, fields))
+        fields = without_paths(fields, _preserved_paths(live, sent, fields))
     taken = [*excluded, *rightful]
     fields = union(without_paths(fields, [("f:stringData",)]), field_set(taken))
-    version = next((entry["apiVersion"] for entry in (*ours, *previous)), sent["apiVersion"])
+    version = next((entry["apiVersion"] for entry in (*managed, *previous)), sent["apiVersion"])
     mine = {"manager": MANAGER, "operation": "Apply", "apiVersion": version, "fieldsType": "FieldsV1"}
     after = [{**entry, "fieldsV1": without_paths(entry["fieldsV1"], taken)} for entry in others]
     return FieldHandover(
         entries=[{**mine, "fieldsV1": fields}, *(entry for entry in after if entry["fieldsV1"])],
         conflicts=tuple(
-            FieldConflict(manager=entry["manager"], field=name_of(path))
+            FieldConflict(manager=entry["manager"], field=format_field_path(path))
             for path in excluded
             for entry in others
-            if has(entry["fieldsV1"], path) and not is_own(entry["manager"])
+            if has_field(entry["fieldsV1"], path) and not is_failover_manager(entry["manager"])
         ),
-        ours_by_right=frozenset(map(name_of, rightful)),
+        ours_by_right=frozenset(map(format_field_path, rightful)),
     )
 
 
@@ -117,7 +119,7 @@ def is_applier(entry: Item) -> bool:
     return entry.get("manager") in APPLIERS and not entry.get("subresource")
 
 
-def _of_namespace(live: Item, sent: Item) -> FieldHandover | None:
+def _namespace_handover(live: Item, sent: Item) -> FieldHandover | None:
     """Gives up ownership of another application's labels on a namespace, so that the apply keeps them. Applications and people
     share namespaces.
     """
@@ -127,16 +129,19 @@ def _of_namespace(live: Item, sent: Item) -> FieldHandover | None:
     label = field_set([("f:metadata", "f:labels", f"f:{APPLICATION_LABEL}")])
     return FieldHandover(
         entries=[
-            {**entry, "fieldsV1": label} if manager_of(entry) == OURS else entry for entry in entries_of(live)
+            {**entry, "fieldsV1": label} if manager_of(entry) == FAILOVER_APPLY_MANAGER else entry
+            for entry in managed_field_entries(live)
         ]
     )
 
 
-def _kept(live: Item, sent: Item, fields: FieldSet) -> Iterator[FieldPath]:
-    for text in (*_KEPT[""], *_KEPT.get(sent["kind"], ())):
+def _preserved_paths(live: Item, sent: Item, fields: FieldSet) -> Iterator[FieldPath]:
+    for text in (*_PRESERVED_FIELDS[""], *_PRESERVED_FIELDS.get(sent["kind"], ())):
         yield tuple(part if part == "*" else f"f:{part}" for part in text.split("/"))
     notes = (fields.get("f:metadata") or {}).get("f:annotations") or {}
-    yield from (("f:metadata", "f:annotations", name) for name in notes if name.startswith(_KEPT_NOTES))
+    yield from (
+        ("f:metadata", "f:annotations", name) for name in notes if name.startswith(_PRESERVED_ANNOTATIONS)
+    )
     if sent.get("aggregationRule"):
         yield ("f:rules",)
     if live.get("type") == "kubernetes.io/service-account-token":
@@ -145,7 +150,11 @@ def _kept(live: Item, sent: Item, fields: FieldSet) -> Iterator[FieldPath]:
 
 def _secret_keys(live: Item, previous: list[dict[str, Any]]) -> Iterator[FieldPath]:
     """Keys that an apply has set through `stringData`. The applier owns them there, and so nobody owns them in `data`."""
-    appliers = [entry for entry in entries_of(live) if manager_of(entry) == OURS or entry in previous]
+    appliers = [
+        entry
+        for entry in managed_field_entries(live)
+        if manager_of(entry) == FAILOVER_APPLY_MANAGER or entry in previous
+    ]
     if live.get("kind") != "Secret" or not appliers:
         return
     written = {name for entry in appliers for name in entry["fieldsV1"].get("f:stringData", ())}
@@ -155,7 +164,7 @@ def _secret_keys(live: Item, previous: list[dict[str, Any]]) -> Iterator[FieldPa
 
 def unowned_keys(secret: Item) -> set[str]:
     """The keys of a Secret that no manager names, as `f:KEY`: an apply has left them out of its `stringData`."""
-    sets = [entry["fieldsV1"] for entry in entries_of(secret)]
+    sets = [entry["fieldsV1"] for entry in managed_field_entries(secret)]
     named = {name for fields in sets for part in ("f:data", "f:stringData") for name in fields.get(part, ())}
     return {f"f:{key}" for key in secret.get("data") or ()} - named
 
@@ -163,7 +172,9 @@ def unowned_keys(secret: Item) -> set[str]:
 def _aggregated_rules(live: Item, sent: Item) -> Iterator[FieldPath]:
     """The rules of a role that stops being aggregated."""
     if sent["kind"] == "ClusterRole" and not sent.get("aggregationRule"):
-        yield from (("f:rules",) for entry in entries_of(live) if entry.get("manager") == AGGREGATOR)
+        yield from (
+            ("f:rules",) for entry in managed_field_entries(live) if entry.get("manager") == AGGREGATOR
+        )
 
 
 def _shared_epoch(entries: list[dict[str, Any]]) -> Iterator[FieldPath]:
@@ -171,4 +182,8 @@ def _shared_epoch(entries: list[dict[str, Any]]) -> Iterator[FieldPath]:
     then refuse.
     """
     path = ("f:metadata", "f:annotations", f"f:{EPOCH_ANNOTATION}")
-    yield from (path for entry in entries if manager_of(entry) != OURS and has(entry["fieldsV1"], path))
+    yield from (
+        path
+        for entry in entries
+        if manager_of(entry) != FAILOVER_APPLY_MANAGER and has_field(entry["fieldsV1"], path)
+    )

@@ -4,10 +4,10 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from failover.model.deletion import holds_data, outlasts_others
+from failover.model.deletion import holds_data, is_namespace_or_crd
 from failover.model.objects import ObjectRef
 from failover.model.rbac import GROUP
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 
 _IMMUTABLE = re.compile(
     r"(?i)immutable|may not (be )?change|can ?not (be )?(change|modif|update)|updates to .* are forbidden"
@@ -48,16 +48,16 @@ def _changed_in_spec(message: str, live: Mapping[str, Any], sent: Mapping[str, A
     """The immutable `spec` fields that changed. For StatefulSets, claims and Pods, the server's error names only `spec`."""
     mutable = {name for names in _MUTABLE.findall(message) for name in names}
     for key, value in (sent.get("spec") or {}).items():
-        if key not in mutable and not is_part(value, (live.get("spec") or {}).get(key)):
+        if key not in mutable and not matches_ignoring_defaults(value, (live.get("spec") or {}).get(key)):
             yield f"spec.{key}"
 
 
-def is_part(sent: Any, live: Any) -> bool:
+def matches_ignoring_defaults(sent: Any, live: Any) -> bool:
     """Whether the live value is the sent one, apart from the server's defaults."""
     if isinstance(sent, dict) and isinstance(live, dict):
-        return all(is_part(value, live.get(key)) for key, value in sent.items())
+        return all(matches_ignoring_defaults(value, live.get(key)) for key, value in sent.items())
     if isinstance(sent, list) and isinstance(live, list):
-        return len(sent) == len(live) and all(map(is_part, sent, live))
+        return len(sent) == len(live) and all(map(matches_ignoring_defaults, sent, live))
     return bool(sent == live or not (sent or live))
 
 
@@ -69,7 +69,7 @@ def deletes_claims(item: Mapping[str, Any]) -> bool:
 
 def immutable_sentence(ref: ObjectRef, fields: tuple[str, ...], live: Mapping[str, Any]) -> str:
     """A short error message with the remedy. The server's own message quotes whole templates."""
-    fact = f"{some(fields)} {'is' if len(fields) == 1 else 'are'} immutable"
-    if holds_data(ref) or outlasts_others(ref) or ref.kind == "PersistentVolume" or deletes_claims(live):
+    fact = f"{join_abbreviated(fields)} {'is' if len(fields) == 1 else 'are'} immutable"
+    if holds_data(ref) or is_namespace_or_crd(ref) or ref.kind == "PersistentVolume" or deletes_claims(live):
         return f"{fact}, and recreating the object would delete its data: revert the change, or move the data to a new object"
     return f"{fact}; to delete and recreate the object, deploy with `--replace {ref.kind}/{ref.name}`"

@@ -13,7 +13,7 @@ from typing import Any
 from failover.model.objects import ObjectRef, ObjectState, WantedObject
 
 CHANGED_MANIFEST = "its manifest has changed"
-_NAMED = (
+_CAUSE_PATTERNS = (
     (("Namespace",), re.compile(r'namespaces "([^"]+)" not found')),
     (("ServiceAccount",), re.compile(r"error looking up service account [^/]+/([^:]+):")),
     (("PriorityClass",), re.compile(r"no PriorityClass with name (\S+) was found")),
@@ -45,15 +45,15 @@ def after_prerequisites(
     for item, body in sorted(wanted, key=lambda pair: pair[0].ref.stage):
         state = found[item.ref]
         if state.refused and not state.immutable:
-            causes = _causes(state.refused, item, json.loads(body), changing)
+            causes = _prerequisites_of(state.refused, item, json.loads(body), changing)
             if (cause := next(causes, None)) is not None:
-                state = found[item.ref] = _untried(state, item, found[cause])
+                state = found[item.ref] = _defer_validation(state, item, found[cause])
         if not state.exists or state.differs:
             changing[item.ref] = json.loads(body)
     yield from (found[item.ref] for item, _ in wanted)
 
 
-def _untried(state: ObjectState, wanted: WantedObject, cause: ObjectState) -> ObjectState:
+def _defer_validation(state: ObjectState, wanted: WantedObject, cause: ObjectState) -> ObjectState:
     what = CHANGED_MANIFEST if state.digest != wanted.digest else "the object may have drifted"
     return replace(
         state,
@@ -63,12 +63,17 @@ def _untried(state: ObjectState, wanted: WantedObject, cause: ObjectState) -> Ob
     )
 
 
-def _causes(
+def _prerequisites_of(
     refusal: str, wanted: WantedObject, body: Mapping[str, Any], changing: Mapping[ObjectRef, dict[str, Any]]
 ) -> Iterator[ObjectRef]:
     """Objects that are created or changed before this one, and on which its refusal depends."""
     ref = wanted.ref
-    named = {(kind, name) for kinds, pattern in _NAMED for name in pattern.findall(refusal) for kind in kinds}
+    named = {
+        (kind, name)
+        for kinds, pattern in _CAUSE_PATTERNS
+        for name in pattern.findall(refusal)
+        for kind in kinds
+    }
     if "violates PodSecurity" in refusal:
         named.add(("Namespace", ref.namespace))
     if ref.kind in ("RoleBinding", "ClusterRoleBinding") and _BINDING.search(refusal):
@@ -83,12 +88,12 @@ def _causes(
             (near and (other.kind, other.name) in named)
             or (near and other.kind == "LimitRange" and _LIMITS.search(refusal))
             or (other.kind in _WEBHOOK_KINDS and webhooks & _webhooks(item))
-            or (_serves(item, wanted) and is_of_schema(refusal))
+            or (_provides_kind(item, wanted) and is_schema_error(refusal))
         ):
             yield other
 
 
-def is_of_schema(refusal: str) -> bool:
+def is_schema_error(refusal: str) -> bool:
     """Whether another version of the kind's definition might allow the object."""
     return _SCHEMA.search(refusal) is not None
 
@@ -97,7 +102,7 @@ def _webhooks(configuration: Mapping[str, Any]) -> set[str]:
     return {str(one.get("name")) for one in configuration.get("webhooks") or () if isinstance(one, dict)}
 
 
-def _serves(item: Mapping[str, Any], wanted: WantedObject) -> bool:
+def _provides_kind(item: Mapping[str, Any], wanted: WantedObject) -> bool:
     """Whether a definition or an APIService brings the kind of this object."""
     if item.get("kind") == "APIService":
         spec = item.get("spec") or {}

@@ -12,7 +12,7 @@ from functools import reduce
 from itertools import islice
 from typing import Any
 
-from failover.kube.apply.field_owners import OURS, FieldSet, element_name, manager_of, union
+from failover.kube.apply.field_owners import FAILOVER_APPLY_MANAGER, FieldSet, element_name, manager_of, union
 from failover.kube.apply.handover import FieldHandover
 from failover.kube.fence import EPOCH_ANNOTATION
 
@@ -21,30 +21,34 @@ def preview_patch(
     live: Mapping[str, Any], sent: Mapping[str, Any], handover: FieldHandover
 ) -> dict[str, Any]:
     """The patch for a dry run. Like every dry run of ours, it names the object's version and no epoch."""
-    ours, others = (
+    managed, others = (
         reduce(
             union,
-            (entry["fieldsV1"] for entry in handover.entries if (manager_of(entry) == OURS) is own),
+            (
+                entry["fieldsV1"]
+                for entry in handover.entries
+                if (manager_of(entry) == FAILOVER_APPLY_MANAGER) is own
+            ),
             dict[str, Any](),
         )
         for own in (True, False)
     )
-    patch = _patch(live, _merged(live, sent, ours, others))
+    patch = _patch(live, _merged(live, sent, managed, others))
     metadata = patch.get("metadata", {})
     notes = {**(metadata.get("annotations") or {}), EPOCH_ANNOTATION: None}
     version = live["metadata"]["resourceVersion"]
     return {**patch, "metadata": {**metadata, "annotations": notes, "resourceVersion": version}}
 
 
-def _merged(live: Any, sent: Any, ours: FieldSet, others: FieldSet) -> Any:
+def _merged(live: Any, sent: Any, managed: FieldSet, others: FieldSet) -> Any:
     """The sent value over the live one, without the parts that we alone own and no longer send."""
     if isinstance(live, list) and isinstance(sent, list):
-        return _merged_list(live, sent, ours, others)
+        return _merged_list(live, sent, managed, others)
     if not (isinstance(live, Mapping) and isinstance(sent, Mapping)):
         return sent
     found = {key: value for key, value in sent.items() if value is not None}
     for key, value in live.items():
-        mine, theirs = ours.get(f"f:{key}"), others.get(f"f:{key}")
+        mine, theirs = managed.get(f"f:{key}"), others.get(f"f:{key}")
         if key in found:
             atomic = not (mine or theirs) and (mine, theirs) != (None, None)
             found[key] = found[key] if atomic else _merged(value, found[key], mine or {}, theirs or {})
@@ -55,9 +59,9 @@ def _merged(live: Any, sent: Any, ours: FieldSet, others: FieldSet) -> Any:
     return found
 
 
-def _merged_list(live: list[Any], sent: list[Any], ours: FieldSet, others: FieldSet) -> list[Any]:
+def _merged_list(live: list[Any], sent: list[Any], managed: FieldSet, others: FieldSet) -> list[Any]:
     """The sets of fields tell how a list is merged: by the keys of its elements, as a set of values, or not at all."""
-    known = next((name for name in (*ours, *others) if name != "."), "")
+    known = next((name for name in (*managed, *others) if name != "."), "")
     if not known:
         return sent
     keys = tuple(json.loads(known[2:])) if known.startswith("k:") else ()
@@ -70,14 +74,14 @@ def _merged_list(live: list[Any], sent: list[Any], ours: FieldSet, others: Field
     had, named = Counter(map(name, live)), Counter(map(name, sent))
     before = {name(one): one for one in live if had[name(one)] == named[name(one)] == 1}
     in_turn = (  # elements that share a key are one value to the server, so they are replaced
-        _merged(before.get(name(one)), one, ours.get(name(one), {}), others.get(name(one), {}))
+        _merged(before.get(name(one)), one, managed.get(name(one), {}), others.get(name(one), {}))
         for one in sent
     )
     found: list[Any] = []
     for element in live:
         if (key := name(element)) in named:
             found += islice(in_turn, 1)
-        elif key not in ours or (key in others and (not others[key] or "." in others[key])):
+        elif key not in managed or (key in others and (not others[key] or "." in others[key])):
             found.append(element)
     return [*found, *in_turn]
 

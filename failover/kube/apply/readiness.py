@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 import aiohttp
 
-from failover.kube.apply.at_once import at_once
+from failover.kube.apply.concurrency import map_concurrently
 from failover.kube.apply.conditions import UNREPORTED, WITHOUT_STATUS
 from failover.kube.apply.discovery import KindDiscovery, ObjectGetter, Resource
 from failover.kube.apply.ready_rules import UNREAD, readiness_of
@@ -21,7 +21,7 @@ from failover.model.objects import ObjectRef, ObjectState, OwnedObject, Progress
 
 __all__ = ["StatusReader", "read_readiness", "readiness_of"]
 
-Lines = Callable[[str, float], AsyncGenerator[bytes, None]]
+WatchLines = Callable[[str, float], AsyncGenerator[bytes, None]]
 """Opens a watch for at most some seconds, and yields its lines."""
 ReadWhole = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]]]
 """Reads the list under a path, and returns the objects of these names."""
@@ -29,18 +29,20 @@ ReadWhole = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]
 REPLAY_S = 2
 GETS_MAX = 32
 """Above this many objects of one kind and namespace, one list request replaces the single requests."""
-GONE = Readiness(progress=Progress.UNKNOWN, detail="the Job was deleted before failover saw its result")
+JOB_RESULT_LOST = Readiness(
+    progress=Progress.UNKNOWN, detail="the Job was deleted before failover saw its result"
+)
 DELETED = Readiness(progress=Progress.UNKNOWN, detail="the object was deleted")
 
 
 async def read_readiness(
-    transport: ObjectGetter, discovery: KindDiscovery, owned: OwnedObject, lines: Lines | None = None
+    transport: ObjectGetter, discovery: KindDiscovery, owned: OwnedObject, lines: WatchLines | None = None
 ) -> Readiness:
     """See `Cluster.readiness_of`. Raises TargetError."""
     ref = owned.ref
     resource = await discovery.preferred(ref.group, ref.kind)
     if resource is None:
-        return GONE if ref.is_job else DELETED
+        return JOB_RESULT_LOST if ref.is_job else DELETED
     try:
         with suppress(NotFound):
             item = await transport.get(resource.path(ref))
@@ -51,8 +53,12 @@ async def read_readiness(
         if not ref.is_job:
             return DELETED
         with suppress(Forbidden, ListExpired, NotFound):
-            return await _replayed(resource.list_path(ref.namespace), owned, lines) if lines else GONE
-        return GONE
+            return (
+                await _replay_final_state(resource.list_path(ref.namespace), owned, lines)
+                if lines
+                else JOB_RESULT_LOST
+            )
+        return JOB_RESULT_LOST
     except (KeyError, TypeError, ValueError, AttributeError, OSError, EOFError, aiohttp.ClientError) as error:
         sentence = f"{transport.target}: {ref} cannot be read ({why_malformed(error)})"
         raise Unavailable(sentence, target=transport.target) from None
@@ -81,18 +87,20 @@ class StatusReader:
         """The states with their readiness. One that cannot be read is unknown."""
         groups: dict[tuple[str, str, str], list[ObjectState]] = defaultdict(list)
         for item, state in zip(wanted, states, strict=True):
-            if _is_open(state) and self._judged(state) is None:
+            if _needs_status_read(state) and self._cached_readiness(state) is None:
                 groups[item.api_version, item.ref.kind, item.ref.namespace].append(state)
         for (api_version, kind, _), group in groups.items():
             with suppress(TargetError):
                 if (resource := await self._discovery.find(api_version, kind)) is not None:
                     await self._read(resource, group)
         return tuple(
-            replace(state, readiness=self._judged(state) or UNREAD) if _is_open(state) else state
+            replace(state, readiness=self._cached_readiness(state) or UNREAD)
+            if _needs_status_read(state)
+            else state
             for state in states
         )
 
-    def _judged(self, state: ObjectState) -> Readiness | None:
+    def _cached_readiness(self, state: ObjectState) -> Readiness | None:
         version, found = self._known.get(state.ref, ("", None))
         return found if version == state.resource_version else None
 
@@ -102,7 +110,7 @@ class StatusReader:
             path = resource.list_path(unread[0].namespace)
             items = await self._read_whole(path, {ref.name for ref in unread})
         else:
-            answers = await at_once(unread, lambda ref: self._transport.get(resource.path(ref)))
+            answers = await map_concurrently(unread, lambda ref: self._transport.get(resource.path(ref)))
             items = {ref.name: item for ref, item in zip(unread, answers, strict=True)}
         expected = group[0].ref.is_custom and await _has_status(self._transport, resource)
         for state in group:
@@ -113,11 +121,11 @@ class StatusReader:
                 self._known[state.ref] = (state.resource_version, UNREPORTED if silent else found)
 
 
-def _is_open(state: ObjectState) -> bool:
+def _needs_status_read(state: ObjectState) -> bool:
     return state.readiness is UNREAD or state.readiness is WITHOUT_STATUS
 
 
-async def _replayed(path: str, owned: OwnedObject, lines: Lines) -> Readiness:
+async def _replay_final_state(path: str, owned: OwnedObject, lines: WatchLines) -> Readiness:
     """The final state of a deleted object. A watch from its creation replays the changes, as long as the API server keeps them."""
     name = quote(f"metadata.name={owned.ref.name}")
     query = f"?watch=1&timeoutSeconds={REPLAY_S}&resourceVersion={quote(owned.resource_version)}&fieldSelector={name}"
@@ -132,4 +140,4 @@ async def _replayed(path: str, owned: OwnedObject, lines: Lines) -> Readiness:
                 return found
             if event["type"] == "DELETED":
                 break
-    return GONE
+    return JOB_RESULT_LOST

@@ -8,27 +8,27 @@ from dataclasses import replace
 from failover.kube.apply.conditions import (
     APPLIED,
     DETAIL_MAX,
+    GENERATION_NOT_OBSERVED,
     READY,
     SERVING,
-    UNSEEN,
     Item,
+    condition_is_true,
     conditions_of,
     count_of,
+    describe_condition,
     failed,
-    holds,
-    pauses_itself,
+    is_paused_by_manifest,
     pending,
     spec_of,
     status_of,
     waiting,
-    words_of,
 )
 from failover.kube.apply.custom_rules import custom_readiness
 from failover.model.objects import ObjectRef, Progress, Readiness
-from failover.model.text import counted, one_line, some
+from failover.model.text import counted, join_abbreviated, one_line
 
 UNREAD = Readiness(progress=Progress.UNKNOWN, detail="its status was not read")
-_UNJUDGED = frozenset(
+_KINDS_WITHOUT_RULE = frozenset(
     {
         "CertificateSigningRequest", "CronJob", "HorizontalPodAutoscaler", "Ingress", "PersistentVolume",
         "PodDisruptionBudget", "ResourceClaim", "ServiceCIDR", "VolumeAttachment",
@@ -44,7 +44,7 @@ def readiness_of(ref: ObjectRef, item: Item) -> Readiness:
         if ref.is_job:  # a finished Job that cleans itself up keeps its outcome
             return _job(item)
         if metadata.get("deletionTimestamp"):
-            finalizers = some(metadata.get("finalizers") or ())
+            finalizers = join_abbreviated(metadata.get("finalizers") or ())
             waits = f", and waits for these finalizers: {finalizers}" if finalizers else ""
             return Readiness(progress=Progress.TERMINATING, detail=f"the object is being deleted{waits}")
         if item.get("kind") == "PartialObjectMetadata" and ref.has_status:
@@ -53,7 +53,7 @@ def readiness_of(ref: ObjectRef, item: Item) -> Readiness:
             return rule(item)
         if ref.is_custom:
             return custom_readiness(ref, item)
-        return APPLIED if ref.kind in _UNJUDGED else READY
+        return APPLIED if ref.kind in _KINDS_WITHOUT_RULE else READY
     except (KeyError, TypeError, ValueError, AttributeError):
         return Readiness(progress=Progress.UNKNOWN, detail="the object's status has an unexpected format")
 
@@ -61,14 +61,14 @@ def readiness_of(ref: ObjectRef, item: Item) -> Readiness:
 # -- kinds that run pods -----------------------------------------------------------------------------------------------
 
 
-def _is_unseen(item: Item) -> bool:
+def _is_generation_unobserved(item: Item) -> bool:
     return count_of(item, "observedGeneration") < int(item["metadata"].get("generation") or 1)
 
 
-def _lacking(item: Item, *, wanted: int, new: int, up: int, pods: int) -> str:
+def _describe_rollout_wait(item: Item, *, wanted: int, new: int, up: int, pods: int) -> str:
     """Says what a rollout still waits for; "" if nothing. `new`: pods of the present template; `up`: available ones."""
     refused = conditions_of(item).get("ReplicaFailure")
-    cause = f" ({words_of(refused)})" if refused is not None and holds(refused) else ""
+    cause = f" ({describe_condition(refused)})" if refused is not None and condition_is_true(refused) else ""
     if new < wanted:
         return f"{new} of {counted(wanted, 'pod')} updated{cause}"
     if pods > new:
@@ -77,15 +77,17 @@ def _lacking(item: Item, *, wanted: int, new: int, up: int, pods: int) -> str:
 
 
 def _deployment(item: Item) -> Readiness:
-    if _is_unseen(item):
-        return UNSEEN
+    if _is_generation_unobserved(item):
+        return GENERATION_NOT_OBSERVED
     wanted, new = int(spec_of(item).get("replicas", 1)), count_of(item, "updatedReplicas")
     pods = count_of(item, "replicas")
-    why = _lacking(item, wanted=wanted, new=new, up=count_of(item, "availableReplicas"), pods=pods)
+    why = _describe_rollout_wait(
+        item, wanted=wanted, new=new, up=count_of(item, "availableReplicas"), pods=pods
+    )
     if not why:
         return SERVING if wanted else READY
     if spec_of(item).get("paused") and (pods > new or not pods):
-        if pauses_itself(item):
+        if is_paused_by_manifest(item):
             return Readiness(
                 progress=Progress.WAITING,
                 detail=f"the Deployment is paused by its manifest: {why}",
@@ -102,16 +104,16 @@ def _deployment(item: Item) -> Readiness:
 
 def _replica_set(item: Item) -> Readiness:
     """The status of a ReplicaSet does not show which template its pods run."""
-    if _is_unseen(item):
-        return UNSEEN
+    if _is_generation_unobserved(item):
+        return GENERATION_NOT_OBSERVED
     wanted, up = int(spec_of(item).get("replicas", 1)), count_of(item, "availableReplicas")
-    why = _lacking(item, wanted=wanted, new=wanted, up=up, pods=count_of(item, "replicas"))
+    why = _describe_rollout_wait(item, wanted=wanted, new=wanted, up=up, pods=count_of(item, "replicas"))
     return pending(why) if why else READY
 
 
 def _stateful_set(item: Item) -> Readiness:
-    if _is_unseen(item):
-        return UNSEEN
+    if _is_generation_unobserved(item):
+        return GENERATION_NOT_OBSERVED
     wanted, strategy = int(spec_of(item).get("replicas", 1)), spec_of(item).get("updateStrategy") or {}
     partition = int((strategy.get("rollingUpdate") or {}).get("partition") or 0)
     on_delete = strategy.get("type") == "OnDelete"
@@ -125,8 +127,8 @@ def _stateful_set(item: Item) -> Readiness:
 
 
 def _daemon_set(item: Item) -> Readiness:
-    if _is_unseen(item):
-        return UNSEEN
+    if _is_generation_unobserved(item):
+        return GENERATION_NOT_OBSERVED
     wanted = count_of(item, "desiredNumberScheduled")
     if not wanted:
         return Readiness(progress=Progress.READY, detail="the DaemonSet selects no node")
@@ -157,9 +159,9 @@ def _with_old_pods(*, wanted: int, due: int, new: int, up: int, because: str) ->
 
 
 def _job(item: Item) -> Readiness:
-    true = {name: one for name, one in conditions_of(item).items() if holds(one)}
+    true = {name: one for name, one in conditions_of(item).items() if condition_is_true(one)}
     if failure := true.get("Failed") or true.get("FailureTarget"):
-        return failed(words_of(failure))
+        return failed(describe_condition(failure))
     if "Complete" in true:
         return READY
     if spec_of(item).get("suspend"):
@@ -173,7 +175,11 @@ def _pod(item: Item) -> Readiness:
         return failed(one_line(status_of(item).get("message") or "its containers have failed", DETAIL_MAX))
     if phase == "Succeeded":
         return READY
-    return SERVING if holds(conditions_of(item).get("Ready")) else pending("its containers are not ready")
+    return (
+        SERVING
+        if condition_is_true(conditions_of(item).get("Ready"))
+        else pending("its containers are not ready")
+    )
 
 
 # -- other kinds -------------------------------------------------------------------------------------------------------
@@ -210,11 +216,11 @@ def _quota(item: Item) -> Readiness:
 
 def _definition(item: Item) -> Readiness:
     conditions = conditions_of(item)
-    if (names := conditions.get("NamesAccepted")) is not None and not holds(names):
-        return failed(words_of(names))
+    if (names := conditions.get("NamesAccepted")) is not None and not condition_is_true(names):
+        return failed(describe_condition(names))
     return (
         READY
-        if holds(conditions.get("Established"))
+        if condition_is_true(conditions.get("Established"))
         else pending("the CustomResourceDefinition is not established")
     )
 
@@ -223,8 +229,8 @@ def _api_service(item: Item) -> Readiness:
     available = conditions_of(item).get("Available")
     return (
         READY
-        if holds(available)
-        else waiting(words_of(available or {"message": "the APIService is not available"}))
+        if condition_is_true(available)
+        else waiting(describe_condition(available or {"message": "the APIService is not available"}))
     )
 
 

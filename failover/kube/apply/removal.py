@@ -10,13 +10,13 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from failover.kube.apply.at_once import at_once
 from failover.kube.apply.bodies import read_state
+from failover.kube.apply.concurrency import map_concurrently
 from failover.kube.apply.contents import ContentsReader, ReadMetadata, finalizers_of
+from failover.kube.apply.deleted_namespaces import NamespacedRequests, detect_deleted_namespace
 from failover.kube.apply.discovery import KindDiscovery, ObjectGetter, Resource
 from failover.kube.apply.field_owners import MANAGER
 from failover.kube.apply.immutable import deletes_claims
-from failover.kube.apply.lost_namespaces import NamespacedRequests, unless_lost
 from failover.kube.connection.responses import Forbidden, NoSuchPath
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
 from failover.kube.reading.reader import SINGLE_GETS_MAX
@@ -33,7 +33,7 @@ ATTEMPTS_MAX = 8
 POD_OWNERS = frozenset({"apps", "batch"})
 """The groups whose objects are deleted in the foreground: they stay until their pods have stopped. Other kinds go in the
 background, as with kubectl, because an operator may need the dependents to clean up."""
-KEEP = "helm.sh/resource-policy"
+HELM_RESOURCE_POLICY = "helm.sh/resource-policy"
 
 Send = Callable[..., Awaitable[dict[str, Any]]]
 
@@ -80,7 +80,7 @@ class ObjectRemover:
         async def state_of(row: OwnedObject) -> ObjectState:
             return known.get(row.ref) or await self._find(row.ref, resources[row.ref.group, row.ref.kind])
 
-        return tuple(await at_once(owned, state_of))
+        return tuple(await map_concurrently(owned, state_of))
 
     async def _find(self, ref: ObjectRef, resource: Resource | None) -> ObjectState:
         if resource is None:
@@ -105,8 +105,9 @@ class ObjectRemover:
                 read_state(ref, item),
                 finalizers=finalizers_of(metadata),
                 deleting=bool(metadata.get("deletionTimestamp")),
-                held_by=_held_by(item) if ref.kind == "Namespace" else "",
-                keep=str((metadata.get("annotations") or {}).get(KEEP, "")).strip().lower() == "keep",
+                held_by=_deletion_blockers(item) if ref.kind == "Namespace" else "",
+                keep=str((metadata.get("annotations") or {}).get(HELM_RESOURCE_POLICY, "")).strip().lower()
+                == "keep",
                 deletes_claims=ref.kind == "StatefulSet" and deletes_claims(item),
             )
         except (KeyError, TypeError, ValueError, AttributeError) as error:
@@ -134,8 +135,8 @@ class ObjectRemover:
         path, version = resource.path(change.object), change.resource_version
         for attempt in range(ATTEMPTS_MAX):
             try:
-                marking = self._mark(permit, change, path, version)
-                marked = await unless_lost(self._transport, change.object.namespace, marking)
+                marking = self._write_epoch(permit, change, path, version)
+                marked = await detect_deleted_namespace(self._transport, change.object.namespace, marking)
                 if change.action is not ObjectAction.RELEASE:
                     await self._delete(permit, change.object, path, marked["metadata"])
                 elif change.heir is None:
@@ -149,7 +150,9 @@ class ObjectRemover:
                 version = await self._version_now(change, path)
         raise AssertionError("unreachable")
 
-    async def _mark(self, permit: Permit, change: ObjectChange, path: str, version: str) -> dict[str, Any]:
+    async def _write_epoch(
+        self, permit: Permit, change: ObjectChange, path: str, version: str
+    ) -> dict[str, Any]:
         """Writes the epoch into the object, and the application that takes the object over (`heir`). The fence rejects this write
         from a former leader.
         """
@@ -202,7 +205,7 @@ class ObjectRemover:
         return state.resource_version
 
 
-def _held_by(namespace: Mapping[str, Any]) -> str:
+def _deletion_blockers(namespace: Mapping[str, Any]) -> str:
     conditions = (namespace.get("status") or {}).get("conditions") or ()
     found = [one_line(one.get("message", ""), 200) for one in conditions if one.get("status") == "True"]
     others = [name for name in (namespace.get("spec") or {}).get("finalizers") or () if name != "kubernetes"]

@@ -13,9 +13,9 @@ from failover.kube.apply.field_owners import (
     MANAGER,
     FieldPath,
     FieldSet,
-    entries_of,
-    is_own,
-    name_of,
+    format_field_path,
+    is_failover_manager,
+    managed_field_entries,
     without,
 )
 from failover.kube.apply.handover import FieldHandover
@@ -36,12 +36,12 @@ class ApiWrite:
     content_type: str
 
 
-def repeats_a_key(refusal: str) -> bool:
+def is_duplicate_key_error(refusal: str) -> bool:
     """Whether the server has refused an apply for a repeated key. Only the server knows the keys of every list."""
     return "duplicate entries for key" in refusal
 
 
-def stand_in_for(
+def fallback_write_for(
     path: str, live: Item, sent: Item, handover: FieldHandover | None, *, dry_run: bool
 ) -> ApiWrite:
     """The write with the effect of a forced apply. Like that, it fails with a conflict unless the object still is `live`."""
@@ -50,7 +50,7 @@ def stand_in_for(
         metadata = {key: value for key, value in sent["metadata"].items() if key != "resourceVersion"}
         body, collection = {**sent, "metadata": metadata}, path.rpartition("/")[0]
         return ApiWrite(method="POST", path=collection + query, body=body, content_type="application/json")
-    patch = preview_patch(live, sent, handover or FieldHandover(entries=entries_of(live)))
+    patch = preview_patch(live, sent, handover or FieldHandover(entries=managed_field_entries(live)))
     patch["metadata"]["annotations"][EPOCH_ANNOTATION] = sent["metadata"]["annotations"].get(EPOCH_ANNOTATION)
     return ApiWrite(
         method="PATCH", path=path + query, body=patch, content_type="application/merge-patch+json"
@@ -59,11 +59,11 @@ def stand_in_for(
 
 def taken_fields(live: Item, tried: Item, handover: FieldHandover | None) -> tuple[FieldConflict, ...]:
     """The conflicts that an apply would have had: fields that other managers lose in the dry run of the write."""
-    left = {_owner(entry): entry["fieldsV1"] for entry in entries_of(tried)}
+    left = {_owner(entry): entry["fieldsV1"] for entry in managed_field_entries(tried)}
     taken = (
-        FieldConflict(manager=entry["manager"], field=name_of(path))
-        for entry in (handover.entries if handover else entries_of(live))
-        if not is_own(entry["manager"])
+        FieldConflict(manager=entry["manager"], field=format_field_path(path))
+        for entry in (handover.entries if handover else managed_field_entries(live))
+        if not is_failover_manager(entry["manager"])
         for path in _leaves(without(entry["fieldsV1"], left.get(_owner(entry), {})), ())
     )
     return tuple(dict.fromkeys((*taken, *(handover.conflicts if handover else ()))))

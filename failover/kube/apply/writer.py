@@ -8,15 +8,21 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, TypeVar
 
-from failover.kube.apply.bodies import body_to_apply, fitted, is_unclaimed_account, read_state
+from failover.kube.apply.bodies import body_to_apply, is_unclaimed_account, read_state, with_preserved_values
+from failover.kube.apply.deleted_namespaces import SpareRoleBinder, detect_deleted_namespace
 from failover.kube.apply.discovery import KindDiscovery, ObjectGetter
-from failover.kube.apply.field_owners import MANAGER, after_adoption, entries_of, gives_way, is_our_patch
+from failover.kube.apply.field_owners import (
+    MANAGER,
+    after_adoption,
+    is_failover_patch,
+    managed_field_entries,
+    may_take_fields_from,
+)
 from failover.kube.apply.handover import handover_for
-from failover.kube.apply.lost_namespaces import SpareRoleBinder, unless_lost
-from failover.kube.apply.prerequisites import defined_kinds, is_of_schema
-from failover.kube.apply.repeated_keys import repeats_a_key, stand_in_for, taken_fields
-from failover.kube.connection.refusals import is_of_older_version
-from failover.kube.connection.responses import FieldsOwned, Forbidden, MissingRight
+from failover.kube.apply.prerequisites import defined_kinds, is_schema_error
+from failover.kube.apply.repeated_keys import fallback_write_for, is_duplicate_key_error, taken_fields
+from failover.kube.connection.refusals import is_older_version_error
+from failover.kube.connection.responses import FieldsOwned, Forbidden, MissingPermission
 from failover.kube.database_roles import with_live_role
 from failover.kube.fence import APPLICATION_LABEL, DIGEST_ANNOTATION, EPOCH_ANNOTATION
 from failover.kube.workloads import scaled_objects as keda
@@ -78,7 +84,9 @@ class ObjectWriter:
         ref = change.object
         resource = await self._discovery.find(change.api_version, ref.kind)
         if resource is None:
-            raise Rejected(f"{self._target}: {not_served(change.api_version, ref)}", target=self._target)
+            raise Rejected(
+                f"{self._target}: {describe_unserved_kind(change.api_version, ref)}", target=self._target
+            )
         path, sent = resource.path(ref), body_to_apply(body, change, permit.epoch)
         write = self._change if change.uid else self._create_with_permissions
         try:
@@ -89,7 +97,7 @@ class ObjectWriter:
         except TargetError as error:
             error.args = (without_values(str(error), sent),)
             raise
-        if change.uid or any(map(is_our_patch, entries_of(item))):
+        if change.uid or any(map(is_failover_patch, managed_field_entries(item))):
             item = await self._adopt_fields(permit, change, path, item)
         if ref.kind == "CustomResourceDefinition":
             await self._wait_until_served(sent)
@@ -109,7 +117,7 @@ class ObjectWriter:
             try:
                 return await request()
             except Rejected as error:
-                if self._clock.now().mono > changed_at + SCHEMA_WITHIN_S or not is_of_schema(str(error)):
+                if self._clock.now().mono > changed_at + SCHEMA_WITHIN_S or not is_schema_error(str(error)):
                     raise
             await self._clock.sleep(4 * SERVED_POLL_S)
 
@@ -121,8 +129,10 @@ class ObjectWriter:
         """
         ref = change.object
         try:
-            item = await unless_lost(self._transport, ref.namespace, self._create(permit, path, sent, change))
-        except MissingRight:
+            item = await detect_deleted_namespace(
+                self._transport, ref.namespace, self._create(permit, path, sent, change)
+            )
+        except MissingPermission:
             if not (ref.namespace and await self._binder.bind(permit, ref.namespace)):
                 raise
             return await self._create(permit, path, sent, change)
@@ -136,12 +146,12 @@ class ObjectWriter:
         if (
             keda.is_scaled_object(change.object)
             and keda.needs_a_pause(sent)
-            and await self._rests(change.object, sent)
+            and await self._target_has_no_replicas(change.object, sent)
         ):
             sent = keda.paused(sent)
         try:
             return await self._write(
-                permit, path, {}, fitted(sent, {}, change.held_minimum), force=change.force
+                permit, path, {}, with_preserved_values(sent, {}, change.held_minimum), force=change.force
             )
         except Conflict:
             if not change.object.is_default_account:
@@ -151,7 +161,7 @@ class ObjectWriter:
                 raise
         return await self._write(permit, path, live, _at_version_of(live, sent), force=False)
 
-    async def _rests(self, ref: ObjectRef, scaled_object: RawObject) -> bool:
+    async def _target_has_no_replicas(self, ref: ObjectRef, scaled_object: RawObject) -> bool:
         """Whether the workload of a ScaledObject has no replicas, or is yet to be created."""
         kind, name = keda.target_of(scaled_object)
         if (api := DEFAULT_KINDS.get(kind)) is None:
@@ -175,47 +185,47 @@ class ObjectWriter:
         for _ in range(ATTEMPTS_MAX):
             live = await self._read(change, path)
             if live["metadata"].get("uid") != change.uid:
-                raise self._moved(change, "was deleted and recreated after failover read it")
+                raise self._conflict_error(change, "was deleted and recreated after failover read it")
             if live["metadata"].get("resourceVersion") != change.resource_version and not (
                 known and _spec_fingerprint(live) == seen
             ):
-                raise self._moved(change, "was changed after failover read it")
+                raise self._conflict_error(change, "was changed after failover read it")
             sent = self.keeping_role(change.object, sent, live)
             try:
-                live = await self._hand_over(permit, path, live, sent, change)
+                live = await self._transfer_fields(permit, path, live, sent, change)
                 seen = _spec_fingerprint(live) if known else seen
                 return await self._apply_over(permit, path, live, sent, change)
             except Conflict:
-                if not known or not permit.still_good(self._clock.now().mono):
+                if not known or not permit.is_valid_at(self._clock.now().mono):
                     raise
-        raise self._moved(change, "cannot be updated because its status keeps changing")
+        raise self._conflict_error(change, "cannot be updated because its status keeps changing")
 
     async def _apply_over(
         self, permit: Permit, path: str, live: RawObject, sent: RawObject, change: ObjectChange
     ) -> RawObject:
         """Apply over the live object. Migrates its owners to the manifest's `apiVersion` only if the server needs that."""
-        sent = fitted(sent, live, change.held_minimum)
+        sent = with_preserved_values(sent, live, change.held_minimum)
         try:
             return await self._write(permit, path, live, _at_version_of(live, sent), force=change.force)
         except Rejected as error:
-            if not is_of_older_version(str(error)):
+            if not is_older_version_error(str(error)):
                 raise
-        live = await self._hand_over(permit, path, live, sent, change, migrates=True)
+        live = await self._transfer_fields(permit, path, live, sent, change, migrates=True)
         return await self._write(permit, path, live, _at_version_of(live, sent), force=change.force)
 
     async def _read(self, change: ObjectChange, path: str) -> RawObject:
         try:
             live = await self._transport.get(path)
         except NotFound:
-            raise self._moved(change, "was deleted after failover read it") from None
+            raise self._conflict_error(change, "was deleted after failover read it") from None
         if not isinstance(live.get("metadata"), dict):
-            raise self._moved(change, "cannot be read")
+            raise self._conflict_error(change, "cannot be read")
         return live
 
-    def _moved(self, change: ObjectChange, how: str) -> Conflict:
+    def _conflict_error(self, change: ObjectChange, how: str) -> Conflict:
         return Conflict(f"{self._target}: {change.object} {how}; nothing was changed", target=self._target)
 
-    async def _hand_over(
+    async def _transfer_fields(
         self,
         permit: Permit,
         path: str,
@@ -243,16 +253,16 @@ class ObjectWriter:
         try:
             return await self._apply(permit, path, sent, force=force)
         except Rejected as error:
-            if not repeats_a_key(str(error)):
+            if not is_duplicate_key_error(str(error)):
                 raise
         if live and not force:
-            trial = stand_in_for(path, live, sent, None, dry_run=True)
+            trial = fallback_write_for(path, live, sent, None, dry_run=True)
             tried = await self._send(
                 permit, trial.method, trial.path, trial.body, content_type=trial.content_type
             )
             if foreign := taken_fields(live, tried, None):
                 raise FieldsOwned(foreign, target=self._target)
-        write = stand_in_for(path, live, sent, None, dry_run=False)
+        write = fallback_write_for(path, live, sent, None, dry_run=False)
         return await self._send(permit, write.method, write.path, write.body, content_type=write.content_type)
 
     async def _apply(self, permit: Permit, path: str, sent: RawObject, *, force: bool) -> RawObject:
@@ -264,7 +274,9 @@ class ObjectWriter:
             try:
                 return await self._send(permit, "PATCH", path, sent, content_type=APPLY)
             except FieldsOwned as error:
-                if foreign := tuple(one for one in error.conflicts if not gives_way(one.manager, sent)):
+                if foreign := tuple(
+                    one for one in error.conflicts if not may_take_fields_from(one.manager, sent)
+                ):
                     raise FieldsOwned(foreign, target=self._target) from None
         return await self._send(permit, "PATCH", f"{path}&force=true", sent, content_type=APPLY)
 
@@ -322,7 +334,7 @@ def _spec_fingerprint(item: Mapping[str, Any]) -> str:
     return digest([item["spec"], notes.get(EPOCH_ANNOTATION), notes.get(DIGEST_ANNOTATION)])
 
 
-def not_served(api_version: str, ref: ObjectRef) -> str:
+def describe_unserved_kind(api_version: str, ref: ObjectRef) -> str:
     """The error message for a kind that the cluster does not serve."""
     return f"the cluster does not know the kind {ref.kind} of {api_version}"
 

@@ -11,17 +11,17 @@ from typing import Any
 
 import yaml
 
-from failover.kube.capacity.quantities import amounts, whole
+from failover.kube.capacity.quantities import amounts, whole_units
 from failover.kube.joining.owner import OwnedCluster
-from failover.kube.permissions.table import STATUS_MAP
+from failover.kube.permissions.table import AUTOSCALER_STATUS_MAP
 from failover.model.errors import TargetError
 from failover.model.resources import CPU, MEMORY, PODS
 
 Item = Mapping[str, Any]
 GIB = 1 << 30
-GUESS = {CPU: 64_000, MEMORY: 256 * GIB, PODS: 640}
+ASSUMED_GROWTH = {CPU: 64_000, MEMORY: 256 * GIB, PODS: 640}
 """Assumed growth when no limit is known: sixteen typical nodes. CPU in millicores, memory in bytes."""
-LEAST_MEMORY_A_CORE, MOST_MEMORY_A_CORE, PODS_A_CORE = 2 * GIB, 8 * GIB, 10
+MIN_MEMORY_PER_CORE, MAX_MEMORY_PER_CORE, PODS_PER_CORE = 2 * GIB, 8 * GIB, 10
 """Ratios of common cloud machines, used to estimate resources that a limit does not specify."""
 POOL_LABELS = (
     "eks.amazonaws.com/nodegroup",
@@ -60,7 +60,7 @@ async def find_growth(cluster: OwnedCluster) -> Growth | None:
     return next((one for one in found if one.certain), found[0] if found else None)
 
 
-def overestimate(assumed: Mapping[str, int], growth: Growth | None) -> str:
+def describe_overestimate(assumed: Mapping[str, int], growth: Growth | None) -> str:
     """A sentence if `assumedFree` exceeds what the autoscaler's limits leave now, or if they give ordinary pods no nodes."""
     if growth is not None and not growth.certain:
         return f"its `assumedFree` cannot be confirmed: {growth.why}"
@@ -82,7 +82,9 @@ async def _autopilot(cluster: OwnedCluster, nodes: Sequence[Item]) -> Growth | N
     named = any(node["metadata"]["name"].startswith("gk3-") for node in nodes)
     if named or await cluster.discovery.find("auto.gke.io/v1", "AllowlistedWorkload") is not None:
         return Growth(
-            free=GUESS, why="GKE Autopilot adds nodes as far as your project's quotas allow", guess=True
+            free=ASSUMED_GROWTH,
+            why="GKE Autopilot adds nodes as far as your project's quotas allow",
+            guess=True,
         )
     return None
 
@@ -93,18 +95,20 @@ async def _karpenter(cluster: OwnedCluster, _: Sequence[Item]) -> Growth | None:
         return None
     listed = await cluster.read(resource.list_path(""))
     if listed is None:
-        return _proposal("Karpenter is installed, but you do not have permission to read its NodePools")
-    return of_node_pools(listed.get("items") or [])
+        return _uncertain_growth(
+            "Karpenter is installed, but you do not have permission to read its NodePools"
+        )
+    return growth_of_node_pools(listed.get("items") or [])
 
 
-def of_node_pools(pools: Sequence[Item]) -> Growth | None:
+def growth_of_node_pools(pools: Sequence[Item]) -> Growth | None:
     """The capacity that Karpenter's NodePools have left for pods without tolerations."""
     growing = [pool for pool in pools if (pool.get("spec") or {}).get("replicas") is None]
     usable = [pool for pool in growing if _takes_any_pod(pool)]
     if not usable:
-        return _proposal("Karpenter's NodePools are all tainted or not ready") if growing else None
-    left = [_left_in(pool) for pool in usable]
-    free = _sum(GUESS if one is None else one for one in left)
+        return _uncertain_growth("Karpenter's NodePools are all tainted or not ready") if growing else None
+    left = [_remaining_capacity(pool) for pool in usable]
+    free = _sum(ASSUMED_GROWTH if one is None else one for one in left)
     if None in left:
         return Growth(
             free=free, why="Karpenter adds nodes, and a NodePool limits neither CPU nor memory", guess=True
@@ -125,15 +129,15 @@ def _is_tainted(node: Item) -> bool:
     )
 
 
-def _left_in(pool: Item) -> dict[str, int] | None:
+def _remaining_capacity(pool: Item) -> dict[str, int] | None:
     """The limits of a NodePool less its present nodes; None without a limit on CPU or memory."""
     limits = _amounts((pool.get("spec") or {}).get("limits") or {})
     used = _amounts((pool.get("status") or {}).get("resources") or {})
     left = {name: max(0, limit - used.get(name, 0)) for name, limit in limits.items()}
     if CPU not in left and MEMORY not in left:
         return None
-    cpu_m = left.setdefault(CPU, left.get(MEMORY, 0) * 1000 // MOST_MEMORY_A_CORE)
-    return {MEMORY: cpu_m * LEAST_MEMORY_A_CORE // 1000, PODS: cpu_m * PODS_A_CORE // 1000, **left}
+    cpu_m = left.setdefault(CPU, left.get(MEMORY, 0) * 1000 // MAX_MEMORY_PER_CORE)
+    return {MEMORY: cpu_m * MIN_MEMORY_PER_CORE // 1000, PODS: cpu_m * PODS_PER_CORE // 1000, **left}
 
 
 def _amounts(quantities: Item) -> dict[str, int]:
@@ -141,23 +145,27 @@ def _amounts(quantities: Item) -> dict[str, int]:
     found = amounts(
         {name: value for name, value in quantities.items() if name in (CPU, MEMORY) or "/" in name}
     )
-    return found | ({PODS: whole(quantities[PODS])} if PODS in quantities else {})
+    return found | ({PODS: whole_units(quantities[PODS])} if PODS in quantities else {})
 
 
 async def _cluster_autoscaler(cluster: OwnedCluster, nodes: Sequence[Item]) -> Growth | None:
     """Detects the cluster autoscaler by the status ConfigMap in its namespace. If the cloud runs the autoscaler, there is no
     Deployment.
     """
-    listed = await cluster.read(f"/api/v1/configmaps?fieldSelector=metadata.name%3D{STATUS_MAP}") or {}
+    listed = (
+        await cluster.read(f"/api/v1/configmaps?fieldSelector=metadata.name%3D{AUTOSCALER_STATUS_MAP}") or {}
+    )
     for item in listed.get("items") or ():
-        return of_node_groups(str((item.get("data") or {}).get("status", "")), nodes)
+        return growth_of_node_groups(str((item.get("data") or {}).get("status", "")), nodes)
     names = (str(item["name"]) for item in await cluster.reader.read_metadata("/apis/apps/v1/deployments"))
     if any("cluster-autoscaler" in name for name in names):
-        return _proposal("The cluster autoscaler is installed, but publishes no status with its limits")
+        return _uncertain_growth(
+            "The cluster autoscaler is installed, but publishes no status with its limits"
+        )
     return None
 
 
-def of_node_groups(status: str, nodes: Sequence[Item]) -> Growth | None:
+def growth_of_node_groups(status: str, nodes: Sequence[Item]) -> Growth | None:
     """The nodes that the cluster autoscaler may still add, each like the smallest of its group. None if it has no group."""
     groups = _groups(status)
     if not groups:
@@ -170,7 +178,7 @@ def of_node_groups(status: str, nodes: Sequence[Item]) -> Growth | None:
             shape = min((_amounts(node["status"]["allocatable"]) for node in like), key=lambda one: one[CPU])
             more.append({key: amount * max(0, most - size) for key, amount in shape.items()})
     if not more:
-        return _proposal(
+        return _uncertain_growth(
             "The cluster autoscaler adds nodes, but their size is unknown because its groups have no untainted node"
         )
     return Growth(free=_sum(more), why="The cluster autoscaler adds nodes up to the maximum of each group")
@@ -200,8 +208,8 @@ def _sum(parts: Iterable[Mapping[str, int]]) -> dict[str, int]:
     return dict(total)
 
 
-def _proposal(why: str) -> Growth:
-    return Growth(free=GUESS, why=why, guess=True, certain=False)
+def _uncertain_growth(why: str) -> Growth:
+    return Growth(free=ASSUMED_GROWTH, why=why, guess=True, certain=False)
 
 
 def as_quantities(free: Mapping[str, int]) -> dict[str, str]:

@@ -17,10 +17,10 @@ def matches_selector(selector: LabelSelector, labels: Mapping[str, str]) -> bool
 
 def matches(requirements: Iterable[Requirement] | None, labels: Mapping[str, str]) -> bool:
     """Whether the labels meet all requirements. An unknown operator never matches."""
-    return all(_holds(one, labels.get(one.key)) for one in requirements or ())
+    return all(_meets_requirement(one, labels.get(one.key)) for one in requirements or ())
 
 
-def _holds(requirement: Requirement, value: str | None) -> bool:
+def _meets_requirement(requirement: Requirement, value: str | None) -> bool:
     values = requirement.values or []
     match requirement.operator:
         case "In":
@@ -32,9 +32,13 @@ def _holds(requirement: Requirement, value: str | None) -> bool:
         case "DoesNotExist":
             return value is None
         case "Gt" | "Lt" if value is not None and len(values) == 1:
-            return _larger(value, values[0]) if requirement.operator == "Gt" else _larger(values[0], value)
+            return (
+                _is_greater(value, values[0])
+                if requirement.operator == "Gt"
+                else _is_greater(values[0], value)
+            )
     return False
 
 
-def _larger(one: str, other: str) -> bool:
+def _is_greater(one: str, other: str) -> bool:
     return all(map(NUMBER.fullmatch, (one, other))) and int(one) > int(other)

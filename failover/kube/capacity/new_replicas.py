@@ -18,8 +18,8 @@ from failover.kube.reading.template_shapes import (
     Toleration,
 )
 from failover.kube.workloads.objects import pod_template
-from failover.kube.workloads.pods import PodsSeen, Template
-from failover.kube.workloads.services import ServiceObject, outside_addresses, selecting
+from failover.kube.workloads.pods import PodSummaries, Template
+from failover.kube.workloads.services import ServiceObject, outside_addresses, services_selecting
 from failover.model.inventory import WorkloadState
 
 POD_NAME = "statefulset.kubernetes.io/pod-name"
@@ -34,7 +34,7 @@ _TOLERATIONS = json.Decoder(list[Toleration] | None)
 class PodEnvironment:
     """A cluster's pods, nodes, quotas and Services. `services`: by namespace, where they could be read."""
 
-    pods: PodsSeen
+    pods: PodSummaries
     pools: NodePools
     quotas: Quotas
     services: Mapping[str, Sequence[ServiceObject]] = field(default_factory=dict)
@@ -51,7 +51,7 @@ class PodEnvironment:
         requests = replica_requests(replica)
         scheduling = self.pools.scheduling(template, ref.namespace, requests, self.pods.nodes(ref))
         quotas = self.quotas.room(ref.namespace, replica, spec.priority_class_name or "")
-        services = self._selecting(state, template)
+        services = self._selecting_services(state, template)
         not_created = self.pods.refused(item, state.wanted - state.pods)
         on_nodes, not_scheduled = self.pods.placed(ref)
         return replace(
@@ -69,7 +69,7 @@ class PodEnvironment:
             addresses=outside_addresses(services or ()),
         )
 
-    def _selecting(self, state: WorkloadState, template: PodTemplate) -> list[ServiceObject] | None:
+    def _selecting_services(self, state: WorkloadState, template: PodTemplate) -> list[ServiceObject] | None:
         """The Services that select the workload's pods; None if those of its namespace are unknown."""
         services = self.services.get(state.ref.namespace)
         if services is None:
@@ -80,7 +80,7 @@ class PodEnvironment:
                 {**pods[0], POD_NAME: f"{state.ref.name}-{number}"}
                 for number in range(max(1, min(state.wanted, len(services))))
             ]
-        return selecting(services, pods)
+        return services_selecting(services, pods)
 
 
 def _labels(template: PodTemplate) -> dict[str, str]:

@@ -4,16 +4,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from sys import intern
 
-from failover.kube.capacity.quantities import amounts, millicores, whole
+from failover.kube.capacity.quantities import amounts, millicores, whole_units
 from failover.kube.reading.shapes import Node, NodeMetrics, Taint
 from failover.model.inventory import NodeState
 from failover.model.resources import CPU, MEMORY, PODS, Resources, minus
 
 PODS_DEFAULT = 110
 
-KEEPS_AWAY = ("NoSchedule", "NoExecute")
+BLOCKING_TAINT_EFFECTS = ("NoSchedule", "NoExecute")
 """Effects of taints that new pods must tolerate."""
-TROUBLE = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/")
+UNHEALTHY_TAINT_PREFIXES = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/")
 """Taints that Kubernetes sets while something is wrong with a node. Any other taint reserves it for some workloads."""
 
 
@@ -36,9 +36,11 @@ def ready_node(node: Node) -> ReadyNode | None:
     taints = tuple(
         taint
         for taint in (node.spec.taints if node.spec is not None else None) or ()
-        if taint.effect in KEEPS_AWAY
+        if taint.effect in BLOCKING_TAINT_EFFECTS
     )
-    if not takes_pods(node) or any((taint.key or "").startswith(TROUBLE) for taint in taints):
+    if not takes_pods(node) or any(
+        (taint.key or "").startswith(UNHEALTHY_TAINT_PREFIXES) for taint in taints
+    ):
         return None
     labels = {intern(key): intern(value) for key, value in (node.metadata.labels or {}).items()}
     return ReadyNode(allocatable(node), labels, taints)
@@ -56,7 +58,7 @@ def allocatable(node: Node) -> Resources:
     found = (node.status.allocatable if node.status is not None else None) or {}
     if CPU not in found or MEMORY not in found:
         raise KeyError(f"no allocatable {MEMORY if CPU in found else CPU}")
-    return Resources.of({**amounts(found), PODS: whole(found.get(PODS, PODS_DEFAULT))})
+    return Resources.of({**amounts(found), PODS: whole_units(found.get(PODS, PODS_DEFAULT))})
 
 
 def free_nodes(nodes: Mapping[str, ReadyNode], used: Mapping[str, Resources]) -> tuple[NodeState, ...]:

@@ -19,9 +19,9 @@ SIDECAR = "Always"
 
 def pod_requests(spec: PodSpec) -> dict[str, int]:
     """Amounts by resource: the most that the pod needs at any time. Raises ValueError for an invalid quantity."""
-    found = _most(spec, _requests)
+    found = _peak_amounts(spec, _requests)
     if spec.resources is not None:
-        found |= _of_whole_pod(spec.resources, found)
+        found |= _pod_level_requests(spec.resources, found)
     if spec.overhead:
         _add(found, amounts(spec.overhead))
     found[PODS] = 1
@@ -30,9 +30,11 @@ def pod_requests(spec: PodSpec) -> dict[str, int]:
 
 def pod_limits(spec: PodSpec) -> dict[str, int]:
     """Like `pod_requests`, for limits. A resource without any limit is absent."""
-    found = _most(spec, _limits)
+    found = _peak_amounts(spec, _limits)
     if spec.resources is not None and spec.resources.limits:
-        found |= {name: one for name, one in amounts(spec.resources.limits).items() if _for_whole_pod(name)}
+        found |= {
+            name: one for name, one in amounts(spec.resources.limits).items() if _is_pod_level_resource(name)
+        }
     _add(found, {name: one for name, one in amounts(spec.overhead or {}).items() if name in found})
     return found
 
@@ -47,7 +49,7 @@ def template_requests(template: Any) -> Resources:
     return replica_requests(msgspec.convert(template, PodSpec))
 
 
-def _most(spec: PodSpec, part: Callable[[ResourceNeeds | None], dict[str, int]]) -> dict[str, int]:
+def _peak_amounts(spec: PodSpec, part: Callable[[ResourceNeeds | None], dict[str, int]]) -> dict[str, int]:
     """The most that the containers need at any time. An init container runs beside the sidecars before it."""
     running: dict[str, int] = {}
     for container in spec.containers or ():
@@ -82,12 +84,12 @@ def _limits(needs: ResourceNeeds | None) -> dict[str, int]:
     return amounts(needs.limits) if needs is not None and needs.limits else {}
 
 
-def _for_whole_pod(resource: str) -> bool:
+def _is_pod_level_resource(resource: str) -> bool:
     """Whether this resource can be requested at pod level."""
     return resource in (CPU, MEMORY) or resource.startswith("hugepages-")
 
 
-def _of_whole_pod(needs: ResourceNeeds, containers: dict[str, int]) -> dict[str, int]:
+def _pod_level_requests(needs: ResourceNeeds, containers: dict[str, int]) -> dict[str, int]:
     """Requests of the pod as a whole: they replace those of its containers.
 
     A resource with a limit alone requests as much as its containers do, or its limit if they request none of it.
@@ -96,7 +98,7 @@ def _of_whole_pod(needs: ResourceNeeds, containers: dict[str, int]) -> dict[str,
     return {
         name: amount
         for name, amount in amounts(found).items()
-        if _for_whole_pod(name) and (name in (needs.requests or {}) or name not in containers)
+        if _is_pod_level_resource(name) and (name in (needs.requests or {}) or name not in containers)
     }
 
 

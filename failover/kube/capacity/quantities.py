@@ -9,7 +9,7 @@ from failover.model.resources import CPU, PODS
 
 LARGEST = Decimal(1 << 80)
 LENGTH_MAX = 40
-REMEMBERED = 4096
+CACHE_SIZE = 4096
 """Number of parsed quantities to cache. Thousands of pods use the same few quantities."""
 
 _BINARY = {"Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30, "Ti": 1 << 40, "Pi": 1 << 50, "Ei": 1 << 60}
@@ -49,14 +49,14 @@ def _number(value: str) -> Decimal:
     return Decimal(value)
 
 
-@lru_cache(maxsize=REMEMBERED)
+@lru_cache(maxsize=CACHE_SIZE)
 def millicores(text: str | int | float) -> int:
     """CPU, rounded up as Kubernetes does."""
     return int((quantity(text) * 1000).to_integral_value(ROUND_CEILING))
 
 
-@lru_cache(maxsize=REMEMBERED)
-def whole(text: str | int | float) -> int:
+@lru_cache(maxsize=CACHE_SIZE)
+def whole_units(text: str | int | float) -> int:
     """Bytes, or a number of pods, rounded up as Kubernetes does."""
     return int(quantity(text).to_integral_value(ROUND_CEILING))
 
@@ -64,7 +64,7 @@ def whole(text: str | int | float) -> int:
 def amounts(found: Quantities) -> dict[str, int]:
     """All resources except pods, in our units. Raises ValueError for an invalid quantity."""
     return {
-        name: millicores(value) if name == CPU else whole(value)
+        name: millicores(value) if name == CPU else whole_units(value)
         for name, value in found.items()
         if name != PODS
     }

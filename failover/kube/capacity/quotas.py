@@ -9,12 +9,12 @@ from msgspec.structs import replace
 
 from failover.kube.capacity.labels import matches
 from failover.kube.capacity.pod_requests import pod_limits, pod_requests
-from failover.kube.capacity.quantities import millicores, whole
+from failover.kube.capacity.quantities import millicores, whole_units
 from failover.kube.reading.pages import ListPage
 from failover.kube.reading.shapes import Container, PodSpec, ResourceNeeds
 from failover.kube.reading.template_shapes import LimitRange, Requirement, ResourceQuota
 from failover.model.resources import CPU, MEMORY, PODS
-from failover.model.scheduling import QuotaRoom
+from failover.model.scheduling import QuotaAllowance
 
 QUOTAS_PATH = "/api/v1/resourcequotas"
 LIMIT_RANGES_PATH = "/api/v1/limitranges"
@@ -52,22 +52,22 @@ class Quotas:
             return spec
         return replace(
             spec,
-            containers=[_with(one, given) for one in spec.containers or ()],
-            init_containers=[_with(one, given) for one in spec.init_containers or ()],
+            containers=[_container_with_defaults(one, given) for one in spec.containers or ()],
+            init_containers=[_container_with_defaults(one, given) for one in spec.init_containers or ()],
         )
 
-    def room(self, namespace: str, replica: PodSpec, priority_class: str) -> tuple[QuotaRoom, ...]:
+    def room(self, namespace: str, replica: PodSpec, priority_class: str) -> tuple[QuotaAllowance, ...]:
         """How many more such replicas each applicable quota allows. Raises ValueError for an invalid quantity."""
         found = []
         for quota in self._quotas.get(namespace, ()):
             if _covers(quota, replica, priority_class):
-                left = _left(quota, replica)
+                left = _replicas_left(quota, replica)
                 if left is not None:
-                    found.append(QuotaRoom(name=f"{namespace}/{quota.metadata.name}", replicas=left))
+                    found.append(QuotaAllowance(name=f"{namespace}/{quota.metadata.name}", replicas=left))
         return tuple(found)
 
 
-def _with(container: Container, given: ResourceNeeds) -> Container:
+def _container_with_defaults(container: Container, given: ResourceNeeds) -> Container:
     needs = container.resources or ResourceNeeds()
     limits, requests = needs.limits or {}, needs.requests or {}
     filled = ResourceNeeds(
@@ -76,17 +76,17 @@ def _with(container: Container, given: ResourceNeeds) -> Container:
     return replace(container, resources=filled)
 
 
-def _left(quota: ResourceQuota, replica: PodSpec) -> int | None:
+def _replicas_left(quota: ResourceQuota, replica: PodSpec) -> int | None:
     """How many more replicas the quota allows; None if it limits no resource that they need."""
     hard = (quota.status.hard if quota.status is not None else None) or {}
     used = (quota.status.used if quota.status is not None else None) or {}
     containers = [*(replica.containers or ()), *(replica.init_containers or ())]
     if replica.resources is None and not all(
-        NAMED_BY_EVERY_CONTAINER & hard.keys() <= _charged(PodSpec(containers=[one])).keys()
+        NAMED_BY_EVERY_CONTAINER & hard.keys() <= _quota_usage(PodSpec(containers=[one])).keys()
         for one in containers
     ):
         return 0
-    needs = _charged(replica)
+    needs = _quota_usage(replica)
     left = [
         max(0, _amount(name, hard[name]) - _amount(name, used.get(name, 0))) // needs[name]
         for name in hard
@@ -95,7 +95,7 @@ def _left(quota: ResourceQuota, replica: PodSpec) -> int | None:
     return min(left, default=None)
 
 
-def _charged(replica: PodSpec) -> dict[str, int]:
+def _quota_usage(replica: PodSpec) -> dict[str, int]:
     """A pod's usage, keyed by quota names such as `requests.cpu`."""
     found = {PODS: 1, "count/pods": 1}
     for name, amount in pod_requests(replica).items():
@@ -108,7 +108,7 @@ def _charged(replica: PodSpec) -> dict[str, int]:
 
 
 def _amount(name: str, value: str | int | float) -> int:
-    return millicores(value) if name.rpartition(".")[2] == CPU else whole(value)
+    return millicores(value) if name.rpartition(".")[2] == CPU else whole_units(value)
 
 
 def _covers(quota: ResourceQuota, replica: PodSpec, priority_class: str) -> bool:

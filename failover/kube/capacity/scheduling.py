@@ -23,7 +23,7 @@ from failover.kube.reading.template_shapes import (
     Toleration,
 )
 from failover.model.inventory import NodeState
-from failover.model.resources import Resources, places_on
+from failover.model.resources import Resources, replicas_that_fit
 from failover.model.scheduling import ANYWHERE, Scheduling
 
 HOST = ""
@@ -48,23 +48,27 @@ class NodePools:
         spec = template.spec
         if spec is None or not self._ready:
             return ANYWHERE
-        nodes = self._admitting(spec)
-        domains = _apart_by(template, spec, namespace)
+        nodes = self._eligible_nodes(spec)
+        domains = _exclusive_topology_keys(template, spec, namespace)
         pool = None if nodes == self._open else self._pools.setdefault(nodes, len(self._pools) + 1)
-        apart = min((self._left(key, nodes, requests, running_on) for key in domains), default=None)
-        spread = (self._spread_room(one, spec, requests, running_on) for one in _hard_spreads(template, spec))
+        apart = min(
+            (self._count_free_domains(key, nodes, requests, running_on) for key in domains), default=None
+        )
+        spread = (
+            self._spread_capacity(one, spec, requests, running_on) for one in _hard_spreads(template, spec)
+        )
         at_most = min(spread, default=None)
         if pool is None and apart is None and at_most is None:
             return ANYWHERE
-        because = (_because(spec, domains), "topologySpreadConstraints" * (at_most is not None))
+        because = (_limiting_fields(spec, domains), "topologySpreadConstraints" * (at_most is not None))
         return Scheduling(pool=pool, apart=apart, at_most=at_most, because=", ".join(filter(None, because)))
 
-    def for_new(self, template: PodTemplate, namespace: str, requests: Resources) -> Scheduling:
+    def for_new_workload(self, template: PodTemplate, namespace: str, requests: Resources) -> Scheduling:
         """Like `scheduling`, for a workload that did not exist when the nodes were grouped into pools."""
         found = self.scheduling(template, namespace, requests, {})
         if found.pool is None or template.spec is None:
             return found
-        return replace(found, pool=None, nodes=self._admitting(template.spec))
+        return replace(found, pool=None, nodes=self._eligible_nodes(template.spec))
 
     def states(self, nodes: Sequence[NodeState]) -> tuple[NodeState, ...]:
         """The nodes with the pools that they belong to."""
@@ -79,7 +83,7 @@ class NodePools:
             for node in nodes
         )
 
-    def _admitting(self, spec: TemplateSpec) -> frozenset[str]:
+    def _eligible_nodes(self, spec: TemplateSpec) -> frozenset[str]:
         affinity = spec.affinity.node_affinity if spec.affinity is not None else None
         required = affinity.required_during_scheduling_ignored_during_execution if affinity else None
         terms = (required.node_selector_terms or []) if required is not None else None
@@ -92,13 +96,13 @@ class NodePools:
             )
         return self._admitted[rules]
 
-    def _spread_room(
+    def _spread_capacity(
         self, rule: SpreadConstraint, spec: TemplateSpec, requests: Resources, running_on: Mapping[str, int]
     ) -> int:
         """How many more replicas a spread constraint allows. No domain gets more than `maxSkew` above the one that fills up first.
         By default, a tainted node's domain counts too.
         """
-        counted = self._admitting(
+        counted = self._eligible_nodes(
             TemplateSpec(
                 node_selector=None if rule.node_affinity_policy == "Ignore" else spec.node_selector,
                 affinity=None if rule.node_affinity_policy == "Ignore" else spec.affinity,
@@ -107,15 +111,15 @@ class NodePools:
                 else [Toleration(operator="Exists")],
             )
         )
-        admitted, pods, room = self._admitting(spec), Counter[str](), Counter[str]()
+        admitted, pods, capacity = self._eligible_nodes(spec), Counter[str](), Counter[str]()
         for name in counted:
             if (domain := self._ready[name].labels.get(rule.topology_key)) is not None:
                 pods[domain] += running_on.get(name, 0)
-                room[domain] += places_on(self._free[name], requests) if name in admitted else 0
-        least = min(pods[one] + room[one] for one in pods) if len(pods) >= (rule.min_domains or 1) else 0
-        return sum(max(0, min(room[one], least + rule.max_skew - pods[one])) for one in pods)
+                capacity[domain] += replicas_that_fit(self._free[name], requests) if name in admitted else 0
+        least = min(pods[one] + capacity[one] for one in pods) if len(pods) >= (rule.min_domains or 1) else 0
+        return sum(max(0, min(capacity[one], least + rule.max_skew - pods[one])) for one in pods)
 
-    def _left(
+    def _count_free_domains(
         self, key: str, nodes: Collection[str], requests: Resources, running_on: Collection[str]
     ) -> int:
         """Counts the topology domains that have no replica yet, and capacity for one."""
@@ -125,7 +129,7 @@ class NodePools:
             return ("", name) if value is None else (key, value)
 
         taken = {domain(name) for name in running_on if name in self._ready}
-        return len({domain(name) for name in nodes if places_on(self._free[name], requests)} - taken)
+        return len({domain(name) for name in nodes if replicas_that_fit(self._free[name], requests)} - taken)
 
 
 def _admits(name: str, node: ReadyNode, spec: TemplateSpec, terms: list[NodeSelectorTerm] | None) -> bool:
@@ -155,12 +159,12 @@ def _tolerates(toleration: Toleration, taint: Taint) -> bool:
     return bool(toleration.key) and toleration.operator in (None, "", "Equal") and same
 
 
-def _apart_by(template: PodTemplate, spec: TemplateSpec, namespace: str) -> tuple[str, ...]:
+def _exclusive_topology_keys(template: PodTemplate, spec: TemplateSpec, namespace: str) -> tuple[str, ...]:
     """Topology keys of the domains that hold at most one replica each."""
     labels = (template.metadata.labels if template.metadata is not None else None) or {}
     rule = spec.affinity.pod_anti_affinity if spec.affinity is not None else None
     terms = rule.required_during_scheduling_ignored_during_execution if rule is not None else None
-    keys = [term.topology_key for term in terms or () if _names_itself(term, labels, namespace)]
+    keys = [term.topology_key for term in terms or () if _selects_own_pods(term, labels, namespace)]
     ports = [port for one in spec.containers or () for port in one.ports or ()]
     if any(port.host_port or spec.host_network for port in ports):
         keys.append(HOST)
@@ -175,7 +179,7 @@ def uncounted_rule(template: PodTemplate, namespace: str) -> str:
         (rule.required_during_scheduling_ignored_during_execution if rule is not None else None) or ()
         for rule in (affinity.pod_affinity, affinity.pod_anti_affinity)
     )
-    of_others = any(not _names_itself(term, labels, namespace) for term in apart)
+    of_others = any(not _selects_own_pods(term, labels, namespace) for term in apart)
     return "podAffinity" if together else "podAntiAffinity to other pods" * of_others
 
 
@@ -191,12 +195,12 @@ def _hard_spreads(template: PodTemplate, spec: TemplateSpec) -> list[SpreadConst
     ]
 
 
-def _names_itself(term: PodAffinityTerm, labels: Mapping[str, str], namespace: str) -> bool:
+def _selects_own_pods(term: PodAffinityTerm, labels: Mapping[str, str], namespace: str) -> bool:
     here = not term.namespaces or namespace in term.namespaces
     return here and term.label_selector is not None and matches_selector(term.label_selector, labels)
 
 
-def _because(spec: TemplateSpec, domains: tuple[str, ...]) -> str:
+def _limiting_fields(spec: TemplateSpec, domains: tuple[str, ...]) -> str:
     """Names the pod spec fields that limit where the replicas can run."""
     node_affinity = spec.affinity is not None and spec.affinity.node_affinity is not None
     found = {

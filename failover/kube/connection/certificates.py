@@ -13,7 +13,7 @@ from pathlib import Path
 
 from failover.kube.connection.config import CERTIFICATE, Lifetime
 from failover.model.errors import LocalFault
-from failover.policy.text import NotText, decoded
+from failover.policy.text import NotText, decode_text
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
 _KEY = re.compile(r"-----BEGIN ([A-Z0-9 ]*)PRIVATE KEY-----.+?-----END \1PRIVATE KEY-----", re.DOTALL)
@@ -22,13 +22,13 @@ _KEY = re.compile(r"-----BEGIN ([A-Z0-9 ]*)PRIVATE KEY-----.+?-----END \1PRIVATE
 def text_of(data: bytes) -> str:
     """Decodes a file, falling back to Latin-1. Only the ASCII parts matter, so comments may have any encoding."""
     try:
-        return decoded(data)
+        return decode_text(data)
     except NotText:
         return data.decode("latin-1")
 
 
 @lru_cache(maxsize=2048)
-def authorities(data: bytes) -> str:
+def parse_ca_bundle(data: bytes) -> str:
     """The certificates of a CA bundle as PEM. Raises LocalFault if it holds none that can be used."""
     blocks = _CERTIFICATE.findall(text_of(data))
     if not blocks:

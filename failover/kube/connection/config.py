@@ -9,7 +9,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from failover.kube.connection.files import ConfigEntry
-from failover.model.expiry import ExpiryStage, ending
+from failover.model.expiry import ExpiryStage, expiry_stage
 
 NEVER = float("inf")
 CENTURY_S = 36_525 * 86400.0
@@ -56,11 +56,11 @@ class Lifetime:
     begins: float
     ends: float
 
-    def ending_at(self, at: float) -> ExpiryStage:
+    def expiry_stage_at(self, at: float) -> ExpiryStage:
         left_s, life_s = (
             min(max(seconds, 0.0), CENTURY_S) for seconds in (self.ends - at, self.ends - self.begins)
         )
-        return ending(timedelta(seconds=left_s), timedelta(seconds=life_s))
+        return expiry_stage(timedelta(seconds=left_s), timedelta(seconds=life_s))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

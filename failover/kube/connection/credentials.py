@@ -16,10 +16,10 @@ from failover.model.errors import LocalFault
 from failover.model.ports import Clock
 from failover.secret_files import bearer_token
 
-FILE_EVERY_S = 30.0
-FAILED_FOR_S = 10.0
+TOKEN_FILE_RELOAD_S = 30.0
+RETRY_AFTER_FAILURE_S = 10.0
 """The wait before running a plugin again after it failed or its credential was refused. Each run costs about a second of CPU."""
-IN_NAMES = frozenset("!#$&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz")
+HEADER_NAME_CHARS = frozenset("!#$&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz")
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ class Credentials:
 
         Cancelling the call does not stop a slow plugin: the next caller gets the result.
         """
-        if self._unix() >= self._renew_at:
+        if self._unix_time() >= self._renew_at:
             if self._renewing is None:
                 self._renewing = asyncio.create_task(self._renew())
             await asyncio.shield(self._renewing)
@@ -64,7 +64,9 @@ class Credentials:
 
     def forget(self) -> bool:
         """Forget the credential after a 401. False if there is no other: it is fixed, or the plugin gave it just now."""
-        just_given = self._config.plugin is not None and self._unix() - self._asked_at < FAILED_FOR_S
+        just_given = (
+            self._config.plugin is not None and self._unix_time() - self._asked_at < RETRY_AFTER_FAILURE_S
+        )
         if self._fixed or just_given:
             return False
         # The token stays: a request that has just waited for it would otherwise go out as nobody.
@@ -79,17 +81,17 @@ class Credentials:
                 self._given = await run_plugin(config.plugin, config.name, self._clock)
                 self._renew_at = self._given.renew_at
             elif config.oidc is not None:
-                self._given = await asyncio.to_thread(oidc_credential, config.oidc, self._unix())
+                self._given = await asyncio.to_thread(oidc_credential, config.oidc, self._unix_time())
                 self._renew_at = self._given.renew_at
             else:
-                self._given = Credential(token=_token_in(config))
-                self._renew_at = self._unix() + FILE_EVERY_S
+                self._given = Credential(token=_read_token_file(config))
+                self._renew_at = self._unix_time() + TOKEN_FILE_RELOAD_S
             self._problem = ""
         except LocalFault as error:
-            self._problem = str(error) if self._given.ends <= self._unix() else ""
-            self._renew_at = self._unix() + FAILED_FOR_S
+            self._problem = str(error) if self._given.ends <= self._unix_time() else ""
+            self._renew_at = self._unix_time() + RETRY_AFTER_FAILURE_S
         finally:
-            self._asked_at = self._unix()
+            self._asked_at = self._unix_time()
             self._renewing = None
 
     def _headers(self) -> Iterator[tuple[str, str]]:
@@ -102,7 +104,7 @@ class Credentials:
         if config.impersonation is not None:
             yield from impersonation_headers(config.impersonation)
 
-    def _unix(self) -> float:
+    def _unix_time(self) -> float:
         """Wall time: tokens expire by the calendar."""
         return self._clock.now().wall.timestamp()
 
@@ -112,7 +114,7 @@ class Credentials:
             self._renewing.cancel()
 
 
-def _token_in(config: ClusterConfig) -> str:
+def _read_token_file(config: ClusterConfig) -> str:
     """Reads the token file. Like kubectl, falls back to the kubeconfig's inline token if the file holds none."""
     try:
         text = text_of(read_bytes(Path(config.token_file)))
@@ -130,7 +132,7 @@ def lifetimes(config: ClusterConfig) -> Iterator[Lifetime]:
     """The lifetimes of the client certificate, and of a token with expiry claims, such as one from `kubectl create token`."""
     yield from config.lifetimes
     with suppress(LocalFault, ValueError, KeyError, TypeError):
-        claims = token_claims(_token_in(config) if config.token_file else config.token)
+        claims = token_claims(_read_token_file(config) if config.token_file else config.token)
         yield Lifetime("token", float(claims["iat"]), float(claims["exp"]))
 
 
@@ -142,6 +144,6 @@ def impersonation_headers(who: Impersonation) -> Iterator[tuple[str, str]]:
     for group in who.groups:
         yield "Impersonate-Group", group
     for key, values in who.extra:
-        name = "".join(chr(one) if chr(one) in IN_NAMES else f"%{one:02X}" for one in key.encode())
+        name = "".join(chr(one) if chr(one) in HEADER_NAME_CHARS else f"%{one:02X}" for one in key.encode())
         for value in values:
             yield f"Impersonate-Extra-{name}", value

@@ -16,7 +16,7 @@ from typing import Any
 import yaml
 
 from failover.model.errors import LocalFault
-from failover.policy.text import NotText, decoded
+from failover.policy.text import NotText, decode_text
 
 BYTES_MAX = 32 * 1024 * 1024
 SECTIONS = {"clusters": "cluster", "users": "user", "contexts": "context"}
@@ -58,7 +58,7 @@ class ConfigEntry:
     def path(self, key: str) -> Path | None:
         """A field that names a file."""
         text = self.text(key)
-        return beside(self.file, text) if text else None
+        return resolve_relative_to(self.file, text) if text else None
 
 
 def text_in(fields: Mapping[str, Any], key: str, place: str) -> str:
@@ -71,7 +71,7 @@ def text_in(fields: Mapping[str, Any], key: str, place: str) -> str:
     return found
 
 
-def beside(file: Path, text: str) -> Path:
+def resolve_relative_to(file: Path, text: str) -> Path:
     """Resolves a path in a kubeconfig relative to the kubeconfig's directory."""
     try:
         return file.parent / Path(text).expanduser()
@@ -105,7 +105,7 @@ def load(names: Sequence[str]) -> Kubeconfig:
     first, *others = map(Path, names)
     if not others:
         return _load_one(first)
-    paths = [first, *(beside(first, str(one)) for one in others)]
+    paths = [first, *(resolve_relative_to(first, str(one)) for one in others)]
     parts = [_load_one(path) for path in paths if path.exists()]
     if not parts:
         raise LocalFault(f"none of the kubeconfigs {', '.join(map(str, paths))} exists")
@@ -123,7 +123,7 @@ def read_bytes(path: Path) -> bytes:
     return path.read_bytes()
 
 
-def material(entry: ConfigEntry, key: str) -> bytes:
+def read_inline_or_file(entry: ConfigEntry, key: str) -> bytes:
     """The content of the field `KEY-data`, or of the file that `KEY` names. b"" for neither."""
     inline, file = entry.text(f"{key}-data"), entry.path(key)
     if inline and file:
@@ -143,7 +143,7 @@ def update_auth_provider(user: ConfigEntry, values: Mapping[str, str]) -> None:
 
     Comments and layout stay if the old values can be replaced in the text.
     """
-    text = decoded(read_bytes(user.file))
+    text = decode_text(read_bytes(user.file))
     wanted = _document(text)
     found = next(one for one in wanted["users"] if one.get("name", "") == user.name)
     config = found["user"]["auth-provider"]["config"]
@@ -174,17 +174,17 @@ def _load_one(path: Path) -> Kubeconfig:
     version = (found.st_mtime_ns, found.st_ctime_ns, found.st_size, found.st_ino)
     known, parsed = _latest.get(path, ((), ""))
     if known != version:
-        parsed = _parsed(path)
+        parsed = _parse_file(path)
         _latest[path] = (version, parsed)
     if isinstance(parsed, str):
         raise LocalFault(parsed)
     return parsed
 
 
-def _parsed(path: Path) -> Kubeconfig | str:
+def _parse_file(path: Path) -> Kubeconfig | str:
     """Parses a file. Returns a sentence if that fails."""
     try:
-        return _checked(path, _document(decoded(read_bytes(path))))
+        return _build_kubeconfig(path, _document(decode_text(read_bytes(path))))
     except LocalFault as error:
         return str(error)
     except OSError as error:
@@ -192,16 +192,16 @@ def _parsed(path: Path) -> Kubeconfig | str:
     except NotText as error:
         return f"the kubeconfig {path} cannot be read: line {error.line}, column {error.column} {error}"
     except (yaml.YAMLError, ValueError, RecursionError) as error:
-        return f"the kubeconfig {path} cannot be read: {_place(error)} not YAML"
+        return f"the kubeconfig {path} cannot be read: {_error_position(error)} not YAML"
 
 
-def _place(error: Exception) -> str:
+def _error_position(error: Exception) -> str:
     """The position of a YAML error. The error's own text is not used, because it could quote a token."""
     mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
     return f"line {mark.line + 1}, column {mark.column + 1} is" if mark else "it is"
 
 
-def _checked(path: Path, data: Any) -> Kubeconfig:
+def _build_kubeconfig(path: Path, data: Any) -> Kubeconfig:
     if not isinstance(data, dict):
         raise LocalFault(f"{path} is not a kubeconfig")
     if data.get("kind") not in (None, "", "Config") or data.get("apiVersion") not in (None, "", "v1"):

@@ -10,18 +10,18 @@ from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import urlsplit, urlunsplit
 
-from failover.kube.connection.certificates import authorities, client_pair
+from failover.kube.connection.certificates import client_pair, parse_ca_bundle
 from failover.kube.connection.config import ClusterConfig, Impersonation, Lifetime
-from failover.kube.connection.files import ConfigEntry, load, material, read_bytes
+from failover.kube.connection.files import ConfigEntry, load, read_bytes, read_inline_or_file
 from failover.kube.connection.plugin_sections import plugin_of
 from failover.model.errors import LocalFault
 from failover.model.policy import ClusterAccess
 from failover.model.proxies import checked_proxy, proxy_from_environment
-from failover.policy.path_lists import files_of
+from failover.policy.path_lists import split_path_list
 from failover.secret_files import bearer_token
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-INSTEAD_OF_PROVIDER = {
+AUTH_PROVIDER_ADVICE = {
     "gcp": "install gke-gcloud-auth-plugin and run `gcloud container clusters get-credentials` again",
     "azure": "run `kubelogin convert-kubeconfig`",
     "oidc": "a controller cannot use a person's login: run `failover join CONTEXT`, which "
@@ -37,7 +37,7 @@ def read_config(name: str, access: ClusterAccess, *, personal: bool = False) -> 
     try:
         if access.in_cluster:
             return _in_cluster(name)
-        found = load(files_of(access.kubeconfig))
+        found = load(split_path_list(access.kubeconfig))
         context = found.entry("context", access.context or found.current_context)
         cluster = found.entry("cluster", context.text("cluster"))
         user = found.entry("user", context.text("user"))
@@ -54,10 +54,10 @@ def _config(
         raise LocalFault(
             f"{cluster}: insecure-skip-tls-verify is not allowed; set certificate-authority instead"
         )
-    authority = material(cluster, "certificate-authority")
-    with _in_field(cluster, "certificate-authority"):
-        ca_pem = authorities(authority) if authority else ""
-    with _in_field(cluster, "proxy-url"):
+    authority = read_inline_or_file(cluster, "certificate-authority")
+    with _errors_name_field(cluster, "certificate-authority"):
+        ca_pem = parse_ca_bundle(authority) if authority else ""
+    with _errors_name_field(cluster, "proxy-url"):
         proxy = checked_proxy(cluster.text("proxy-url")) or proxy_from_environment(server, os.environ)
     _check_user(user, personal=personal)
     certificate, key, lifetimes = _client_pair(user)
@@ -106,7 +106,7 @@ def _server(cluster: ConfigEntry) -> str:
 
 
 @contextmanager
-def _in_field(entry: ConfigEntry, key: str) -> Iterator[None]:
+def _errors_name_field(entry: ConfigEntry, key: str) -> Iterator[None]:
     try:
         yield
     except LocalFault as error:
@@ -120,7 +120,7 @@ def _check_user(user: ConfigEntry, *, personal: bool) -> None:
     """Refuse what kubectl refuses, and the fields that it no longer supports."""
     if provider := user.fields.get("auth-provider"):
         name = str(provider.get("name", "")) if isinstance(provider, dict) else ""
-        instead = INSTEAD_OF_PROVIDER.get(name, "use a credential plugin (`exec`) instead")
+        instead = AUTH_PROVIDER_ADVICE.get(name, "use a credential plugin (`exec`) instead")
         if not personal or name != "oidc":
             raise LocalFault(f"{user}: auth-provider {name!r} is not supported; {instead}")
         if user.fields.get("exec"):
@@ -131,12 +131,15 @@ def _check_user(user: ConfigEntry, *, personal: bool) -> None:
 
 
 def _client_pair(user: ConfigEntry) -> tuple[str, str, tuple[Lifetime, ...]]:
-    certificate, key = material(user, "client-certificate"), material(user, "client-key")
+    certificate, key = (
+        read_inline_or_file(user, "client-certificate"),
+        read_inline_or_file(user, "client-key"),
+    )
     if not certificate:
         return "", "", ()
     if not key:
         raise LocalFault(f"{user} has a client-certificate, but no client-key")
-    with _in_field(user, "client-certificate"):
+    with _errors_name_field(user, "client-certificate"):
         chain, secret, lifetime = client_pair(certificate, key)
         return chain, secret, (lifetime,)
 
@@ -173,7 +176,7 @@ def _in_cluster(name: str) -> ClusterConfig:
     host = os.environ.get("KUBERNETES_SERVICE_HOST", "")
     port = os.environ.get("KUBERNETES_SERVICE_PORT", "")
     try:
-        ca_pem = authorities(read_bytes(SERVICE_ACCOUNT / "ca.crt"))
+        ca_pem = parse_ca_bundle(read_bytes(SERVICE_ACCOUNT / "ca.crt"))
     except OSError as error:
         raise LocalFault(
             f"inCluster: true needs a pod with a service account, and there is none here: {error}"

@@ -12,10 +12,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from failover.kube.connection.certificates import authorities
+from failover.kube.connection.certificates import parse_ca_bundle
 from failover.kube.connection.config import token_claims
-from failover.kube.connection.files import ConfigEntry, load, material, update_auth_provider
-from failover.kube.connection.plugins import Credential, plain, shortened
+from failover.kube.connection.files import ConfigEntry, load, read_inline_or_file, update_auth_provider
+from failover.kube.connection.plugins import Credential, mask_secrets, plain_line
 from failover.model.errors import LocalFault
 from failover.secret_files import bearer_token
 from failover.supervision import start_thread
@@ -23,8 +23,8 @@ from failover.supervision import start_thread
 RENEW_AHEAD_S = 10.0
 """How long before its expiry an id-token is refreshed. kubectl uses the same value."""
 TIMEOUT_S = 30.0
-AUTHORITY = "idp-certificate-authority"
-EXPIRED = "e30.eyJleHAiOjB9.x"
+ISSUER_CA_FIELD = "idp-certificate-authority"
+EXPIRED_MESSAGE = "e30.eyJleHAiOjB9.x"
 """A token with the claims {"exp": 0}, which makes the client refresh."""
 
 
@@ -75,37 +75,41 @@ def _renew(user: ConfigEntry, settings: ConfigEntry) -> None:
     if not issuer.startswith("https://"):
         raise LocalFault(f"{settings}: idp-issuer-url {issuer!r} is not an https address")
     config = {key: settings.text(key) for key in ("client-id", "client-secret", "refresh-token")} | {
-        "id-token": EXPIRED,
+        "id-token": EXPIRED_MESSAGE,
         "idp-issuer-url": issuer,
-        f"{AUTHORITY}-data": base64.b64encode(_trusted(settings).encode()).decode(),
+        f"{ISSUER_CA_FIELD}-data": base64.b64encode(_issuer_ca_bundle(settings).encode()).decode(),
     }
     error, answer = _refresh(config)
     tokens = {key: str(answer.get(key.replace("-", "_")) or "") for key in ("id-token", "refresh-token")}
     if any(tokens.values()):  # a new refresh-token is saved even alone: the old one is spent
         update_auth_provider(user, {key: token for key, token in tokens.items() if token})
     if not tokens["id-token"]:
-        why = _refusal(answer) if answer else _cause(error)
+        why = _describe_refusal(answer) if answer else _describe_failure(error)
         for secret in filter(None, map(settings.text, ("refresh-token", "client-secret", "id-token"))):
             why = why.replace(secret, "…")
-        raise LocalFault(f"{settings}: the id-token cannot be refreshed at {issuer}: {shortened(plain(why))}")
+        raise LocalFault(
+            f"{settings}: the id-token cannot be refreshed at {issuer}: {mask_secrets(plain_line(why))}"
+        )
 
 
-def _trusted(settings: ConfigEntry) -> str:
+def _issuer_ca_bundle(settings: ConfigEntry) -> str:
     """The certificates that may vouch for the issuer, as PEM: the kubeconfig's, or else the system's."""
-    if settings.text(f"{AUTHORITY}-data"):  # for kubectl, it comes before the file
-        bundle = material(replace(settings, fields={**settings.fields, AUTHORITY: ""}), AUTHORITY)
-    elif settings.text(AUTHORITY):
-        named = Path(settings.text(AUTHORITY)).absolute()  # kubectl looks in the working directory
-        fields = {AUTHORITY: str(named)} if named.exists() else settings.fields
-        bundle = material(replace(settings, fields=fields), AUTHORITY)
+    if settings.text(f"{ISSUER_CA_FIELD}-data"):  # for kubectl, it comes before the file
+        bundle = read_inline_or_file(
+            replace(settings, fields={**settings.fields, ISSUER_CA_FIELD: ""}), ISSUER_CA_FIELD
+        )
+    elif settings.text(ISSUER_CA_FIELD):
+        named = Path(settings.text(ISSUER_CA_FIELD)).absolute()  # kubectl looks in the working directory
+        fields = {ISSUER_CA_FIELD: str(named)} if named.exists() else settings.fields
+        bundle = read_inline_or_file(replace(settings, fields=fields), ISSUER_CA_FIELD)
     else:
         system = ssl.get_default_verify_paths()
         files = [Path(system.cafile or ""), *(Path(system.capath).glob("*.[0-9]") if system.capath else ())]
         bundle = b"\n".join(file.read_bytes() for file in files if file.is_file())
     try:
-        return authorities(bundle)
+        return parse_ca_bundle(bundle)
     except LocalFault as error:
-        raise LocalFault(f"{settings}: {AUTHORITY} is needed to verify the issuer: {error}") from None
+        raise LocalFault(f"{settings}: {ISSUER_CA_FIELD} is needed to verify the issuer: {error}") from None
 
 
 def _refresh(config: Mapping[str, str]) -> tuple[BaseException | None, dict[str, Any]]:
@@ -133,7 +137,7 @@ def _refresh(config: Mapping[str, str]) -> tuple[BaseException | None, dict[str,
         return TimeoutError(f"no answer within {TIMEOUT_S:.0f} s"), {}
 
 
-def _refusal(answer: Mapping[str, Any]) -> str:
+def _describe_refusal(answer: Mapping[str, Any]) -> str:
     """Why the token endpoint gave no id-token."""
     if not answer.get("error"):
         return f"the issuer's token endpoint answers {answer['status']}, with no id_token"
@@ -143,13 +147,13 @@ def _refusal(answer: Mapping[str, Any]) -> str:
     return f"the issuer refuses the refresh-token ({said}); log in again"
 
 
-def _cause(error: BaseException | None) -> str:
+def _describe_failure(error: BaseException | None) -> str:
     """Why the token endpoint was not reached."""
     first = error
     while first and (earlier := first.__cause__ or first.__context__):
         first = earlier
     if isinstance(first, ssl.SSLCertVerificationError):
-        return f"the issuer's certificate is not trusted ({first.verify_message}); set its CA in {AUTHORITY}"
+        return f"the issuer's certificate is not trusted ({first.verify_message}); set its CA in {ISSUER_CA_FIELD}"
     if isinstance(first, OSError):
         return f"the issuer cannot be reached: {first.strerror or first}"
     if getattr(error, "error", None) == "insecure_transport":

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from failover.kube.connection.config import ExecPlugin
-from failover.kube.connection.files import ConfigEntry, beside, text_in
+from failover.kube.connection.files import ConfigEntry, resolve_relative_to, text_in
 from failover.model.errors import LocalFault
 
 VERSIONS = ("client.authentication.k8s.io/v1", "client.authentication.k8s.io/v1beta1")
@@ -70,7 +70,7 @@ def _check_mode(section: Mapping[str, Any], version: str, place: str) -> None:
 def _allowed_command(command: str, user: ConfigEntry, allowed: Sequence[str]) -> str:
     """The absolute path. A bare name means the path with that name that the policy allows, wherever PATH would lead."""
     if "/" in command:
-        path = os.path.normpath(beside(user.file, command))
+        path = os.path.normpath(resolve_relative_to(user.file, command))
         found = path if path in map(os.path.normpath, allowed) else ""
     else:
         found = next((one for one in allowed if command and Path(one).name == command), "")

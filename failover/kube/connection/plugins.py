@@ -26,13 +26,13 @@ from failover.secret_files import bearer_token
 from failover.supervision import start_thread
 
 TIMEOUT_S = 15.0
-AT_ONCE = 4
+CONCURRENT_PLUGINS_MAX = 4
 """Maximum concurrent plugins. Each takes about a second of CPU, so fifty at controller start would all miss the deadline."""
 OUTPUT_MAX = 64 * 1024
 ERRORS_MAX = 16 * 1024
-WORDS_MAX = 300
+MESSAGE_CHARS_MAX = 300
 RENEW_AHEAD_S = 60.0
-OURS = "FAILOVER_"
+FAILOVER_ENV_PREFIX = "FAILOVER_"
 
 _SECRET = re.compile(r"[A-Za-z0-9+/_=-]{20,}")
 _NAMED_SECRET = re.compile(
@@ -54,22 +54,22 @@ class Credential:
 
 async def run_plugin(plugin: ExecPlugin, target: str, clock: Clock) -> Credential:
     """Ask a plugin for a credential. Raises LocalFault with the last thing that the plugin said."""
-    turn = _turns.setdefault(asyncio.get_running_loop(), asyncio.Semaphore(AT_ONCE))
+    turn = _turns.setdefault(asyncio.get_running_loop(), asyncio.Semaphore(CONCURRENT_PLUGINS_MAX))
     try:
         async with turn:
             output = await _run(plugin)
-        return _credential(output, plugin, clock.now().wall.timestamp())
+        return _parse_credential(output, plugin, clock.now().wall.timestamp())
     except LocalFault as error:
         raise LocalFault(f"the credential plugin {plugin.command} {error}", target=target) from None
 
 
-def environment_for(plugin: ExecPlugin, ours: Mapping[str, str]) -> dict[str, str]:
+def environment_for(plugin: ExecPlugin, managed: Mapping[str, str]) -> dict[str, str]:
     """The variables that a plugin sees."""
     spec: dict[str, Any] = {"interactive": False}
     if plugin.cluster_info:
         spec["cluster"] = json.loads(plugin.cluster_info)
     info = {"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec}
-    passed_on = {name: value for name, value in ours.items() if not name.startswith(OURS)}
+    passed_on = {name: value for name, value in managed.items() if not name.startswith(FAILOVER_ENV_PREFIX)}
     return passed_on | dict(plugin.environment) | {"KUBERNETES_EXEC_INFO": json.dumps(info)}
 
 
@@ -84,7 +84,7 @@ async def _run(plugin: ExecPlugin) -> bytes:
     try:
         ran = await asyncio.shield(running)
     except (OSError, ValueError) as error:
-        hint = f": {plain(plugin.install_hint)}" if plugin.install_hint else ""
+        hint = f": {plain_line(plugin.install_hint)}" if plugin.install_hint else ""
         raise LocalFault(f"cannot be started: {getattr(error, 'strerror', None) or error}{hint}") from None
     finally:
         stop.set()
@@ -94,7 +94,7 @@ async def _run(plugin: ExecPlugin) -> bytes:
     if ran.ending is not programs.ExitCause.EXITED:
         raise LocalFault(f"took more than {TIMEOUT_S:.0f} s")
     if ran.code:
-        said = last_words(ran.complaint[-ERRORS_MAX:])
+        said = last_stderr_line(ran.complaint[-ERRORS_MAX:])
         raise LocalFault(f"failed with exit code {ran.code}{f': {said}' if said else ''}")
     return ran.output
 
@@ -102,19 +102,19 @@ async def _run(plugin: ExecPlugin) -> bytes:
 # -- what it said ------------------------------------------------------------------------------------------------------
 
 
-def last_words(errors: str) -> str:
+def last_stderr_line(errors: str) -> str:
     """The last line of a plugin's stderr, as plain text, secrets shortened."""
     lines = [line for line in errors.splitlines() if line.strip()]
-    return shortened(plain(lines[-1])) if lines else ""
+    return mask_secrets(plain_line(lines[-1])) if lines else ""
 
 
-def plain(text: str) -> str:
+def plain_line(text: str) -> str:
     """One line without control characters, at most 300 characters."""
     text = re.sub(r"\x1b\[[0-9;?]*[ -/]*[@-~]", "", text)
-    return one_line(text, WORDS_MAX)
+    return one_line(text, MESSAGE_CHARS_MAX)
 
 
-def shortened(text: str) -> str:
+def mask_secrets(text: str) -> str:
     """Text in which each possible secret is cut after four characters."""
 
     def cut(match: re.Match[str]) -> str:
@@ -125,7 +125,7 @@ def shortened(text: str) -> str:
     return _SECRET.sub(cut, _NAMED_SECRET.sub(lambda match: f"{match[1]}{match[2][:4]}…", text))
 
 
-def _credential(output: bytes, plugin: ExecPlugin, now: float) -> Credential:
+def _parse_credential(output: bytes, plugin: ExecPlugin, now: float) -> Credential:
     try:
         answer: Any = json.loads(output)
         status = answer["status"]
@@ -138,11 +138,11 @@ def _credential(output: bytes, plugin: ExecPlugin, now: float) -> Credential:
             raise ValueError("its token or certificate is not a string")
         token = bearer_token(token, "status.token") if token else ""
     except (LocalFault, ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
-        raise LocalFault(f"printed no ExecCredential: {plain(str(error))}") from None
+        raise LocalFault(f"printed no ExecCredential: {plain_line(str(error))}") from None
     version = answer.get("apiVersion", plugin.api_version)
     if version != plugin.api_version:
         raise LocalFault(
-            f"returned apiVersion {plain(str(version))}, but the kubeconfig asks for {plugin.api_version}"
+            f"returned apiVersion {plain_line(str(version))}, but the kubeconfig asks for {plugin.api_version}"
         )
     if bool(certificate) != bool(key) or not (token or certificate):
         raise LocalFault("printed no ExecCredential: neither a token nor a certificate with its key")

@@ -30,8 +30,8 @@ class RefusedBy(StrEnum):
 _UNTYPED = "failed to create typed patch object "
 _OLDER_VERSION = re.compile(r"failed to prune fields|field not declared in schema")
 _WEBHOOK = re.compile(r'^admission webhook "[^"]*" denied the request')
-_RIGHT = re.compile(r'User "[^"]*" cannot \w+ (resource|path) ')
-_OUR_POLICY = re.compile(rf"ValidatingAdmissionPolicy '({FENCE_NAME}|{OBJECTS_FENCE})'")
+_MISSING_PERMISSION = re.compile(r'User "[^"]*" cannot \w+ (resource|path) ')
+_FENCE_POLICY = re.compile(rf"ValidatingAdmissionPolicy '({FENCE_NAME}|{OBJECTS_FENCE})'")
 _UNDECIDED = re.compile(
     r"failed calling webhook |not yet ready to handle request|denied request: failed to configure (policy|binding): "
 )
@@ -41,7 +41,7 @@ _DENIED = re.compile(
 """The last patterns come with HTTP 500, when an apply has a field that the kind, or its older version, lacks."""
 
 
-def is_of_older_version(message: str) -> bool:
+def is_older_version_error(message: str) -> bool:
     """Whether an apply fails because `managedFields` names a version of a custom kind that lacks a field of the manifest."""
     return _UNTYPED not in message and _OLDER_VERSION.search(message) is not None
 
@@ -50,10 +50,10 @@ def refused_by(message: str) -> RefusedBy:
     """Who refused, by the whole message of the Status."""
     if _WEBHOOK.search(message):
         return RefusedBy.ADMISSION
-    if _RIGHT.search(message):
+    if _MISSING_PERMISSION.search(message):
         return RefusedBy.RIGHTS
     if _UNDECIDED.search(message):
         return RefusedBy.UNDECIDED
-    if _OUR_POLICY.search(message):
+    if _FENCE_POLICY.search(message):
         return RefusedBy.NEWER_LEADER if NEWER_EPOCH in message else RefusedBy.FENCE
     return RefusedBy.ADMISSION if _DENIED.search(message) else RefusedBy.UNKNOWN

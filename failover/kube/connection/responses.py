@@ -11,7 +11,7 @@ import aiohttp
 
 from failover.kube.apply.differences import field_name
 from failover.kube.connection.refusals import RefusedBy, refused_by
-from failover.model.connections import why_it_broke
+from failover.model.connections import why_connection_failed
 from failover.model.errors import (
     Conflict,
     FencedOff,
@@ -31,7 +31,7 @@ UNAMBIGUOUS_STATUSES = frozenset({404, 409, 410, 429})
 """Statuses that mean the same whoever answers them."""
 NO_PATH = ("could not find the requested resource", "page not found")
 """The words of an API server's 404 for a path that it does not serve."""
-_RIGHT = re.compile(
+_DENIED_PERMISSION = re.compile(
     r'cannot (?P<verb>\w+) resource "(?P<resource>[^"]*)"(?: in API group "(?P<group>[^"]*)")?'
     r'(?: in the namespace "(?P<namespace>[^"]*)")?'
 )
@@ -54,7 +54,7 @@ class FenceUnreadable(Unavailable):
     """Our admission policy is in force, and refused a change because it could not compare epochs."""
 
 
-class Undecided(Unavailable):
+class AdmissionUndecided(Unavailable):
     """A webhook did not answer, or a policy cannot judge yet. Nothing was changed."""
 
 
@@ -70,7 +70,7 @@ class Forbidden(LocalFault):
         super().__init__(sentence, target=target)
 
 
-class MissingRight(Forbidden):
+class MissingPermission(Forbidden):
     """The API server authenticated the caller, who lacks the permission for this request."""
 
 
@@ -115,11 +115,11 @@ def error_of_response(
         return LocalFault(
             f"{target}: the API server refuses {credential}: renew it (401 Unauthorized)", target=target
         )
-    reason, message, conflicts = _status(text)
+    reason, message, conflicts = _parse_status(text)
     shown = message if len(message) <= MESSAGE_MAX else f"{message[: MESSAGE_MAX - 1]}…"
     sentence = f"{target}: {status} {reason or 'without a reason'}: {shown or 'no message'}"
     if status == 403 or (write and status not in UNAMBIGUOUS_STATUSES):
-        refusal = _refusal(target, sentence, message, write=write)
+        refusal = _refusal_error(target, sentence, message, write=write)
         if refusal is not None:
             return refusal
     if status == 403:
@@ -143,14 +143,14 @@ def error_of_response(
     return Rejected(sentence, target=target) if write else Unavailable(sentence, target=target)
 
 
-def _refusal(target: str, sentence: str, message: str, *, write: bool) -> TargetError | None:
+def _refusal_error(target: str, sentence: str, message: str, *, write: bool) -> TargetError | None:
     """The error for a refusal, or None if the HTTP status alone decides. Returns FencedOff only if a newer leader exists."""
     by = refused_by(message)
     if by is RefusedBy.RIGHTS:
         remedy = (
             "`failover join` grants the permissions that the policies need, and `failover rbac` prints them"
         )
-        return MissingRight(f"{sentence}; {remedy}", target=target, right=_right_in(message))
+        return MissingPermission(f"{sentence}; {remedy}", target=target, right=_permission_in(message))
     if not write:
         return None
     if by is RefusedBy.NEWER_LEADER:
@@ -158,13 +158,13 @@ def _refusal(target: str, sentence: str, message: str, *, write: bool) -> Target
     if by is RefusedBy.FENCE:
         return FenceUnreadable(f"{sentence}; nothing was changed", target=target)
     if by is RefusedBy.UNDECIDED:
-        return Undecided(f"{sentence}; nothing was changed", target=target)
+        return AdmissionUndecided(f"{sentence}; nothing was changed", target=target)
     return Rejected(sentence, target=target) if by is RefusedBy.ADMISSION else None
 
 
-def _right_in(message: str) -> str:
+def _permission_in(message: str) -> str:
     """The permission named in a refusal, such as `get deployments.apps in namespace shop`; "" if there is none."""
-    found = _RIGHT.search(message)
+    found = _DENIED_PERMISSION.search(message)
     if found is None:
         return ""
     group = f".{found['group']}" if found["group"] else ""
@@ -172,7 +172,7 @@ def _right_in(message: str) -> str:
     return f"{found['verb']} {found['resource']}{group}{where}"
 
 
-def _status(text: bytes) -> tuple[str, str, tuple[FieldConflict, ...]]:
+def _parse_status(text: bytes) -> tuple[str, str, tuple[FieldConflict, ...]]:
     """(reason, message, fields of other managers) of a Status object, or the beginning of any other body as one line."""
     try:
         found: Any = json.loads(text)
@@ -208,11 +208,11 @@ def _retry_after(headers: dict[str, str]) -> float | None:
     return float(text) if text.isdecimal() else None
 
 
-def _why(error: BaseException) -> str:
+def _failure_reason(error: BaseException) -> str:
     """The system's reason for a failed request, instead of the library's."""
     if isinstance(error, aiohttp.ClientPayloadError):
         return "the connection was closed in the middle of the answer"
-    return why_it_broke(error)
+    return why_connection_failed(error)
 
 
 def error_of_exception(target: str, error: BaseException, *, write: bool) -> TargetError:
@@ -221,7 +221,7 @@ def error_of_exception(target: str, error: BaseException, *, write: bool) -> Tar
     """
     if isinstance(error, BodyTooLarge):
         return (OutcomeUnknown if write else AnswerTooLarge)(f"{target}: {error}", target=target)
-    sentence = f"{target}: {_why(error)}"
+    sentence = f"{target}: {_failure_reason(error)}"
     if isinstance(error, aiohttp.ClientConnectorDNSError) or isinstance(
         getattr(error, "os_error", None), socket.gaierror
     ):

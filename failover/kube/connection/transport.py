@@ -24,11 +24,11 @@ from failover.model.errors import LocalFault, OutcomeUnknown, TargetError, Unava
 from failover.model.ports import Clock
 
 READ_TIMEOUT_S = 10.0
-PATIENCE_S, PATIENCE_FACTOR, PACE_ANSWERS = 3.0, 3, 16
+PATIENCE_S, PATIENCE_FACTOR, LATENCY_SAMPLES = 3.0, 3, 16
 """A read that must not delay others times out after `PATIENCE_S`, or a multiple of the slowest recent response."""
 WRITE_TIMEOUT_S = 10.0
 CONNECT_TIMEOUT_S = 3.0
-SILENT_SOCKET_S = 30.0
+WEBSOCKET_HEARTBEAT_S = 30.0
 BODY_MAX = 64 * 1024 * 1024
 LINE_MAX = 16 * 1024 * 1024
 CONNECTIONS_MAX = 16
@@ -68,7 +68,7 @@ class ApiResponse:
     body: bytes
 
     @property
-    def is_from_elsewhere(self) -> bool:
+    def is_page_or_redirect(self) -> bool:
         """Whether something other than an API server answered: API servers neither redirect nor send web pages."""
         return 300 <= self.status < 400 or self.headers.get("Content-Type", "").startswith("text/html")
 
@@ -114,16 +114,16 @@ class Connection:
         client = (
             _Client(self.config.proxy, keep=False)
             if fresh
-            else self._unlimited()
+            else self._unlimited_client()
             if may_hang
             else self._open()
         )
 
         async def send() -> ApiResponse:
-            async with self._answering(
+            async with self._open_response(
                 client, method, path, body, headers, timeout_s, before_send
             ) as response:
-                return await _whole(response)
+                return await _read_response(response)
 
         try:
             answer = await send()
@@ -135,7 +135,7 @@ class Connection:
         return answer
 
     @asynccontextmanager
-    async def _answering(
+    async def _open_response(
         self,
         client: _Client,
         method: str,
@@ -175,7 +175,9 @@ class Connection:
         headers = {"Accept": "application/json", "User-Agent": "failover", "Accept-Encoding": "identity"}
         name, rest = self.config.name, b""
         try:
-            async with self._answering(self._unlimited(), "GET", path, None, headers, within_s) as response:
+            async with self._open_response(
+                self._unlimited_client(), "GET", path, None, headers, within_s
+            ) as response:
                 if response.status == 200:
                     async for part in response.content.iter_any():
                         *whole, rest = (rest + part).split(b"\n")
@@ -184,7 +186,7 @@ class Connection:
                         for line in filter(None, whole):
                             yield line
                     return
-                answer = await _whole(response)
+                answer = await _read_response(response)
         except (TimeoutError, aiohttp.ClientError, OSError, EOFError) as error:
             raise error_of_exception(name, error, write=False) from None
         if answer.status == 401:
@@ -196,12 +198,12 @@ class Connection:
     @asynccontextmanager
     async def websocket(self, path: str, protocol: str) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
         """Opens a WebSocket to the API server. Raises the same errors as `request`."""
-        identity, client = await self._credentials.identity(), self._unlimited()
+        identity, client = await self._credentials.identity(), self._unlimited_client()
         async with client.session.ws_connect(
             self.config.server + path,
             protocols=(protocol,),
             headers=CIMultiDict([("User-Agent", "failover"), *identity.headers]),
-            heartbeat=SILENT_SOCKET_S,
+            heartbeat=WEBSOCKET_HEARTBEAT_S,
             ssl=self._tls(identity),
             server_hostname=self.config.server_name or None,
             proxy=client.proxy,
@@ -234,7 +236,7 @@ class Connection:
         self._client = self._client or _Client(self.config.proxy, keep=True)
         return self._client
 
-    def _unlimited(self) -> _Client:
+    def _unlimited_client(self) -> _Client:
         self._watching = self._watching or _Client(self.config.proxy, keep=True, limit=0)
         return self._watching
 
@@ -246,7 +248,7 @@ class Connection:
             await client.close()
 
 
-async def _whole(response: aiohttp.ClientResponse) -> ApiResponse:
+async def _read_response(response: aiohttp.ClientResponse) -> ApiResponse:
     """Reads the whole answer. Its body is unzipped piece by piece, so that a small answer cannot fill the memory."""
     parts, size = [], 0
     async for part in response.content.iter_any():
@@ -263,7 +265,7 @@ class Transport:
     def __init__(self, config: ClusterConfig, clock: Clock) -> None:
         self.connection = Connection(config, clock)
         self._clock = clock
-        self._took_s: deque[float] = deque(maxlen=PACE_ANSWERS)
+        self._took_s: deque[float] = deque(maxlen=LATENCY_SAMPLES)
 
     @property
     def target(self) -> str:
@@ -276,7 +278,7 @@ class Transport:
 
     async def get(self, path: str, *, timeout_s: float = READ_TIMEOUT_S) -> dict[str, Any]:
         """A JSON object. Raises Unavailable, LocalFault, NotFound, Throttled."""
-        return self._object("GET", path, await self.read(path, timeout_s=timeout_s))
+        return self._parse_object("GET", path, await self.read(path, timeout_s=timeout_s))
 
     async def read(self, path: str, accept: str = "", *, timeout_s: float = READ_TIMEOUT_S) -> bytes:
         """The body of an answer, not decoded. Raises as `get` does."""
@@ -295,14 +297,14 @@ class Transport:
         text = await self._answer(
             method, path, body, content_type, WRITE_TIMEOUT_S, write=True, before_send=before_send
         )
-        return self._object(method, path, text, write=True)
+        return self._parse_object(method, path, text, write=True)
 
     async def ask(self, path: str, body: Any) -> dict[str, Any]:
         """A POST that changes nothing, such as an access review."""
         text = await self._answer("POST", path, body, "application/json", READ_TIMEOUT_S, write=False)
-        return self._object("POST", path, text)
+        return self._parse_object("POST", path, text)
 
-    def _object(self, method: str, path: str, text: bytes, *, write: bool = False) -> dict[str, Any]:
+    def _parse_object(self, method: str, path: str, text: bytes, *, write: bool = False) -> dict[str, Any]:
         try:
             found = json.loads(text)
         except (ValueError, RecursionError):
@@ -348,7 +350,7 @@ class Transport:
                 write=write,
                 credential=self.connection.config.credential,
             )
-        if answer.is_from_elsewhere:
+        if answer.is_page_or_redirect:
             sentence = (
                 f"{self.target}: received a web page or a redirect instead of an API server response ({answer.status}): a "
                 "proxy or a login page intercepts requests, or `server` in the kubeconfig is wrong"

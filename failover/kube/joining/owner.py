@@ -17,21 +17,26 @@ from failover.kube.apply.discovery import KindDiscovery
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.files import load
 from failover.kube.connection.kubeconfig import read_config
-from failover.kube.connection.responses import MissingRight
+from failover.kube.connection.responses import MissingPermission
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAMESPACE
-from failover.kube.joining.responder import PUBLIC, RESPONDER, responder_objects, wait_until_ready
+from failover.kube.joining.responder import (
+    PUBLIC_LB_ANNOTATIONS,
+    RESPONDER,
+    responder_objects,
+    wait_until_ready,
+)
 from failover.kube.permissions.rbac import ACCOUNT, own_namespace, role
 from failover.kube.reading.reader import RAW, Reader
 from failover.model.codec import digest
 from failover.model.errors import NotFound, Rejected, TargetError, Unavailable
 from failover.model.policy import ClusterAccess
 from failover.model.ports import Clock
-from failover.policy.path_lists import files_of
+from failover.policy.path_lists import split_path_list
 
 APPLY = "application/apply-patch+yaml"
 MANAGER = "failover-join"
-FLEET_MARK, RIGHTS_MARK = "failover/fleet", "failover/rights"
+FLEET_ANNOTATION, PERMISSIONS_ANNOTATION = "failover/fleet", "failover/rights"
 """Annotations on failover's ServiceAccount: its fleet, and a digest of the permissions last granted."""
 TOKEN = "failover-token"  # noqa: S105 - the name of a Secret
 ACCOUNT_PATH = f"/api/v1/namespaces/{FENCE_NAMESPACE}/serviceaccounts/{ACCOUNT}"
@@ -75,7 +80,7 @@ class NodeLocation:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class WayIn:
+class ServiceEndpoint:
     """A cluster's endpoint: fixed addresses or a host name, and the port.
 
     `plain_port`: the HTTP port, if any. `resolved`: the host name's current addresses, for an endpoint without fixed ones.
@@ -91,7 +96,7 @@ class WayIn:
 
 def owners_config(kubeconfig: str, context: str) -> ClusterConfig:
     """The configuration of a context in a person's own kubeconfig, whose plugins and OIDC login work as they do for kubectl."""
-    files = load(files_of(kubeconfig))
+    files = load(split_path_list(kubeconfig))
     entry = files.entry("context", context)
     plugin = files.entry("user", entry.text("user")).fields.get("exec")
     command = str(plugin.get("command", "")) if isinstance(plugin, dict) else ""
@@ -100,21 +105,24 @@ def owners_config(kubeconfig: str, context: str) -> ClusterConfig:
     return read_config(context, access, personal=True)
 
 
-def rights_name(manifest: str) -> str:
+def permissions_digest(manifest: str) -> str:
     """A short digest that identifies the permissions in a manifest."""
     return digest(manifest)[:16]
 
 
-def marked(manifest: str, fleet: str) -> list[dict[str, Any]]:
+def annotated_rbac_objects(manifest: str, fleet: str) -> list[dict[str, Any]]:
     """Parses an RBAC manifest, and annotates the ServiceAccount with the fleet and the manifest's digest."""
     found: list[dict[str, Any]] = list(yaml.safe_load_all(manifest))
     for item in found:
         if item["kind"] == "ServiceAccount":
-            item["metadata"]["annotations"] = {FLEET_MARK: fleet, RIGHTS_MARK: rights_name(manifest)}
+            item["metadata"]["annotations"] = {
+                FLEET_ANNOTATION: fleet,
+                PERMISSIONS_ANNOTATION: permissions_digest(manifest),
+            }
     return found
 
 
-def for_an_administrator(objects: Sequence[dict[str, Any]], user: str) -> str:
+def administrator_manifest(objects: Sequence[dict[str, Any]], user: str) -> str:
     """These objects and the token Secret as a file for `kubectl apply`. `user` gets permission to read the token, in order to join
     the cluster.
     """
@@ -162,15 +170,15 @@ class OwnedCluster:
         account = await self.read(ACCOUNT_PATH)
         marks = ((account or {}).get("metadata") or {}).get("annotations") or {}
         nodes = await self.nodes()
-        zone = _only(_label(node, ZONE) for node in nodes or ())
+        zone = _sole_value(_label(node, ZONE) for node in nodes or ())
         return NodeLocation(
             uid=uid,
-            provider=_most(_provider(node) for node in nodes or ()),
-            region=_most(_label(node, REGION) for node in nodes or ()),
+            provider=_most_common(_provider(node) for node in nodes or ()),
+            region=_most_common(_label(node, REGION) for node in nodes or ()),
             datacenter="" if zone.isdecimal() else zone,  # AKS without zones numbers its racks
             nodes=None if nodes is None else len(nodes),
-            fleet=None if account is None else str(marks.get(FLEET_MARK, "")),
-            rights=str(marks.get(RIGHTS_MARK, "")),
+            fleet=None if account is None else str(marks.get(FLEET_ANNOTATION, "")),
+            rights=str(marks.get(PERMISSIONS_ANNOTATION, "")),
         )
 
     async def read(self, path: str) -> dict[str, Any] | None:
@@ -179,7 +187,7 @@ class OwnedCluster:
             return await self.transport.get(path)
         except NotFound:
             return {}
-        except MissingRight:
+        except MissingPermission:
             return None
 
     async def items(self, path: str) -> list[dict[str, Any]] | None:
@@ -189,7 +197,7 @@ class OwnedCluster:
             await self.reader.read_list(path, RAW, lambda page: found.extend(map(json.decode, page.items)))
         except NotFound:
             return []
-        except MissingRight:
+        except MissingPermission:
             return None
         return found
 
@@ -208,7 +216,9 @@ class OwnedCluster:
         if found := await self.read("/api/v1/namespaces/{}/services/{}".format(*RESPONDER)):
             # Another scheme would replace the load balancer, and so its address.
             own = found["metadata"].get("annotations", {})
-            service["metadata"]["annotations"] = {key: own[key] for key in PUBLIC if key in own}
+            service["metadata"]["annotations"] = {
+                key: own[key] for key in PUBLIC_LB_ANNOTATIONS if key in own
+            }
         await self.apply(service)
 
     async def apply(self, item: Mapping[str, Any]) -> None:
@@ -223,7 +233,7 @@ class OwnedCluster:
             await self.transport.send("PATCH", path, item, content_type=APPLY)
         except Rejected as error:
             if ESCALATION in str(error):
-                raise MissingRight(str(error), target=error.target) from None
+                raise MissingPermission(str(error), target=error.target) from None
             raise
 
     async def delete(self, path: str) -> None:
@@ -242,11 +252,11 @@ class OwnedCluster:
             return ""
         return str(((answer.get("status") or {}).get("userInfo") or {}).get("username", ""))
 
-    async def way_in(self, namespace: str, service: str) -> WayIn | None:
+    async def service_endpoint(self, namespace: str, service: str) -> ServiceEndpoint | None:
         """The external endpoint of a Service, or None. Waits for a LoadBalancer Service to get its address."""
         for _ in range(int(ADDRESS_WITHIN_S / 0.5)):
             item = await self.transport.get(f"/api/v1/namespaces/{namespace}/services/{service}")
-            found, spec = _way_in(item), item.get("spec") or {}
+            found, spec = _parse_endpoint(item), item.get("spec") or {}
             if found is not None or spec.get("type") != "LoadBalancer":
                 return found
             await asyncio.sleep(0.5)
@@ -256,7 +266,7 @@ class OwnedCluster:
         await self.transport.close()
 
 
-def _way_in(service: Mapping[str, Any]) -> WayIn | None:
+def _parse_endpoint(service: Mapping[str, Any]) -> ServiceEndpoint | None:
     given = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or []
     offered = (service.get("spec") or {}).get("ports") or ()
     ports = [int(one["port"]) for one in offered if one.get("protocol", "TCP") == "TCP"]
@@ -265,16 +275,16 @@ def _way_in(service: Mapping[str, Any]) -> WayIn | None:
     if not addresses and not names:
         return None
     port = next((one for one in (443, 80) if one in ports), ports[0] if ports else 443)
-    found = sorted_addresses(addresses, names[0] if names else "", port)
+    found = endpoint_from_addresses(addresses, names[0] if names else "", port)
     return replace(found, plain_port=80 if 80 in ports else None)
 
 
-def sorted_addresses(addresses: Iterable[str], hostname: str, port: int) -> WayIn:
+def endpoint_from_addresses(addresses: Iterable[str], hostname: str, port: int) -> ServiceEndpoint:
     """An endpoint with these addresses, split into IPv4 and IPv6. Raises ValueError for an invalid address."""
     by_version: dict[int, list[str]] = {4: [], 6: []}
     for text in dict.fromkeys(addresses):
         by_version[ipaddress.ip_address(text).version].append(text)
-    return WayIn(ipv4=tuple(by_version[4]), ipv6=tuple(by_version[6]), hostname=hostname, port=port)
+    return ServiceEndpoint(ipv4=tuple(by_version[4]), ipv6=tuple(by_version[6]), hostname=hostname, port=port)
 
 
 def kubeconfig_of(config: ClusterConfig, token: str, uid: str, context: str) -> str:
@@ -315,12 +325,12 @@ def _label(node: Mapping[str, Any], names: Sequence[str]) -> str:
     return next((str(labels[name]) for name in names if labels.get(name)), "")
 
 
-def _most(words: Iterable[str]) -> str:
+def _most_common(words: Iterable[str]) -> str:
     counted = Counter(word for word in words if word)
     return counted.most_common(1)[0][0] if counted else ""
 
 
-def _only(words: Iterable[str]) -> str:
+def _sole_value(words: Iterable[str]) -> str:
     """The common value if all values are equal; "" otherwise."""
     found = set(words)
     return found.pop() if len(found) == 1 else ""

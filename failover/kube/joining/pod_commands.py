@@ -6,7 +6,7 @@ from urllib.parse import urlencode
 
 import aiohttp
 
-from failover.kube.connection.responses import MissingRight, error_of_exception
+from failover.kube.connection.responses import MissingPermission, error_of_exception
 from failover.kube.connection.transport import Transport
 from failover.model.errors import Rejected, Unavailable
 from failover.model.text import one_line
@@ -36,7 +36,7 @@ async def run_in_pod(
                     outcome += data[1:]
     except aiohttp.WSServerHandshakeError as error:
         if error.status == 403:
-            raise MissingRight(
+            raise MissingPermission(
                 f"you do not have permission to run a command in pod {name} (pods/exec)", target=target
             ) from None
         raise Unavailable(

@@ -19,11 +19,11 @@ IMAGE = "nginxinc/nginx-unprivileged:1.29"
 """This image defaults to a non-root user, runs under any other user too, and writes only to /tmp."""
 PORT = 8080
 REPLICAS = 2
-PUBLIC = {"service.beta.kubernetes.io/aws-load-balancer-scheme": "internet-facing"}
+PUBLIC_LB_ANNOTATIONS = {"service.beta.kubernetes.io/aws-load-balancer-scheme": "internet-facing"}
 """Without it the AWS Load Balancer Controller and Auto Mode make a load balancer that other regions cannot reach."""
 READY_WITHIN_S = 300.0
 """A cluster may have to add a node first."""
-TROUBLE_FOR_S = 15.0
+FAILURE_GRACE_S = 15.0
 """Refused pods and failed containers count as a permanent failure after this long."""
 STARTING = ("ContainerCreating", "PodInitializing")
 
@@ -66,7 +66,7 @@ def responder_objects() -> tuple[dict[str, Any], dict[str, Any]]:
         {
             "apiVersion": "v1",
             "kind": "Service",
-            "metadata": {**metadata, "annotations": PUBLIC},
+            "metadata": {**metadata, "annotations": PUBLIC_LB_ANNOTATIONS},
             "spec": service,
         },
     )
@@ -83,12 +83,12 @@ async def wait_until_ready(transport: Transport, clock: Clock) -> None:
             return
         selected = f"/api/v1/namespaces/{FENCE_NAMESPACE}/pods?labelSelector={LABEL}%3D{NAME}"
         pods = [pod.get("status") or {} for pod in (await transport.get(selected)).get("items") or ()]
-        trouble = _condition([status], "ReplicaFailure", "True") or _failed_container(pods)
+        trouble = _condition_message([status], "ReplicaFailure", "True") or _failed_container(pods)
         untroubled = untroubled if trouble else now
-        if now - untroubled >= TROUBLE_FOR_S or now - began >= READY_WITHIN_S:
+        if now - untroubled >= FAILURE_GRACE_S or now - began >= READY_WITHIN_S:
             why = (
                 trouble
-                or _condition(pods, "PodScheduled", "False")
+                or _condition_message(pods, "PodScheduled", "False")
                 or f"timed out after {READY_WITHIN_S:g} s"
             )
             raise LocalFault(
@@ -98,7 +98,7 @@ async def wait_until_ready(transport: Transport, clock: Clock) -> None:
         await asyncio.sleep(0.5)
 
 
-def _condition(statuses: list[dict[str, Any]], kind: str, value: str) -> str:
+def _condition_message(statuses: list[dict[str, Any]], kind: str, value: str) -> str:
     """The message of the first such condition; "" without one."""
     found = (one for status in statuses for one in status.get("conditions") or ())
     return next(

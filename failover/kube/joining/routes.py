@@ -46,18 +46,18 @@ class IngressRoute:
 async def read_routes(cluster: OwnedCluster) -> list[IngressRoute]:
     """All routes of a cluster, except those of kinds that its owner may not list. Raises TargetError."""
     ingresses = await cluster.items("/apis/networking.k8s.io/v1/ingresses") or []
-    http_routes = await _of_gateway_api(cluster, "httproutes")
+    http_routes = await _list_gateway_objects(cluster, "httproutes")
     if not ingresses and not http_routes:
         return []
     return routes_of(
         services=await cluster.items("/api/v1/services") or [],
         ingresses=ingresses,
         http_routes=http_routes,
-        gateways=await _of_gateway_api(cluster, "gateways"),
+        gateways=await _list_gateway_objects(cluster, "gateways"),
     )
 
 
-async def _of_gateway_api(cluster: OwnedCluster, plural: str) -> list[dict[str, Any]]:
+async def _list_gateway_objects(cluster: OwnedCluster, plural: str) -> list[dict[str, Any]]:
     for version in ("v1", "v1beta1"):
         if found := await cluster.items(f"/apis/{GATEWAY_GROUP}/{version}/{plural}"):
             return found
@@ -74,8 +74,8 @@ def routes_of(
     """The routes of these objects. A rule whose Service is missing, or has no selector, gives none."""
     known_services, known_gateways = _by_name(services), _by_name(gateways)
     return [
-        *(one for item in ingresses for one in _of_ingress(item, known_services)),
-        *(one for item in http_routes for one in _of_http_route(item, known_services, known_gateways)),
+        *(one for item in ingresses for one in _routes_of_ingress(item, known_services)),
+        *(one for item in http_routes for one in _routes_of_http_route(item, known_services, known_gateways)),
     ]
 
 
@@ -97,14 +97,14 @@ def example_path(pattern: str) -> str | None:
         return None
 
 
-def _covers(pattern: str, host: str) -> bool:
+def _host_matches(pattern: str, host: str) -> bool:
     return pattern == host or (pattern.startswith("*.") and host.endswith(pattern[1:]))
 
 
 # -- Ingress -----------------------------------------------------------------------------------------------------------
 
 
-def _of_ingress(item: Item, services: ObjectsByName) -> Iterator[IngressRoute]:
+def _routes_of_ingress(item: Item, services: ObjectsByName) -> Iterator[IngressRoute]:
     namespace, spec = item["metadata"]["namespace"], item.get("spec") or {}
     reported = ((item.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     addresses = tuple(filter(None, (one.get("ip") or one.get("hostname") for one in reported)))
@@ -119,7 +119,7 @@ def _of_ingress(item: Item, services: ObjectsByName) -> Iterator[IngressRoute]:
         if not (selector := _selector(services, namespace, (backend.get("service") or {}).get("name", ""))):
             continue
         for name in (host,) if host else certified or ("",):
-            has_tls = any(not one or _covers(one, name) for one in certified)
+            has_tls = any(not one or _host_matches(one, name) for one in certified)
             for tls in (True,) if has_tls else (False, True):
                 for port in _ingress_ports(ports, tls=tls):
                     yield IngressRoute(
@@ -154,7 +154,9 @@ def _ingress_ports(reported: Sequence[int], *, tls: bool) -> list[int]:
 # -- HTTPRoute ---------------------------------------------------------------------------------------------------------
 
 
-def _of_http_route(item: Item, services: ObjectsByName, gateways: ObjectsByName) -> Iterator[IngressRoute]:
+def _routes_of_http_route(
+    item: Item, services: ObjectsByName, gateways: ObjectsByName
+) -> Iterator[IngressRoute]:
     namespace, spec = item["metadata"]["namespace"], item.get("spec") or {}
     rules = list(_http_route_rules(spec, namespace, services))
     for gateway, listener in _listeners(spec, namespace, gateways):
@@ -191,9 +193,9 @@ def _shared_hosts(of_route: Sequence[str], of_listener: str) -> list[str]:
     if not of_route or not of_listener:
         return list(of_route) or [of_listener]
     return [
-        host if _covers(of_listener, host) else of_listener
+        host if _host_matches(of_listener, host) else of_listener
         for host in of_route
-        if _covers(of_listener, host) or _covers(host, of_listener)
+        if _host_matches(of_listener, host) or _host_matches(host, of_listener)
     ]
 
 

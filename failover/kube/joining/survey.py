@@ -9,43 +9,43 @@ from failover.kube.fence import FENCE_NAMESPACE
 from failover.kube.joining.owner import OwnedCluster
 from failover.kube.permissions.granting import RBAC
 from failover.kube.workloads import scaled_objects as keda
-from failover.kube.workloads.argo_rollouts import holder_of, with_template
+from failover.kube.workloads.argo_rollouts import with_template, workload_ref_of
 from failover.model.policy import WorkloadRef
 from failover.model.rbac import rules_of
 from failover.model.workload_kinds import DEFAULT_KINDS, ROLLOUT
 
 Item = Mapping[str, Any]
-SYSTEM = frozenset({"kube-system", "kube-public", "kube-node-lease", FENCE_NAMESPACE})
+SYSTEM_NAMESPACES = frozenset({"kube-system", "kube-public", "kube-node-lease", FENCE_NAMESPACE})
 """Namespaces whose workloads are skipped silently."""
 
 
-def _words(text: str) -> re.Pattern[str]:
+def _word_pattern(text: str) -> re.Pattern[str]:
     """A pattern that matches any of these space-separated words as a whole component of a name."""
     return re.compile(rf"(?:^|[-_./])(?:{'|'.join(text.split())})(?:$|[-_./])")
 
 
-INGRESS = _words(
+INGRESS = _word_pattern(
     "ingress ingressgateway traefik contour envoy-gateway kong emissary nginx-gateway router-default"
 )
 PRODUCTS = {
     "ingress": INGRESS,
-    "DNS": _words("external-dns coredns kube-dns k8s-gateway"),
-    "monitoring": _words(
+    "DNS": _word_pattern("external-dns coredns kube-dns k8s-gateway"),
+    "monitoring": _word_pattern(
         "prometheus alertmanager grafana loki thanos mimir victoria-metrics kube-state-metrics metrics-server datadog newrelic "
         "dynatrace jaeger opentelemetry-collector otel-collector fluentd fluent-bit"
     ),
-    "a part of the platform": _words(
+    "a part of the platform": _word_pattern(
         "cert-manager argocd argo-rollouts flux-system istiod istio-system linkerd karpenter cluster-autoscaler keda kyverno "
         "gatekeeper velero metallb cilium calico longhorn rook-ceph external-secrets sealed-secrets crossplane csi "
         "local-path-provisioner kubernetes-dashboard"
     ),
 }
 """Words in the name of a namespace or a workload, in its label of the application, or in the image of its first container."""
-NAMESPACES = re.compile(
+PLATFORM_NAMESPACES = re.compile(
     r"(openshift|gke|gmp|cattle|kube|amazon)-.*|monitoring|observability|logging|dns|(.*-)?operators?(-system)?"
 )
 OPERATORS = re.compile(r"(.*[-/])?(operator|controller-manager)")
-CONTROLLING = (
+CONTROLLER_PERMISSIONS = (
     *((verb, "networking.k8s.io", "ingresses") for verb in ("list", "watch")),
     ("watch", "gateway.networking.k8s.io", "gateways"),
     ("watch", "", "nodes"),
@@ -59,7 +59,7 @@ CONTROLLING = (
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Running:
+class SurveyedWorkload:
     """One workload in one cluster. `infrastructure`: why it belongs to its cluster and must not move; "" if it may."""
 
     ref: WorkloadRef
@@ -70,7 +70,7 @@ class Running:
     infrastructure: str = ""
 
 
-async def survey(cluster: OwnedCluster) -> list[Running]:
+async def survey(cluster: OwnedCluster) -> list[SurveyedWorkload]:
     """The Deployments, StatefulSets and Rollouts outside Kubernetes' own namespaces. Raises TargetError."""
     controllers = await _controller_accounts(cluster)
     autoscalers = await cluster.items("/apis/autoscaling/v2/horizontalpodautoscalers") or []
@@ -79,23 +79,23 @@ async def survey(cluster: OwnedCluster) -> list[Running]:
     for kind in ("Deployment", "StatefulSet", ROLLOUT):
         api = DEFAULT_KINDS[kind]
         for item in await cluster.items(f"/apis/{api.api_version}/{api.plural}") or ():
-            if (namespace := item["metadata"]["namespace"]) not in SYSTEM:
+            if (namespace := item["metadata"]["namespace"]) not in SYSTEM_NAMESPACES:
                 items[WorkloadRef(object_kind=kind, namespace=namespace, name=item["metadata"]["name"])] = (
                     item
                 )
     holders = set()
     for ref, rollout in items.items():
-        if ref.is_rollout and (held := holder_of(rollout)):
+        if ref.is_rollout and (held := workload_ref_of(rollout)):
             holders.add(holder := WorkloadRef(object_kind=held[0], namespace=ref.namespace, name=held[1]))
             items[ref] = with_template(rollout, items[holder]) if holder in items else rollout
     return [
-        Running(
+        SurveyedWorkload(
             ref=ref,
             replicas=int(item["spec"].get("replicas", 1)),
             autoscaled=ref in scaled,
             scales_to_zero=ref in idling,
             pod_labels=((item["spec"].get("template") or {}).get("metadata") or {}).get("labels") or {},
-            infrastructure=infrastructure_of(item, controllers),
+            infrastructure=infrastructure_reason(item, controllers),
         )
         for ref, item in items.items()
         if ref not in holders
@@ -117,17 +117,17 @@ async def _scaling_to_zero(cluster: OwnedCluster, autoscalers: Sequence[Item]) -
     }
 
 
-def infrastructure_of(workload: Item, controllers: frozenset[tuple[str, str]] = frozenset()) -> str:
+def infrastructure_reason(workload: Item, controllers: frozenset[tuple[str, str]] = frozenset()) -> str:
     """Why a workload counts as cluster infrastructure; "" if it does not. `controllers`: namespace and name of the ServiceAccounts
     that control the cluster.
     """
     metadata, pod = workload["metadata"], (workload["spec"].get("template") or {}).get("spec") or {}
     image = re.sub(r"[:@][^/]*$", "", str((pod.get("containers") or [{}])[0].get("image", "")))
-    names = [metadata["name"], *_labelled(metadata), "/".join(image.split("/")[-2:])]
+    names = [metadata["name"], *_app_label_values(metadata), "/".join(image.split("/")[-2:])]
     for what, words in PRODUCTS.items():
         if any(words.search(name) for name in (metadata["namespace"], *names)):
             return what
-    if NAMESPACES.fullmatch(metadata["namespace"]):
+    if PLATFORM_NAMESPACES.fullmatch(metadata["namespace"]):
         return "a part of the platform"
     if any(OPERATORS.fullmatch(name) for name in names):
         return "an operator"
@@ -138,18 +138,20 @@ def infrastructure_of(workload: Item, controllers: frozenset[tuple[str, str]] = 
     return ""
 
 
-def _labelled(metadata: Item) -> Iterator[str]:
+def _app_label_values(metadata: Item) -> Iterator[str]:
     labels = metadata.get("labels") or {}
     return (labels[key] for key in ("app.kubernetes.io/name", "app.kubernetes.io/part-of") if key in labels)
 
 
 async def _controller_accounts(cluster: OwnedCluster) -> frozenset[tuple[str, str]]:
-    """The ServiceAccounts with a `CONTROLLING` permission. `default` is excluded: all pods of a namespace share it."""
+    """The ServiceAccounts with a `CONTROLLER_PERMISSIONS` permission. `default` is excluded: all pods of a namespace share it."""
     roles = {
         item["metadata"]["name"]
         for item in await cluster.items(f"{RBAC}/clusterroles") or ()
         if any(
-            rule.allows((*right, "", "", "")) for rule in rules_of(item.get("rules")) for right in CONTROLLING
+            rule.allows((*right, "", "", ""))
+            for rule in rules_of(item.get("rules"))
+            for right in CONTROLLER_PERMISSIONS
         )
     }
     return frozenset(

@@ -8,7 +8,7 @@ from typing import Any
 from failover.kube.connection.config import ClusterConfig, token_claims
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAMESPACE
-from failover.kube.joining.owner import ACCOUNT_PATH, FLEET_MARK, TOKEN, TOKEN_SECRET, OwnedCluster
+from failover.kube.joining.owner import ACCOUNT_PATH, FLEET_ANNOTATION, TOKEN, TOKEN_SECRET, OwnedCluster
 from failover.kube.permissions.rbac import ACCOUNT
 from failover.model.errors import LocalFault, TargetError
 
@@ -46,7 +46,12 @@ async def renew_account(cluster: OwnedCluster, fleet: str) -> None:
     """
     before = (await cluster.read(ACCOUNT_PATH) or {}).get("metadata", {})
     kept = {key: before[key] for key in ("labels", "annotations") if key in before}
-    metadata = {"name": ACCOUNT, "namespace": FENCE_NAMESPACE, "annotations": {FLEET_MARK: fleet}, **kept}
+    metadata = {
+        "name": ACCOUNT,
+        "namespace": FENCE_NAMESPACE,
+        "annotations": {FLEET_ANNOTATION: fleet},
+        **kept,
+    }
     account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}
     await cluster.apply(account)  # fails for a person who could delete it, and not create it
     await cluster.delete(ACCOUNT_PATH)

@@ -9,10 +9,10 @@ from failover.kube.connection.responses import Forbidden
 from failover.kube.connection.transport import Transport
 from failover.kube.permissions import spare_roles
 from failover.model.errors import NotFound
-from failover.model.rbac import DelegatedRules, RbacRule, Right, rules_of
+from failover.model.rbac import DelegatedRules, RbacPermission, RbacRule, rules_of
 
 REVIEWS = "/apis/authorization.k8s.io/v1"
-NOWHERE = "failover-no-namespace"
+NONEXISTENT_NAMESPACE = "failover-no-namespace"
 """A rules review needs a namespace. In one that does not exist it shows the rules of the whole cluster."""
 NAMED_MAX = 5
 """The most objects that one message names."""
@@ -25,13 +25,13 @@ class GrantedPermissions:
         self._transport = transport
         self._rules: dict[str, tuple[RbacRule, ...]] = {}
         self._complete = True
-        self._reviewed: dict[Right, bool] = {}
+        self._reviewed: dict[RbacPermission, bool] = {}
 
-    async def allows(self, right: Right) -> bool:
+    async def allows(self, right: RbacPermission) -> bool:
         """Whether the caller has this permission. Falls back to an access review for the kind if a cloud authorizer lists no
         rules.
         """
-        if await self._holds(right):
+        if await self._granted_by_rbac(right):
             return True
         if self._complete:
             return False
@@ -40,20 +40,20 @@ class GrantedPermissions:
             self._reviewed[unnamed] = await self._review(unnamed)
         return self._reviewed[unnamed]
 
-    async def lacking(self, rights: Iterable[Right]) -> list[Right]:
+    async def lacking(self, permissions: Iterable[RbacPermission]) -> list[RbacPermission]:
         """Returns the permissions that are not granted."""
-        return [right for right in rights if not await self.allows(right)]
+        return [right for right in permissions if not await self.allows(right)]
 
-    async def lacking_for(self, delegation: DelegatedRules) -> list[Right]:
+    async def lacking_for(self, delegation: DelegatedRules) -> list[RbacPermission]:
         """The permissions that are missing to write a role or binding. Only permissions granted through RBAC count."""
         wanted = (right for rule in delegation.rules for right in rule.rights(delegation.source.namespace))
-        found = [right for right in wanted if not await self._holds(right)]
+        found = [right for right in wanted if not await self._granted_by_rbac(right)]
         return found if found and not await self.allows(delegation.instead) else []
 
-    async def _holds(self, right: Right) -> bool:
+    async def _granted_by_rbac(self, right: RbacPermission) -> bool:
         for namespace in dict.fromkeys(("", right[4])):
             if namespace not in self._rules:
-                self._rules[namespace] = await self._read_rules(namespace or NOWHERE)
+                self._rules[namespace] = await self._read_rules(namespace or NONEXISTENT_NAMESPACE)
                 self._rules[namespace] += await self._spare_rules(namespace)
             if any(rule.allows(right) for rule in self._rules[namespace]):
                 return True
@@ -61,7 +61,7 @@ class GrantedPermissions:
 
     async def _spare_rules(self, namespace: str) -> tuple[RbacRule, ...]:
         """The rules that the controller will bind when it creates a namespace that does not exist."""
-        right = spare_roles.right_to_bind(namespace)
+        right = spare_roles.permission_to_bind(namespace)
         if any(rule.names and rule.allows(right) for rule in self._rules[""]):
             with suppress(NotFound, Forbidden):
                 if not await self._exists(namespace):
@@ -82,7 +82,7 @@ class GrantedPermissions:
         self._complete &= status.get("incomplete") is False
         return (*rules_of(status.get("resourceRules")), *rules_of(status.get("nonResourceRules")))
 
-    async def _review(self, right: Right) -> bool:
+    async def _review(self, right: RbacPermission) -> bool:
         keys = ("verb", "group", "resource", "subresource", "namespace", "name")
         attributes = {key: value for key, value in zip(keys, right, strict=True) if value}
         status = await self._ask("SelfSubjectAccessReview", {"resourceAttributes": attributes})
@@ -94,15 +94,20 @@ class GrantedPermissions:
         return status if isinstance(status, dict) else {}
 
 
-def in_words(rights: Iterable[Right]) -> list[str]:
+def describe_permissions(permissions: Iterable[RbacPermission]) -> list[str]:
     """Describes permissions, grouped by namespace, because one missing binding removes them all."""
-    return ["; ".join(items) + _where(namespace) for namespace, items in by_namespace(rights).items()]
+    return [
+        "; ".join(items) + _namespace_suffix(namespace)
+        for namespace, items in describe_by_namespace(permissions).items()
+    ]
 
 
-def by_namespace(rights: Iterable[Right], named_max: int | None = NAMED_MAX) -> dict[str, list[str]]:
+def describe_by_namespace(
+    permissions: Iterable[RbacPermission], named_max: int | None = NAMED_MAX
+) -> dict[str, list[str]]:
     """Describes permissions, such as `get, patch configmaps one two`, keyed by namespace; "" for the whole cluster."""
     verbs: dict[tuple[str, str, str, str, str], dict[str, None]] = {}
-    for verb, group, resource, subresource, namespace, name in rights:
+    for verb, group, resource, subresource, namespace, name in permissions:
         verbs.setdefault((namespace, group, resource, subresource, name), {})[verb] = None
     names: dict[tuple[str, str, str, str, str, bool], list[str]] = {}
     for (namespace, group, resource, subresource, name), some in verbs.items():
@@ -112,17 +117,19 @@ def by_namespace(rights: Iterable[Right], named_max: int | None = NAMED_MAX) -> 
     found: dict[str, list[str]] = {}
     for (namespace, said, group, resource, subresource, _), named in names.items():
         which = " ".join([*named[:named_max], *(["…"] if named_max and named[named_max:] else [])])
-        found.setdefault(namespace, []).append(words_of((said, group, resource, subresource, "", which)))
+        found.setdefault(namespace, []).append(
+            describe_permission((said, group, resource, subresource, "", which))
+        )
     return found
 
 
-def _where(namespace: str) -> str:
+def _namespace_suffix(namespace: str) -> str:
     return f" in namespace {namespace}" if namespace else ""
 
 
-def words_of(right: Right) -> str:
+def describe_permission(right: RbacPermission) -> str:
     """Such as `patch deployments.apps/scale web in namespace shop`."""
     verb, group, resource, subresource, namespace, name = right
     what = f"{resource}.{group}" if group else resource
     part = f"/{subresource}" if subresource else ""
-    return f"{verb} {what}{part}{' ' + name if name else ''}{_where(namespace)}"
+    return f"{verb} {what}{part}{' ' + name if name else ''}{_namespace_suffix(namespace)}"

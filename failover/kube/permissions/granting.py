@@ -10,27 +10,27 @@ from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import quote
 
-from failover.kube.apply.checks import lacking_to_apply
+from failover.kube.apply.checks import missing_apply_permissions
 from failover.kube.fence import APPLICATION_LABEL, FENCE_NAMESPACE
 from failover.kube.joining.owner import MANAGER, OwnedCluster
 from failover.kube.permissions import spare_roles
 from failover.kube.permissions.rbac import ACCOUNT, LABELS, NAMESPACE_ROLE, OBJECTS_ROLE
 from failover.model.errors import Conflict, LocalFault, NotFound
 from failover.model.objects import CREATED_FOR, Manifest, Manifests, ObjectRef
-from failover.model.rbac import GROUP, ROLES, Right, is_role_or_binding, rules_of
+from failover.model.rbac import GROUP, ROLES, RbacPermission, is_role_or_binding, rules_of
 
 RbacObject = dict[str, Any]
 RBAC = f"/apis/{GROUP}/v1"
-GONE_WITHIN_S = 60.0
+NAMESPACE_DELETION_S = 60.0
 """How long to wait for a terminating namespace to disappear."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Granted:
+class GrantResult:
     """The outcome of `grant`. `missing`: namespaces that do not exist, so that nothing was granted there."""
 
     missing: tuple[str, ...] = ()
-    removed: tuple[Right, ...] = ()
+    removed: tuple[RbacPermission, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,14 +41,14 @@ class MissingGrant:
     them. `unrestorable`: created by manifests, but without a spare role.
     """
 
-    rights: tuple[Right, ...]
+    rights: tuple[RbacPermission, ...]
     documents: tuple[RbacObject, ...]
     namespaces: tuple[RbacObject, ...]
     missing: tuple[str, ...]
     unrestorable: tuple[str, ...]
 
 
-def creators_of(applications: Iterable[Manifests]) -> dict[str, str]:
+def namespace_creators(applications: Iterable[Manifests]) -> dict[str, str]:
     """For each namespace that manifests create, the first application that does."""
     found: dict[str, str] = {}
     for each in applications:
@@ -58,9 +58,9 @@ def creators_of(applications: Iterable[Manifests]) -> dict[str, str]:
     return found
 
 
-async def grant(cluster: OwnedCluster, documents: Sequence[RbacObject]) -> Granted:
-    """Sets failover's permissions to exactly these, adding before revoking. Raises MissingRight, TargetError."""
-    before = await _changing_roles(cluster)
+async def grant(cluster: OwnedCluster, documents: Sequence[RbacObject]) -> GrantResult:
+    """Sets failover's permissions to exactly these, adding before revoking. Raises MissingPermission, TargetError."""
+    before = await _application_roles(cluster)
     missing: dict[str, None] = {}
     for item in documents:
         namespace = item["metadata"].get("namespace", "")
@@ -75,13 +75,13 @@ async def grant(cluster: OwnedCluster, documents: Sequence[RbacObject]) -> Grant
         if _path(item) not in wanted:
             await cluster.delete(_binding_path(item))
             await cluster.delete(_path(item))
-    return Granted(
+    return GrantResult(
         missing=tuple(missing),
         removed=_not_covered(before, documents),
     )
 
 
-async def _changing_roles(cluster: OwnedCluster) -> list[RbacObject]:
+async def _application_roles(cluster: OwnedCluster) -> list[RbacObject]:
     """failover's roles that depend on the applications, as far as the owner may read them."""
     selector = ",".join([*(f"{key}%3D{value}" for key, value in LABELS.items()), f"!{APPLICATION_LABEL}"])
     found = []
@@ -90,7 +90,7 @@ async def _changing_roles(cluster: OwnedCluster) -> list[RbacObject]:
         found += [
             {**item, "kind": kind}
             for item in listed.get("items") or ()
-            if item["metadata"]["name"] == name or _spare_for({**item, "kind": kind})
+            if item["metadata"]["name"] == name or _spare_role_namespace({**item, "kind": kind})
         ]
     return found
 
@@ -99,7 +99,11 @@ async def without_future_namespaces(
     cluster: OwnedCluster, documents: Sequence[RbacObject]
 ) -> list[RbacObject]:
     """Leaves out the Roles in absent namespaces that have a spare role. The controller creates these, with their manifests' labels."""
-    future = {name for item in documents if (name := _spare_for(item)) and await _is_absent(cluster, name)}
+    future = {
+        name
+        for item in documents
+        if (name := _spare_role_namespace(item)) and await _is_absent(cluster, name)
+    }
     return [item for item in documents if item["metadata"].get("namespace") not in future - {FENCE_NAMESPACE}]
 
 
@@ -132,7 +136,7 @@ async def _create_namespace(cluster: OwnedCluster, item: RbacObject) -> None:
     just created.
     """
     name = item["metadata"]["name"]
-    for _ in range(int(GONE_WITHIN_S / 0.5)):
+    for _ in range(int(NAMESPACE_DELETION_S / 0.5)):
         with suppress(Conflict):
             await cluster.transport.send("POST", f"/api/v1/namespaces?fieldManager={MANAGER}", item)
             return
@@ -167,7 +171,7 @@ async def restorable_namespaces(
 
 async def with_present_rules(cluster: OwnedCluster, documents: Sequence[RbacObject]) -> list[RbacObject]:
     """The documents, extended so that `grant` takes no permission of an application away."""
-    present = {_path(item): item for item in await _changing_roles(cluster)}
+    present = {_path(item): item for item in await _application_roles(cluster)}
     found = []
     for item in documents:
         if (live := present.pop(_path(item), None)) is None:
@@ -195,7 +199,7 @@ async def plan_addition(
     """
     namespaces, missing = await _absent_namespaces(cluster, documents, creators)
     anew = {item["metadata"]["name"] for item in namespaces}
-    rights: list[Right] = []
+    permissions: list[RbacPermission] = []
     changed: list[RbacObject] = []
     by_path = {_path(item): item for item in documents}
     for role in (item for item in documents if item["kind"] in ROLES):
@@ -211,11 +215,11 @@ async def plan_addition(
             continue
         bound = ({} if gone else await cluster.read(_path(binding)) or {}).get("subjects") or []
         unbound = binding["subjects"][0] not in bound
-        rights += _not_covered([merged], [] if unbound else held)
+        permissions += _not_covered([merged], [] if unbound else held)
         changed += [{**binding, "subjects": [*bound, *binding["subjects"]]}] if unbound else []
-    unrestorable = (creators.keys() & map(_scope, documents)) - set(map(_spare_for, documents))
+    unrestorable = (creators.keys() & map(_scope, documents)) - set(map(_spare_role_namespace, documents))
     return MissingGrant(
-        rights=tuple(rights),
+        rights=tuple(permissions),
         documents=tuple(changed),
         namespaces=namespaces,
         missing=missing,
@@ -223,14 +227,16 @@ async def plan_addition(
     )
 
 
-async def lacking_to_add(cluster: OwnedCluster, addition: MissingGrant) -> list[Right]:
+async def lacking_to_add(cluster: OwnedCluster, addition: MissingGrant) -> list[RbacPermission]:
     """The permissions that the owner lacks to apply the addition."""
     objects = [_as_manifest(item) for item in addition.documents]
-    found = await lacking_to_apply(cluster.transport, [*map(_as_manifest, addition.namespaces), *objects])
+    found = await missing_apply_permissions(
+        cluster.transport, [*map(_as_manifest, addition.namespaces), *objects]
+    )
     return [right for right in found if right[2] != "namespaces" or right[0] != "patch"]
 
 
-async def add(cluster: OwnedCluster, addition: MissingGrant) -> None:
+async def apply_addition(cluster: OwnedCluster, addition: MissingGrant) -> None:
     """Creates the namespaces, roles and bindings that `plan_addition` planned. Raises TargetError."""
     for item in addition.namespaces:
         await _create_namespace(cluster, item)
@@ -250,12 +256,12 @@ async def with_live_bodies(cluster: OwnedCluster, manifests: Manifests) -> Manif
             _path({"kind": ref.kind, "metadata": {"namespace": ref.namespace, "name": ref.name}})
         )
         labels = ((live or {}).get("metadata") or {}).get("labels") or {}
-        ours = labels.get(APPLICATION_LABEL) == manifests.application
-        found.append(replace(item, body=json.dumps(live if ours else {})))
+        managed = labels.get(APPLICATION_LABEL) == manifests.application
+        found.append(replace(item, body=json.dumps(live if managed else {})))
     return replace(manifests, objects=tuple(found))
 
 
-def _not_covered(documents: Iterable[RbacObject], by: Iterable[RbacObject]) -> tuple[Right, ...]:
+def _not_covered(documents: Iterable[RbacObject], by: Iterable[RbacObject]) -> tuple[RbacPermission, ...]:
     """The permissions that the roles in `documents` grant and the roles in `by` do not."""
     rules: dict[str, list[Any]] = {}
     for item in by:
@@ -273,18 +279,18 @@ def _not_covered(documents: Iterable[RbacObject], by: Iterable[RbacObject]) -> t
     )
 
 
-def _spare_for(role: RbacObject) -> str:
+def _spare_role_namespace(role: RbacObject) -> str:
     """The namespace of a spare role; "" for any other role."""
     return spare_roles.namespace_of(role["metadata"]["name"]) if role["kind"] == "ClusterRole" else ""
 
 
 def _scope(role: RbacObject) -> str:
     """The namespace in which a role's rules hold; "" for the whole cluster."""
-    return _spare_for(role) or str(role["metadata"].get("namespace", ""))
+    return _spare_role_namespace(role) or str(role["metadata"].get("namespace", ""))
 
 
 def _binding_path(role: RbacObject) -> str:
-    if namespace := _spare_for(role):
+    if namespace := _spare_role_namespace(role):
         return spare_roles.binding_path(namespace)
     return _path({**role, "kind": f"{role['kind']}Binding"})
 

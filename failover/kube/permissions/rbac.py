@@ -10,7 +10,7 @@ import yaml
 
 from failover.kube import database_roles
 from failover.kube.apply.field_owners import MANAGER
-from failover.kube.apply.rights import Plurals, defined_plurals, object_rules
+from failover.kube.apply.object_permissions import Plurals, defined_plurals, object_rules
 from failover.kube.fence import (
     APPLICATION_LABEL,
     EPOCH_ANNOTATION,
@@ -21,18 +21,18 @@ from failover.kube.fence import (
     OBJECTS_FENCE,
 )
 from failover.kube.permissions import spare_roles
-from failover.kube.permissions.database_rights import database_rights
-from failover.kube.permissions.table import CLUSTER_WIDE, OF_THE_FENCE, of_workloads
+from failover.kube.permissions.database_permissions import database_permissions
+from failover.kube.permissions.table import CLUSTER_WIDE, FENCE_PERMISSION, workload_permission_rows
 from failover.kube.workloads import scaled_objects
 from failover.model.ids import ClusterName
 from failover.model.objects import Manifest, Manifests
 from failover.model.policy import Policy, WorkloadRef
-from failover.model.rbac import GROUP, Right, handed_on
+from failover.model.rbac import GROUP, RbacPermission, delegated_rules
 
 ACCOUNT = "failover"
 NAMESPACE_ROLE, OBJECTS_ROLE = "failover", "failover-objects"
 """The roles that come and go with applications: one in each of their namespaces, and one of the whole cluster."""
-READING = ("get", "list", "watch")
+READ_VERBS = ("get", "list", "watch")
 CONFIDENTIAL = (["secrets"], ["configmaps"])
 LABELS = {"app.kubernetes.io/name": "failover"}
 
@@ -69,7 +69,7 @@ def manifest(
     objects = [objects_at(each, cluster) for each in manifests]
     restorable = shipped_namespaces(objects) if fence else set()
     roles = roles_for(
-        refs, objects, subject, plurals or {}, database_rights(policy, cluster), restorable=restorable
+        refs, objects, subject, plurals or {}, database_permissions(policy, cluster), restorable=restorable
     )
     if fence:
         documents += _spare_roles_policy()  # before the permissions that it confines
@@ -77,7 +77,7 @@ def manifest(
     if list_all:
         everything = _rule("*", ["*"], ["list"])
         documents += role("ClusterRole", "failover-namespaces", "", [everything], subject)
-    documents += _fence_rights(subject)
+    documents += _fence_permissions(subject)
     if fence:
         documents += fence_policy()
     text = "---\n".join(yaml.safe_dump(item, sort_keys=False) for item in documents)
@@ -122,7 +122,7 @@ def roles_for(
     applications: Sequence[Sequence[Manifest]],
     subject: dict[str, Any],
     plurals: Plurals,
-    named: Sequence[Right] = (),
+    named: Sequence[RbacPermission] = (),
     *,
     restorable: Collection[str] = (),
 ) -> list[dict[str, Any]]:
@@ -134,13 +134,15 @@ def roles_for(
     """
     objects = [item for each in applications for item in each]
     refs = sorted({*workloads, *(ref for item in objects if (ref := item.ref.workload) is not None)}, key=str)
-    handed = {name: [rule.document() for rule in rules] for name, rules in handed_on(applications).items()}
+    handed = {
+        name: [rule.document() for rule in rules] for name, rules in delegated_rules(applications).items()
+    }
 
     def rules_in(namespaces: Collection[str], *, everywhere: bool) -> list[dict[str, Any]]:
         inside = [item for item in objects if item.ref.namespace in namespaces]
         rules = [
             row.rule().document()
-            for row in of_workloads([ref for ref in refs if ref.namespace in namespaces])
+            for row in workload_permission_rows([ref for ref in refs if ref.namespace in namespaces])
         ]
         rules += _named_rules(right for right in named if right[4] in namespaces)
         return rules + object_rules(inside, {**plurals, **defined_plurals(objects)}, everywhere=everywhere)
@@ -148,7 +150,7 @@ def roles_for(
     documents = role("ClusterRole", "failover", "", [row.rule().document() for row in CLUSTER_WIDE], subject)
     namespaces = {ref.namespace for ref in refs} | {item.ref.namespace for item in objects}
     namespaces |= {right[4] for right in named}
-    binding_rights: list[Right] = []
+    binding_rights: list[RbacPermission] = []
     for namespace in sorted(namespaces - {""}):
         rules = rules_in({namespace}, everywhere=False) + handed.get(namespace, [])
         documents += role("Role", NAMESPACE_ROLE, namespace, rules, subject)
@@ -156,10 +158,10 @@ def roles_for(
             documents.append(
                 _object(f"{GROUP}/v1", "ClusterRole", spare_roles.name_for(namespace), rules=rules)
             )
-            binding_rights += spare_roles.binding_rights(namespace)
+            binding_rights += spare_roles.binding_permissions(namespace)
     rules = rules_in({""}, everywhere=True) + handed.get("", []) + _named_rules(binding_rights)
     rules += [
-        {**rule, "verbs": [verb for verb in rule["verbs"] if verb in READING]}
+        {**rule, "verbs": [verb for verb in rule["verbs"] if verb in READ_VERBS]}
         for rule in rules_in(shipped_namespaces(applications), everywhere=True)
         if rule["resources"] not in CONFIDENTIAL
     ]
@@ -167,7 +169,7 @@ def roles_for(
     return documents + (role("ClusterRole", OBJECTS_ROLE, "", rules, subject) if rules else [])
 
 
-def namespaces_elsewhere(policy: Policy) -> dict[str, tuple[ClusterName, ...]]:
+def cluster_specific_namespaces(policy: Policy) -> dict[str, tuple[ClusterName, ...]]:
     """Namespaces of workloads and databases that not every cluster may run, with the clusters that need them."""
     found: dict[str, set[ClusterName]] = {}
     for app in policy.applications:
@@ -239,10 +241,10 @@ def role(
     return [role, _binding(kind, name, namespace, subject)]
 
 
-def _named_rules(rights: Iterable[Right]) -> list[dict[str, Any]]:
+def _named_rules(permissions: Iterable[RbacPermission]) -> list[dict[str, Any]]:
     """One rule for the objects of a kind that have the same verbs."""
     verbs: dict[tuple[str, str, str], dict[str, None]] = {}
-    for verb, group, resource, subresource, _, name in rights:
+    for verb, group, resource, subresource, _, name in permissions:
         verbs.setdefault((group, f"{resource}/{subresource}".rstrip("/"), name), {})[verb] = None
     names: dict[tuple[str, str, tuple[str, ...]], list[str]] = {}
     for (group, resource, name), some in verbs.items():
@@ -250,13 +252,13 @@ def _named_rules(rights: Iterable[Right]) -> list[dict[str, Any]]:
     return [_rule(group, [resource], list(some), named) for (group, resource, some), named in names.items()]
 
 
-def _fence_rights(subject: dict[str, Any]) -> list[dict[str, Any]]:
+def _fence_permissions(subject: dict[str, Any]) -> list[dict[str, Any]]:
     """The fence ConfigMap, and the permissions to change it and to renew the account's token.
 
     The ConfigMap is created here because RBAC cannot limit `create` by name. It holds no epoch, so applying the manifest again
     never lowers the fence.
     """
-    rules = [OF_THE_FENCE.rule().document()]
+    rules = [FENCE_PERMISSION.rule().document()]
     if subject["kind"] == "ServiceAccount":
         # Else cron would need an administrator's credentials beside the controller.
         rules.append(_rule("", ["serviceaccounts/token"], ["create"], [ACCOUNT]))
@@ -276,7 +278,7 @@ def _scaling_fence() -> list[dict[str, Any]]:
     """The admission policy for scaling, restarts, schedules, and database roles and fences. The epoch is in the field manager's
     name.
     """
-    ours = "has(request.options.fieldManager) && request.options.fieldManager.startsWith('failover-e')"
+    managed = "has(request.options.fieldManager) && request.options.fieldManager.startsWith('failover-e')"
     number = "request.options.fieldManager.matches('^failover-e[0-9]+$')"
     scales = _resources("*", "*", ["UPDATE"], ["*/scale"])
     of_keda = _resources(scaled_objects.GROUP, "*", ["UPDATE"], [scaled_objects.PLURAL, "scaledjobs"])
@@ -287,7 +289,7 @@ def _scaling_fence() -> list[dict[str, Any]]:
     members = _resources(database_roles.GROUP, "v1", ["UPDATE"], [database_roles.PLURAL])
     return _policy(
         FENCE_NAME,
-        ours=ours,
+        ours=managed,
         matching={"resourceRules": [scales, autoscalers, of_keda, workloads, rollouts, schedules, members]},
         number=number,
         epoch="request.options.fieldManager.substring(10)",

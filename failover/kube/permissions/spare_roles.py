@@ -6,7 +6,7 @@ allows that binding only in the namespace that the role's name ends with.
 
 from typing import Any
 
-from failover.model.rbac import GROUP, Right
+from failover.model.rbac import GROUP, RbacPermission
 
 PREFIX = "failover:namespace:"
 POLICY = "failover-spare-roles"
@@ -35,15 +35,15 @@ def binding_path(namespace: str) -> str:
     return f"/apis/{GROUP}/v1/namespaces/{namespace}/rolebindings/{name_for(namespace)}"
 
 
-def right_to_bind(namespace: str) -> Right:
+def permission_to_bind(namespace: str) -> RbacPermission:
     return "bind", GROUP, "clusterroles", "", "", name_for(namespace)
 
 
-def binding_rights(namespace: str) -> list[Right]:
+def binding_permissions(namespace: str) -> list[RbacPermission]:
     """The cluster-wide permissions by which the controller reads and binds one spare role."""
     name = name_for(namespace)
     return [
-        right_to_bind(namespace),
+        permission_to_bind(namespace),
         ("get", GROUP, "clusterroles", "", "", name),
         *((verb, GROUP, "rolebindings", "", "", name) for verb in ("create", "patch")),
     ]

@@ -1,6 +1,6 @@
 """The permissions that the controller has in every cluster. `failover rbac` and `join` grant these rows, and `validate --live` checks them.
 
-Permissions for an application's manifests and for databases follow from those, in `kube/apply/rights.py` and `kube/permissions/database_rights.py`.
+Permissions for an application's manifests and for databases follow from those, in `kube/apply/object_permissions.py` and `kube/permissions/database_permissions.py`.
 """
 
 from collections.abc import Iterator, Sequence
@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
 from failover.kube.workloads import scaled_objects
 from failover.model.policy import WorkloadRef
-from failover.model.rbac import RbacRule, Right
+from failover.model.rbac import RbacPermission, RbacRule
 
-STATUS_MAP = "cluster-autoscaler-status"
+AUTOSCALER_STATUS_MAP = "cluster-autoscaler-status"
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,12 +55,12 @@ CLUSTER_WIDE = (
     PermissionRow("metrics.k8s.io", "nodes", optional="list"),
     PermissionRow("", "namespaces", required="get", names=("kube-system",)),  # its UID identifies the cluster
     PermissionRow("karpenter.sh", "nodepools", optional="list"),  # the limits of node autoscalers
-    PermissionRow("", "configmaps", optional="list", names=(STATUS_MAP,)),
+    PermissionRow("", "configmaps", optional="list", names=(AUTOSCALER_STATUS_MAP,)),
 )
-OF_THE_FENCE = PermissionRow("", "configmaps", required="get patch", names=(FENCE_NAME,))
+FENCE_PERMISSION = PermissionRow("", "configmaps", required="get patch", names=(FENCE_NAME,))
 
 
-def of_workloads(refs: Sequence[WorkloadRef]) -> Iterator[PermissionRow]:
+def workload_permission_rows(refs: Sequence[WorkloadRef]) -> Iterator[PermissionRow]:
     """The rows for the workloads of one namespace."""
     if not refs:
         return
@@ -86,15 +86,15 @@ def of_workloads(refs: Sequence[WorkloadRef]) -> Iterator[PermissionRow]:
     yield PermissionRow("", "persistentvolumeclaims", optional="get", otherwise=claims)
 
 
-def needed_rights(workloads: Sequence[WorkloadRef], *, fence: bool) -> tuple[Right, ...]:
+def required_permissions(workloads: Sequence[WorkloadRef], *, fence: bool) -> tuple[RbacPermission, ...]:
     """Every required permission in a cluster, once each."""
-    rows = [*_rows(workloads), *([(FENCE_NAMESPACE, OF_THE_FENCE)] if fence else [])]
+    rows = [*_rows(workloads), *([(FENCE_NAMESPACE, FENCE_PERMISSION)] if fence else [])]
     return tuple(
         dict.fromkeys(right for namespace, row in rows for right in row.rule(row.required).rights(namespace))
     )
 
 
-def helpful_rights(workloads: Sequence[WorkloadRef]) -> dict[Right, str]:
+def optional_permissions(workloads: Sequence[WorkloadRef]) -> dict[RbacPermission, str]:
     """The optional permissions that are checked, each with the consequence of its absence."""
     return {
         right: row.otherwise
@@ -108,5 +108,6 @@ def _rows(workloads: Sequence[WorkloadRef]) -> Iterator[tuple[str, PermissionRow
     yield from (("", row) for row in CLUSTER_WIDE)
     for namespace in dict.fromkeys(ref.namespace for ref in workloads):
         yield from (
-            (namespace, row) for row in of_workloads([ref for ref in workloads if ref.namespace == namespace])
+            (namespace, row)
+            for row in workload_permission_rows([ref for ref in workloads if ref.namespace == namespace])
         )

@@ -14,21 +14,21 @@ from weakref import WeakKeyDictionary
 
 from failover.kube.connection.responses import Forbidden
 from failover.kube.connection.transport import Transport
-from failover.kube.reading.inventory import Tables
+from failover.kube.reading.inventory import NodeAndPodTables
 from failover.kube.reading.reader import Reader
 from failover.kube.reading.stream import NEVER, SHORT_WATCH_S, Stream
 from failover.kube.reading.tables import NodeTable, PodTable, TooManyPods
 from failover.model.errors import LocalFault, TargetError, Throttled, Unavailable
-from failover.model.inventory import missing_right
+from failover.model.inventory import missing_permission
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
-from failover.model.time import doubling_s
+from failover.model.time import exponential_backoff_s
 from failover.supervision import Report, cancel_and_wait, start_task
 
 WATCH_S = 12
 LATE_S = 4.0
 """A proof is overdue once it is older than one watch cycle plus these seconds."""
-SMALL = 500
+SMALL_CLUSTER_PODS = 500
 """Up to this many pods, a list is faster than waiting for a watch bookmark."""
 MISSES_MAX = 2
 """After this many watches of one kind without a proof, that kind is listed again."""
@@ -37,12 +37,12 @@ LAG_S = 6.0
 FIRST_TRIES_MAX = 3
 """After this many failures, a cluster's first list loses its priority, so that it cannot starve other clusters."""
 FULL_LIST_EVERY_S = 900.0
-BACK_OFF_MAX_S, TOO_MANY_S = 30.0, 300.0
+BACK_OFF_MAX_S, TOO_MANY_PODS_RETRY_S = 30.0, 300.0
 
 LISTS_MAX = 8
 
 
-class _Places:
+class _ListSlots:
     def __init__(self) -> None:
         self.free = LISTS_MAX
         self.first: deque[asyncio.Future[None]] = deque()
@@ -55,7 +55,7 @@ class _Places:
                 turn.set_result(None)
 
 
-_PLACES: WeakKeyDictionary[asyncio.AbstractEventLoop, _Places] = WeakKeyDictionary()
+_LIST_SLOTS: WeakKeyDictionary[asyncio.AbstractEventLoop, _ListSlots] = WeakKeyDictionary()
 
 
 class Follower:
@@ -69,9 +69,9 @@ class Follower:
         self._target, self._clock, self._tell, self._random = transport.target, clock, tell, SystemRandom()
         self.interval_s = float(WATCH_S)
         self._workloads: frozenset[WorkloadRef] = frozenset()
-        self.nodes = Stream(transport, reader, clock, NodeTable, self._announce)
+        self.nodes = Stream(transport, reader, clock, NodeTable, self._wake_waiters)
         self.pods = Stream(
-            transport, reader, clock, lambda: PodTable(self._target, self._workloads), self._announce
+            transport, reader, clock, lambda: PodTable(self._target, self._workloads), self._wake_waiters
         )
         self._streams: tuple[Stream[Any], ...] = (self.nodes, self.pods)
         self._uid, self._unwatched = "", ""
@@ -93,7 +93,7 @@ class Follower:
         return max(SHORT_WATCH_S + 1, min(WATCH_S, round(self.interval_s) + 2))
 
     @property
-    def _turn_s(self) -> float:
+    def _cycle_s(self) -> float:
         """The duration of one watch cycle. A short watch ends at its bookmark; a full-length watch keeps its connection."""
         return WATCH_S if self._length_s == WATCH_S else self._length_s - 2
 
@@ -103,14 +103,14 @@ class Follower:
         """Sets the workloads for which the next list keeps full pod details."""
         self._workloads = frozenset(workloads)
 
-    async def tables(self, uid: str, workloads: Sequence[WorkloadRef], not_before: float) -> Tables:
+    async def tables(self, uid: str, workloads: Sequence[WorkloadRef], not_before: float) -> NodeAndPodTables:
         """Returns nodes and pods that are current as of `not_before` or later. Only the first result may be overdue, because the
         first list can be slow. Raises TargetError.
         """
         if self._uid not in ("", uid):
-            self._begin_anew()
+            self._reset()
         self._uid = uid
-        overdue = self._clock.now().mono - self._turn_s - LATE_S
+        overdue = self._clock.now().mono - self._cycle_s - LATE_S
         wanted = max(not_before, overdue if self._was_read else self._began_mono)
         before = self._error
         while self.proven_mono < wanted or not self.pods.table.reading.cover(workloads):
@@ -127,18 +127,18 @@ class Follower:
         self._was_read = True
         notes = (
             (
-                f"nodes and pods are listed again and again instead of being watched: {missing_right(self._unwatched)}",
+                f"nodes and pods are listed again and again instead of being watched: {missing_permission(self._unwatched)}",
             )
             if self._unwatched
             else ()
         )
-        return Tables(self.nodes.table, self.pods.table, self.proven_mono, notes)
+        return NodeAndPodTables(self.nodes.table, self.pods.table, self.proven_mono, notes)
 
     async def wait_for_proof(self, after_mono: float) -> None:
         """Waits for a proof about one interval after `after_mono`. Also returns on an error, or when the proof is overdue."""
         wanted, before = after_mono + max(self.interval_s / 2, self.interval_s - WATCH_S / 2), self._error
         with suppress(TimeoutError):
-            async with asyncio.timeout(max(self.interval_s, self._turn_s) + LATE_S - 1):
+            async with asyncio.timeout(max(self.interval_s, self._cycle_s) + LATE_S - 1):
                 while self.proven_mono < wanted and self._error in (None, before):
                     await self._news.wait()
 
@@ -149,14 +149,14 @@ class Follower:
             float("inf"),
         )
 
-    def _begin_anew(self) -> None:
+    def _reset(self) -> None:
         """Discards all data and running reads, because the address now leads to another cluster."""
         for stream in self._streams:
             stream.forget()
         self._task.cancel()
         self._task = start_task(self._run, self._report, restart=True)
 
-    def _announce(self) -> None:
+    def _wake_waiters(self) -> None:
         self._news.set()
         self._news = asyncio.Event()
 
@@ -166,7 +166,7 @@ class Follower:
         try:
             while True:
                 try:
-                    await self._turn()
+                    await self._run_cycle()
                     self._error, self._failures = None, 0
                 except TargetError as error:
                     await self._back_off(error)
@@ -184,24 +184,24 @@ class Follower:
 
     def _fail(self, error: TargetError, hold_s: float) -> None:
         self._error, self._held_until = error, self._clock.now().mono + hold_s
-        self._announce()
+        self._wake_waiters()
 
     async def _back_off(self, error: TargetError) -> None:
         hold_s = (error.retry_after_s or 1.0) if isinstance(error, Throttled) else 0.0
         if isinstance(error, TooManyPods):
             self.pods.forget()
-            hold_s = TOO_MANY_S
+            hold_s = TOO_MANY_PODS_RETRY_S
         self._failures, self._wanted_mono = self._failures + 1, NEVER
         self._fail(error, hold_s)
-        await self._clock.sleep(min(hold_s, TOO_MANY_S))
-        pause_s = self._random.uniform(0.5, 1.0) * doubling_s(self._failures, 1.0, BACK_OFF_MAX_S)
-        await self._unless_hurried(self._clock.sleep(pause_s))
+        await self._clock.sleep(min(hold_s, TOO_MANY_PODS_RETRY_S))
+        pause_s = self._random.uniform(0.5, 1.0) * exponential_backoff_s(self._failures, 1.0, BACK_OFF_MAX_S)
+        await self._run_until_data_needed(self._clock.sleep(pause_s))
 
     @property
     def _is_awaited(self) -> bool:
         return self._wanted_mono > self.proven_mono or not self.pods.table.reading.cover(self._workloads)
 
-    async def _unless_hurried(self, work: Coroutine[Any, Any, None]) -> bool:
+    async def _run_until_data_needed(self, work: Coroutine[Any, Any, None]) -> bool:
         """Runs `work`, but cancels it if a caller needs fresh data. Returns whether the work finished."""
         self._hurry.clear()
         working, hurry = asyncio.ensure_future(work), asyncio.ensure_future(self._hurry.wait())
@@ -212,9 +212,9 @@ class Follower:
         finally:
             await cancel_and_wait(working, hurry)
 
-    async def _turn(self) -> None:
+    async def _run_cycle(self) -> None:
         awaited, due = self._is_awaited, self._clock.now().mono >= self.full_list_at
-        small = len(self.pods.table) <= SMALL and self.pods.proven_mono > NEVER
+        small = len(self.pods.table) <= SMALL_CLUSTER_PODS and self.pods.proven_mono > NEVER
         everything = due or (awaited and (bool(self._unwatched) or small))
         if not self.pods.table.reading.cover(self._workloads):
             self.pods.version = 0
@@ -223,11 +223,11 @@ class Follower:
         ]:
             await self._list(listed, compare=due and not awaited, alive=awaited and not self._failures)
             self._error, self._failures = None, 0
-            self._announce()
+            self._wake_waiters()
             if due:
                 self.full_list_at = self._clock.now().mono + FULL_LIST_EVERY_S
         if not all(one.version for one in self._streams):
-            await self._unless_hurried(self._clock.sleep(self.interval_s))
+            await self._run_until_data_needed(self._clock.sleep(self.interval_s))
         elif (
             any(self._misses.values())
             or self._failures
@@ -236,7 +236,7 @@ class Follower:
         ):
             await self._watch(SHORT_WATCH_S)
         elif not self._is_awaited:
-            await self._unless_hurried(self._watch(self._length_s))
+            await self._run_until_data_needed(self._watch(self._length_s))
 
     async def _list(self, streams: Sequence[Stream[Any]], *, compare: bool, alive: bool) -> None:
         """Lists the streams again. An unreachable cluster takes no list slot. Nodes and pods share one slot, so their data is of
@@ -245,11 +245,11 @@ class Follower:
         if not alive:
             await self.nodes.ask()
         before = [(one, one.table, one.version) for one in streams]
-        async with place_to_list(first=self.proven_mono == NEVER and self._failures < FIRST_TRIES_MAX):
+        async with acquire_list_slot(first=self.proven_mono == NEVER and self._failures < FIRST_TRIES_MAX):
             for stream in streams:
                 await stream.list()
                 self._misses[stream] = 0
-                self._announce()
+                self._wake_waiters()
         for stream, table, version in before:
             if compare and version and (lost := await stream.lost_changes(table, version)):
                 self._tell(
@@ -284,7 +284,7 @@ class Follower:
     async def _after_watch(self, to_beat: dict[Stream[Any], float], length_s: int) -> None:
         if self._unwatched:
             self._misses = dict.fromkeys(self._streams, MISSES_MAX)
-            await self._unless_hurried(
+            await self._run_until_data_needed(
                 self._clock.sleep(self.proven_mono + self.interval_s - self._clock.now().mono)
             )
             return
@@ -292,17 +292,17 @@ class Follower:
             one: 0 if one.proven_mono > to_beat[one] else count + 1 for one, count in self._misses.items()
         }
         if any(self._misses.values()) and length_s > SHORT_WATCH_S:
-            await self._unless_hurried(self._clock.sleep(self._random.uniform(0.1, 1.0)))
+            await self._run_until_data_needed(self._clock.sleep(self._random.uniform(0.1, 1.0)))
 
 
 @asynccontextmanager
-async def place_to_list(*, first: bool) -> AsyncIterator[None]:
+async def acquire_list_slot(*, first: bool) -> AsyncIterator[None]:
     """Waits for one of the `LISTS_MAX` slots for listing nodes and pods, and holds it.
 
     All clusters share the slots. A cluster's first list has priority over repeated lists.
     """
     loop = asyncio.get_running_loop()
-    places, turn = _PLACES.setdefault(loop, _Places()), loop.create_future()
+    places, turn = _LIST_SLOTS.setdefault(loop, _ListSlots()), loop.create_future()
     (places.first if first else places.others).append(turn)
     places.hand_out()
     try:

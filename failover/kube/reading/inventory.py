@@ -11,11 +11,11 @@ from failover.kube.capacity.scheduling import NodePools
 from failover.kube.connection.responses import Forbidden, NoAnswer
 from failover.kube.reading.tables import NodeTable, PodTable
 from failover.kube.workloads.objects import workload_state
-from failover.kube.workloads.pods import PodsSeen
+from failover.kube.workloads.pods import PodSummaries
 from failover.kube.workloads.services import ServiceObject
 from failover.model.errors import TargetError, Unavailable
 from failover.model.ids import ClusterName
-from failover.model.inventory import ClusterInventory, WorkloadState, missing_right
+from failover.model.inventory import ClusterInventory, WorkloadState, missing_permission
 from failover.model.malformed import why_malformed
 from failover.model.policy import WorkloadRef
 from failover.model.resources import total
@@ -34,7 +34,7 @@ class WorkloadGroup:
 
 
 @dataclass(slots=True)
-class Extras:
+class InventoryExtras:
     """Optional parts of an inventory. `cpu_m`: millicores in use, by node."""
 
     quotas: Quotas = field(default_factory=Quotas)
@@ -43,7 +43,7 @@ class Extras:
 
 
 @dataclass(frozen=True, slots=True)
-class Tables:
+class NodeAndPodTables:
     """A cluster's nodes and pods, including every change up to `proven_mono`. `notes`: warnings about how they are refreshed."""
 
     nodes: NodeTable
@@ -53,23 +53,28 @@ class Tables:
 
 
 @dataclass(frozen=True, slots=True)
-class Fetched:
+class FetchedInventoryParts:
     """The parts of an inventory other than nodes and pods. `groups` and `errors` are keyed by request path."""
 
     groups: Mapping[str, WorkloadGroup]
-    extras: Extras
+    extras: InventoryExtras
     errors: Mapping[str, TargetError]
     fence_epoch: int | None
 
 
 def assemble(
-    name: ClusterName, uid: str, workloads: Sequence[WorkloadRef], tables: Tables, answers: Fetched, now: Now
+    name: ClusterName,
+    uid: str,
+    workloads: Sequence[WorkloadRef],
+    tables: NodeAndPodTables,
+    answers: FetchedInventoryParts,
+    now: Now,
 ) -> tuple[ClusterInventory, NodePools]:
     """Builds the inventory, which is as old as its oldest part. `now`: when fetching began."""
     ready, used, extras = tables.nodes.ready(), tables.pods.used(), answers.extras
     free = free_nodes(ready, used)
     pools = NodePools(ready, free)
-    around = PodEnvironment(PodsSeen(tables.pods.replicas(), now), pools, extras.quotas, extras.services)
+    around = PodEnvironment(PodSummaries(tables.pods.replicas(), now), pools, extras.quotas, extras.services)
     found = {
         ref: answers.errors.get(key) or state_of(name, ref, group, around)
         for key, group in answers.groups.items()
@@ -94,7 +99,11 @@ def assemble(
         workloads=tuple(one for ref in workloads if isinstance(one := found[ref], WorkloadState)),
         fence_epoch=answers.fence_epoch,
         odd=(*tables.nodes.odd(), *tables.pods.odd(), *uncounted, *tables.notes),
-        unread=tuple((ref, _why(one)) for ref in workloads if isinstance(one := found[ref], TargetError)),
+        unread=tuple(
+            (ref, _describe_read_error(one))
+            for ref in workloads
+            if isinstance(one := found[ref], TargetError)
+        ),
     )
     return seen, pools
 
@@ -116,10 +125,10 @@ def state_of(
         return Unavailable(sentence, target=cluster)
 
 
-def _why(error: TargetError) -> str:
+def _describe_read_error(error: TargetError) -> str:
     """Why a workload is unknown, and the remedy."""
     if isinstance(error, Forbidden):
-        return missing_right(error.right)
+        return missing_permission(error.right)
     if isinstance(error, NoAnswer):
         return (
             "API server requests for the workload's namespace or kind time out; check "

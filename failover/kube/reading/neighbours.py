@@ -5,7 +5,7 @@ from typing import Any
 
 from failover.kube.fence import APPLICATION_LABEL
 from failover.kube.reading.reader import Reader
-from failover.kube.workloads.argo_rollouts import holder_of
+from failover.kube.workloads.argo_rollouts import workload_ref_of
 from failover.kube.workloads.objects import list_path
 from failover.model.errors import Unavailable
 from failover.model.policy import WorkloadRef
@@ -19,12 +19,12 @@ async def workloads_beside(
     `rollouts`: Rollouts of that namespace. A Deployment that only holds the template of one of them is left out.
     """
     try:
-        names = {one["name"] for one in await reader.read_metadata(list_path(ref)) if _stands_alone(one)}
+        names = {one["name"] for one in await reader.read_metadata(list_path(ref)) if _is_standalone(one)}
         if rollouts and not ref.is_rollout:
             found = await reader.read_named(
                 list_path(rollouts[0]), {one.name for one in rollouts}, whole=True
             )
-            holders = filter(None, map(holder_of, found.values()))
+            holders = filter(None, map(workload_ref_of, found.values()))
             names -= {name for kind, name in holders if kind == ref.object_kind}
     except (KeyError, TypeError, AttributeError, ValueError) as error:
         sentence = f"{cluster}: {list_path(ref)} cannot be read ({type(error).__name__}: {error})"
@@ -32,7 +32,7 @@ async def workloads_beside(
     return frozenset(names)
 
 
-def _stands_alone(metadata: Mapping[str, Any]) -> bool:
+def _is_standalone(metadata: Mapping[str, Any]) -> bool:
     """False for a child of another object, one that is being deleted, one that failover has deployed, and failover itself."""
     labels = metadata.get("labels") or {}
     return not (

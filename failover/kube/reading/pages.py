@@ -36,7 +36,7 @@ class _ListOf(ApiShape, Generic[T]):
 
 
 @dataclass(frozen=True, slots=True)
-class Odd:
+class MalformedObject:
     """An object that cannot be decoded: its JSON, and the error."""
 
     text: bytes
@@ -48,7 +48,7 @@ class ListPage(Generic[T]):
     """One page of a list. `more`: the next page's token, "" on the last page. `version`: its resourceVersion, 0 if not numeric."""
 
     items: list[T]
-    odd: tuple[Odd, ...]
+    odd: tuple[MalformedObject, ...]
     more: str
     version: int = 0
 
@@ -65,16 +65,16 @@ class PageDecoder(Generic[T]):
         try:
             found = self._page.decode(text)
         except (ValueError, RecursionError):
-            return self._each(text)
-        return ListPage(found.found(), (), _more(found), _version(found))
+            return self._decode_individually(text)
+        return ListPage(found.found(), (), _continue_token(found), _version(found))
 
-    def decode_one(self, text: Raw) -> T | Odd:
+    def decode_one(self, text: Raw) -> T | MalformedObject:
         try:
             return self._one.decode(text)
         except (ValueError, RecursionError) as error:
-            return Odd(bytes(text), str(error))
+            return MalformedObject(bytes(text), str(error))
 
-    def _each(self, text: bytes) -> ListPage[T]:
+    def _decode_individually(self, text: bytes) -> ListPage[T]:
         """Decodes a page object by object, because at least one object is malformed."""
         try:
             page = _RAW.decode(text)
@@ -87,27 +87,27 @@ class PageDecoder(Generic[T]):
             try:
                 items.append(self._one.decode(one))
             except (ValueError, RecursionError) as error:
-                odd.append(Odd(bytes(one), str(error)))
-        return ListPage(items, tuple(odd), _more(page), _version(page))
+                odd.append(MalformedObject(bytes(one), str(error)))
+        return ListPage(items, tuple(odd), _continue_token(page), _version(page))
 
 
 _RAW: json.Decoder[_ListOf[Raw]] = json.Decoder(_ListOf[Raw])
 
 
-def _more(page: _ListOf[T]) -> str:
+def _continue_token(page: _ListOf[T]) -> str:
     return (page.metadata.more if page.metadata is not None else None) or ""
 
 
 def _version(page: _ListOf[T]) -> int:
-    return version_in(page.metadata.version if page.metadata is not None else None)
+    return parse_resource_version(page.metadata.version if page.metadata is not None else None)
 
 
-def version_in(text: str | None) -> int:
+def parse_resource_version(text: str | None) -> int:
     """Parses a resourceVersion; 0 if it is not numeric. Versions are comparable within one kind and cluster."""
     return int(text) if text and text.isascii() and text.isdecimal() and len(text) < 40 else 0
 
 
-class _Turns:
+class _LoopTurnQueue:
     """The queue of tasks waiting for an event loop iteration. Keeps no reference to the loop, so that the loop can be freed."""
 
     def __init__(self) -> None:
@@ -127,16 +127,16 @@ class _Turns:
             asyncio.get_running_loop().call_soon(self._next)
 
 
-_TURNS: WeakKeyDictionary[asyncio.AbstractEventLoop, _Turns] = WeakKeyDictionary()
+_TURNS: WeakKeyDictionary[asyncio.AbstractEventLoop, _LoopTurnQueue] = WeakKeyDictionary()
 
 
-async def in_turn(work: Callable[[], R]) -> R:
+async def run_in_own_iteration(work: Callable[[], R]) -> R:
     """Runs `work` in an event loop iteration of its own.
 
     Pages of many clusters can arrive at once. Decoding them all in one iteration would delay the probes.
     """
     loop = asyncio.get_running_loop()
     turn: asyncio.Future[None] = loop.create_future()
-    _TURNS.setdefault(loop, _Turns()).add(turn)
+    _TURNS.setdefault(loop, _LoopTurnQueue()).add(turn)
     await turn
     return work()

@@ -22,13 +22,20 @@ from failover.kube.connection.responses import (
 )
 from failover.kube.connection.transport import READ_TIMEOUT_S, Transport
 from failover.kube.fence import FENCE_PATH, epoch_of
-from failover.kube.reading.inventory import Extras, Fetched, RawObject, Tables, WorkloadGroup, state_of
-from failover.kube.reading.pages import ListPage, PageDecoder, in_turn
-from failover.kube.reading.questions import ClusterQuery, Questions, concerns_all
+from failover.kube.reading.inventory import (
+    FetchedInventoryParts,
+    InventoryExtras,
+    NodeAndPodTables,
+    RawObject,
+    WorkloadGroup,
+    state_of,
+)
+from failover.kube.reading.pages import ListPage, PageDecoder, run_in_own_iteration
+from failover.kube.reading.query_runner import ClusterQuery, ClusterQueryRunner, affects_all_requests
 from failover.kube.reading.shapes import NamedObject, NodeMetrics
 from failover.kube.reading.tables import NodeTable, ObjectTable, PodTable
 from failover.kube.reading.template_shapes import LimitRange, ResourceQuota
-from failover.kube.workloads.argo_rollouts import holder_path, with_template
+from failover.kube.workloads.argo_rollouts import with_template, workload_ref_path
 from failover.kube.workloads.objects import autoscaler_path, list_path, object_path
 from failover.kube.workloads.scaled_objects import scaled_objects_path
 from failover.kube.workloads.services import ServiceObject, services_path
@@ -50,7 +57,7 @@ GROUPS_AT_ONCE = 4
 LIST_ATTEMPTS_MAX = 3
 METADATA_ONLY = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 SINGLE_GETS_MAX = 3
-READINGS_WITHOUT_KEDA = 3
+KEDA_CHECKS_SKIPPED = 3
 METRICS_PATH = "/apis/metrics.k8s.io/v1beta1/nodes"
 
 METRICS = PageDecoder(NodeMetrics)
@@ -75,7 +82,7 @@ class Reader:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._questions = Questions(transport.target)
+        self._questions = ClusterQueryRunner(transport.target)
         self._limits: dict[str, int] = {}
         """Reduced page sizes by path, for objects so large that a full page would block the event loop."""
         self._without_keda: dict[str, int] = {}
@@ -142,7 +149,9 @@ class Reader:
                 self._limits[path] = max(1, limit * PAGE_BYTES // len(text))
             try:
                 at.more, version = (
-                    read(text) if len(text) <= SMALL_PAGE_BYTES else await in_turn(partial(read, text))
+                    read(text)
+                    if len(text) <= SMALL_PAGE_BYTES
+                    else await run_in_own_iteration(partial(read, text))
                 )
             except ValueError as error:
                 sentence = f"{path}: the answer is not a list of objects ({error})"
@@ -193,23 +202,23 @@ class Reader:
             f"/api/v1/{table.kind}", table.decoder, partial(_fill, table), table.selector, progress=progress
         )
 
-    async def list_tables(self, workloads: Sequence[WorkloadRef], now: Now) -> Tables:
+    async def list_tables(self, workloads: Sequence[WorkloadRef], now: Now) -> NodeAndPodTables:
         nodes, _ = await self.read_table(NodeTable)
         pods, _ = await self.read_table(partial(PodTable, self._transport.target, workloads))
-        return Tables(nodes, pods, now.mono)
+        return NodeAndPodTables(nodes, pods, now.mono)
 
-    async def read_rest(self, workloads: Sequence[WorkloadRef]) -> Fetched:
+    async def read_other_parts(self, workloads: Sequence[WorkloadRef]) -> FetchedInventoryParts:
         """Fetches all parts of an inventory other than nodes and pods."""
-        groups, extras = _groups(workloads), Extras()
-        errors = await self._questions.ask(self._questions_about(groups, extras))
+        groups, extras = _groups(workloads), InventoryExtras()
+        errors = await self._questions.ask(self._inventory_queries(groups, extras))
         for key in groups.keys() & errors.keys():
-            if concerns_all(errors[key]):
+            if affects_all_requests(errors[key]):
                 raise errors[key]
         # Read last: a cluster that has died meanwhile must keep its last inventory, with the workloads that it ran.
-        return Fetched(groups, extras, errors, await self.fence_epoch())
+        return FetchedInventoryParts(groups, extras, errors, await self.fence_epoch())
 
-    def _questions_about(
-        self, groups: Mapping[str, WorkloadGroup], extras: Extras
+    def _inventory_queries(
+        self, groups: Mapping[str, WorkloadGroup], extras: InventoryExtras
     ) -> dict[str, ClusterQuery]:
         """The requests that may fail independently, keyed by path, with the workloads first."""
         timeout_s = self._transport.patience_s
@@ -223,7 +232,7 @@ class Reader:
             },
         }
 
-    async def _read_quotas(self, extras: Extras, timeout_s: float) -> None:
+    async def _read_quotas(self, extras: InventoryExtras, timeout_s: float) -> None:
         """The quotas and defaults of all namespaces. Without them, a replica that a quota refuses is found when it does not start."""
         found = Quotas()
         with suppress(NotFound):
@@ -231,7 +240,7 @@ class Reader:
             await self.read_list(LIMIT_RANGES_PATH, LIMIT_RANGES, found.add_defaults, timeout_s=timeout_s)
         extras.quotas = found
 
-    async def _read_load(self, extras: Extras, timeout_s: float) -> None:
+    async def _read_load(self, extras: InventoryExtras, timeout_s: float) -> None:
         """The CPU in use, by the metrics API: a hint for the strategy `most-free`."""
         in_use: dict[str, int] = {}
 
@@ -244,7 +253,7 @@ class Reader:
             await self.read_list(METRICS_PATH, METRICS, take, timeout_s=timeout_s)
             extras.cpu_m = in_use
 
-    async def _read_services(self, extras: Extras, namespace: str, timeout_s: float) -> None:
+    async def _read_services(self, extras: InventoryExtras, namespace: str, timeout_s: float) -> None:
         """The Services of a namespace, if every one can be read."""
         pages: list[ListPage[ServiceObject]] = []
         await self.read_list(services_path(namespace), SERVICES, pages.append, timeout_s=timeout_s)
@@ -281,15 +290,15 @@ class Reader:
         first = group.refs[0]
         try:
             if len(group.refs) <= SINGLE_GETS_MAX:
-                group.items = await self._few(group.refs, timeout_s)
+                group.items = await self._get_individually(group.refs, timeout_s)
             else:
-                group.items = await self._many(path, group.refs, timeout_s)
+                group.items = await self._get_by_list(path, group.refs, timeout_s)
         except NoSuchPath:
             if first.api.group == "apps":
                 raise
             return  # the cluster lacks the kind's definition, and so all its objects
         for ref, item in group.items.items():
-            if ref.is_rollout and isinstance(item, dict) and (holder := holder_path(item)):
+            if ref.is_rollout and isinstance(item, dict) and (holder := workload_ref_path(item)):
                 with suppress(NotFound, Forbidden):
                     group.items[ref] = with_template(
                         item, await self._transport.get(holder, timeout_s=timeout_s)
@@ -307,10 +316,10 @@ class Reader:
         found: list[RawObject] = []
         with suppress(Forbidden):
             found = await self._list(scaled_objects_path(namespace), timeout_s)
-        self._without_keda[namespace] = 0 if found else READINGS_WITHOUT_KEDA
+        self._without_keda[namespace] = 0 if found else KEDA_CHECKS_SKIPPED
         return found
 
-    async def _few(
+    async def _get_individually(
         self, wanted: Sequence[WorkloadRef], timeout_s: float
     ) -> dict[WorkloadRef, RawObject | TargetError]:
         found: dict[WorkloadRef, RawObject | TargetError] = {}
@@ -325,7 +334,7 @@ class Reader:
                 continue
         return found
 
-    async def _many(
+    async def _get_by_list(
         self, path: str, wanted: Sequence[WorkloadRef], timeout_s: float
     ) -> dict[WorkloadRef, RawObject | TargetError]:
         names = {ref.name: ref for ref in wanted}

@@ -121,7 +121,7 @@ class ObjectIdentity(ApiShape):
     resource_version: str = ""
 
 
-class Identified(ApiShape):
+class WatchedObject(ApiShape):
     """Any object in a watch event. `code`: from the Status that replaces the object after an error."""
 
     metadata: ObjectIdentity | None = None

@@ -15,10 +15,10 @@ from msgspec import Raw, Struct, json
 
 from failover.kube.connection.responses import ListExpired, NoAnswer
 from failover.kube.connection.transport import Transport
-from failover.kube.reading.pages import version_in
+from failover.kube.reading.pages import parse_resource_version
 from failover.kube.reading.reader import LIST_ATTEMPTS_MAX, METADATA_ONLY, RAW, ListProgress, Reader
-from failover.kube.reading.shapes import Identified, ObjectIdentity
-from failover.kube.reading.tables import ObjectTable, differences
+from failover.kube.reading.shapes import ObjectIdentity, WatchedObject
+from failover.kube.reading.tables import ObjectTable, count_mismatches
 from failover.model.errors import TargetError, Throttled, Unavailable
 from failover.model.ports import Clock
 from failover.supervision import cancel_and_wait
@@ -29,7 +29,7 @@ SHORT_WATCH_S = 3
 """An API server sends a bookmark about 2 s before the end of a watch, up to a second earlier or later, and none in a shorter watch."""
 ASK_BEFORE_END_S = 3.2
 HANGS_AFTER_S = 6.0
-ASKED_MAX = 8
+PENDING_READS_MAX = 8
 
 
 class WatchEvent(Struct, gc=False):
@@ -37,7 +37,7 @@ class WatchEvent(Struct, gc=False):
     object: Raw
 
 
-_EVENT, _IDENTIFIED = json.Decoder(WatchEvent), json.Decoder(Identified)
+_EVENT, _IDENTIFIED = json.Decoder(WatchEvent), json.Decoder(WatchedObject)
 
 
 async def events(
@@ -86,7 +86,7 @@ class Stream(Generic[TableT]):
             on_proof,
         )
         self.table, self.version, self.proven_mono = make(), 0, NEVER
-        self._asked: deque[tuple[float, int]] = deque(maxlen=ASKED_MAX)
+        self._asked: deque[tuple[float, int]] = deque(maxlen=PENDING_READS_MAX)
         """The reads that the watch has not reached: when each began, and its version."""
         self._unfinished: tuple[float, TableT, ListProgress] | None = None
         self._read_s = 0.0
@@ -131,9 +131,9 @@ class Stream(Generic[TableT]):
                         if version <= self.version:
                             _apply(table, event)
                         if version >= self.version:
-                            return differences(table, self.table)
+                            return count_mismatches(table, self.table)
             return 0
-        return differences(table, self.table)
+        return count_mismatches(table, self.table)
 
     async def ask(self) -> None:
         """Reads the cluster's version."""
@@ -150,7 +150,7 @@ class Stream(Generic[TableT]):
             self.version = 0
         elif self.version:
             self._asked.append((began, version))
-            self._prove()
+            self._update_freshness()
 
     async def watch(self, length_s: int, *, until_proven: bool) -> None:
         """Runs one watch, and proves the table fresh if the watch catches up. `until_proven`: stop after that proof."""
@@ -161,7 +161,7 @@ class Stream(Generic[TableT]):
             return
         parts = {asyncio.ensure_future(self._follow(length_s, began if until_proven else float("inf")))}
         if length_s > SHORT_WATCH_S:
-            parts.add(asyncio.ensure_future(self._ask_later(length_s, until_proven)))
+            parts.add(asyncio.ensure_future(self._read_version_later(length_s, until_proven)))
         try:
             for done in (await asyncio.wait(parts, return_when=asyncio.FIRST_COMPLETED))[0]:
                 done.result()
@@ -170,7 +170,7 @@ class Stream(Generic[TableT]):
         finally:
             await cancel_and_wait(*parts)
 
-    async def _ask_later(self, length_s: int, until_proven: bool) -> None:
+    async def _read_version_later(self, length_s: int, until_proven: bool) -> None:
         """Reads the cluster's version shortly before the bookmark is due. Returns only when the watch is no longer useful; a
         proven watch still lasts until the time of its bookmark.
         """
@@ -191,7 +191,7 @@ class Stream(Generic[TableT]):
                     return
                 _apply(self.table, event)
                 self.version = max(self.version, version)
-                self._prove()
+                self._update_freshness()
                 if self.proven_mono >= until_mono and self._clock.now().mono >= ends:
                     return
 
@@ -199,9 +199,9 @@ class Stream(Generic[TableT]):
         path = f"/api/v1/{self.table.kind}?watch=1&allowWatchBookmarks=true&resourceVersion={since}{self.table.selector}"
         async with aclosing(events(self._transport, path, length_s)) as found:
             async for event, identity in found:
-                yield event, version_in(identity.resource_version)
+                yield event, parse_resource_version(identity.resource_version)
 
-    def _prove(self) -> None:
+    def _update_freshness(self) -> None:
         while self._asked and self.version >= self._asked[0][1]:
             self.proven_mono = max(self.proven_mono, self._asked.popleft()[0])
             self._unfinished = None

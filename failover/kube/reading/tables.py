@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from failover.kube.capacity.nodes import ReadyNode, ready_node
 from failover.kube.capacity.pod_requests import pod_requests
-from failover.kube.reading.pages import Odd, PageDecoder
-from failover.kube.reading.shapes import Identified, Node, ObjectIdentity, PlacedPod, Pod, PodMetadata
+from failover.kube.reading.pages import MalformedObject, PageDecoder
+from failover.kube.reading.shapes import Node, ObjectIdentity, PlacedPod, Pod, PodMetadata, WatchedObject
 from failover.kube.workloads.pods import Replica, ReplicaReader
 from failover.model.errors import Unavailable
 from failover.model.policy import WorkloadRef
@@ -21,12 +21,12 @@ T = TypeVar("T")
 PodRequests = tuple[tuple[str, int], ...]
 PODS_MAX = 200_000
 """Kubernetes itself is made for 150,000."""
-EVERYTHING: PodRequests = ((CPU, 1 << 40), (MEMORY, 1 << 60), (PODS, 1 << 20))
+FULL_NODE_REQUESTS: PodRequests = ((CPU, 1 << 40), (MEMORY, 1 << 60), (PODS, 1 << 20))
 """The requests of a pod that cannot be read: its node then counts as full."""
-DONE = ("Succeeded", "Failed")
+FINISHED_PHASES = ("Succeeded", "Failed")
 """Phases of pods that no longer use their node's resources."""
 
-_IDENTIFIED, _PLACED = json.Decoder(Identified), json.Decoder(PlacedPod)
+_IDENTIFIED, _PLACED = json.Decoder(WatchedObject), json.Decoder(PlacedPod)
 
 
 class TooManyPods(Unavailable):
@@ -40,15 +40,15 @@ class ObjectTable(Protocol[T]):
     selector: ClassVar[str]
     decoder: PageDecoder[T]
 
-    def put(self, item: T | Odd, *, gone: bool = False) -> None: ...
+    def put(self, item: T | MalformedObject, *, gone: bool = False) -> None: ...
     def contents(self) -> Mapping[Any, Any]: ...
     def __len__(self) -> int: ...
 
 
-def differences(one: ObjectTable[T], other: ObjectTable[T]) -> int:
+def count_mismatches(one: ObjectTable[T], other: ObjectTable[T]) -> int:
     """Counts the objects that differ between two tables."""
-    ours, theirs = one.contents(), other.contents()
-    return sum(ours.get(key, one) != theirs.get(key, other) for key in ours.keys() | theirs.keys())
+    managed, theirs = one.contents(), other.contents()
+    return sum(managed.get(key, one) != theirs.get(key, other) for key in managed.keys() | theirs.keys())
 
 
 class NodeTable:
@@ -61,13 +61,15 @@ class NodeTable:
     def __init__(self) -> None:
         self._nodes: dict[str, ReadyNode | str | None] = {}
 
-    def put(self, item: Node | Odd, *, gone: bool = False) -> None:
-        name = intern((_identity(item).name or "?") if isinstance(item, Odd) else item.metadata.name)
+    def put(self, item: Node | MalformedObject, *, gone: bool = False) -> None:
+        name = intern(
+            (_identity(item).name or "?") if isinstance(item, MalformedObject) else item.metadata.name
+        )
         if gone:
             self._nodes.pop(name, None)
             return
         try:
-            self._nodes[name] = item.problem if isinstance(item, Odd) else ready_node(item)
+            self._nodes[name] = item.problem if isinstance(item, MalformedObject) else ready_node(item)
         except (KeyError, ValueError) as error:
             self._nodes[name] = str(error)
 
@@ -95,7 +97,9 @@ class PodTable:
     """
 
     kind: ClassVar[str] = "pods"
-    selector: ClassVar[str] = "&fieldSelector=" + quote(",".join(f"status.phase!={phase}" for phase in DONE))
+    selector: ClassVar[str] = "&fieldSelector=" + quote(
+        ",".join(f"status.phase!={phase}" for phase in FINISHED_PHASES)
+    )
     decoder = PageDecoder(Pod)
 
     def __init__(self, cluster: str, workloads: Iterable[WorkloadRef]) -> None:
@@ -106,20 +110,26 @@ class PodTable:
         self._requests: dict[PodRequests, PodRequests] = {}
         self._sums: dict[str, dict[str, int]] = {}
 
-    def put(self, item: Pod | Odd, *, gone: bool = False) -> None:
-        key = _key(_identity(item) if isinstance(item, Odd) else item.metadata)
+    def put(self, item: Pod | MalformedObject, *, gone: bool = False) -> None:
+        key = _key(_identity(item) if isinstance(item, MalformedObject) else item.metadata)
         if (old := self._pods.pop(key, None)) is not None:
             self._count(*old, -1)
             self._replicas.pop(key, None)
             self._odd.pop(key, None)
-        if gone or (not isinstance(item, Odd) and item.status is not None and item.status.phase in DONE):
+        if gone or (
+            not isinstance(item, MalformedObject)
+            and item.status is not None
+            and item.status.phase in FINISHED_PHASES
+        ):
             return
         if len(self._pods) >= PODS_MAX:
             raise TooManyPods(
                 f"{self._cluster} has more than {PODS_MAX:,} pods, which is more than failover can read",
                 target=self._cluster,
             )
-        self._pods[key] = row = self._odd_row(key, item) if isinstance(item, Odd) else self._row(key, item)
+        self._pods[key] = row = (
+            self._malformed_row(key, item) if isinstance(item, MalformedObject) else self._row(key, item)
+        )
         self._count(*row, 1)
 
     def _row(self, key: Hashable, pod: Pod) -> tuple[str, PodRequests]:
@@ -130,10 +140,10 @@ class PodTable:
         try:
             requests = tuple(pod_requests(pod.spec).items())
         except ValueError as error:
-            return self._filling(key, node, error)
+            return self._full_node_row(key, node, error)
         return intern(node), self._requests.setdefault(requests, requests)
 
-    def _odd_row(self, key: Hashable, odd: Odd) -> tuple[str, PodRequests]:
+    def _malformed_row(self, key: Hashable, odd: MalformedObject) -> tuple[str, PodRequests]:
         try:
             spec = _PLACED.decode(odd.text).spec
         except (ValueError, RecursionError):
@@ -142,14 +152,14 @@ class PodTable:
             )
             return "", ()
         return (
-            self._filling(key, spec.node_name, odd.problem)
+            self._full_node_row(key, spec.node_name, odd.problem)
             if spec is not None and spec.node_name
             else ("", ())
         )
 
-    def _filling(self, key: Hashable, node: str, problem: object) -> tuple[str, PodRequests]:
+    def _full_node_row(self, key: Hashable, node: str, problem: object) -> tuple[str, PodRequests]:
         self._odd[key] = f"a pod on {node} cannot be read ({problem}), so the node counts as full"
-        return node, EVERYTHING
+        return node, FULL_NODE_REQUESTS
 
     def _count(self, node: str, requests: PodRequests, sign: int) -> None:
         if not node:
@@ -185,7 +195,7 @@ class PodTable:
         return len(self._pods)
 
 
-def _identity(odd: Odd) -> ObjectIdentity:
+def _identity(odd: MalformedObject) -> ObjectIdentity:
     try:
         return _IDENTIFIED.decode(odd.text).metadata or ObjectIdentity()
     except (ValueError, RecursionError):

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from failover.kube.connection.transport import Transport
-from failover.kube.reading.pages import version_in
+from failover.kube.reading.pages import parse_resource_version
 from failover.kube.reading.stream import events
 from failover.kube.workloads.objects import list_path
 from failover.model.errors import TargetError
@@ -33,7 +33,7 @@ class Watch:
         version, gone = self.latest.get(state.ref.name, (state.resource_version, True))
         if not state.exists:
             return not gone
-        seen, read = version_in(version), version_in(state.resource_version)
+        seen, read = parse_resource_version(version), parse_resource_version(state.resource_version)
         return seen > read if seen and read else version != state.resource_version
 
 
@@ -70,14 +70,14 @@ class WorkloadWatches:
                 async with aclosing(events(self._transport, f"{path}?watch=1", WATCH_S)) as found:
                     async for event, identity in found:
                         watch.latest[identity.name] = (identity.resource_version, event.type == "DELETED")
-                        self._announce()
+                        self._wake_waiters()
                 watch.broken = self._clock.now().mono - began < POLL_S
         finally:
             watch.over = True
             del self._watches[path]
-            self._announce()
+            self._wake_waiters()
 
-    def _announce(self) -> None:
+    def _wake_waiters(self) -> None:
         self._news.set()
         self._news = asyncio.Event()
 

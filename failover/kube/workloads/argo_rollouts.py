@@ -23,15 +23,15 @@ HOLDER_UNSEEN = "holderUnseen"
 Item = Mapping[str, Any]
 
 
-def holder_of(rollout: Item) -> tuple[str, str] | None:
+def workload_ref_of(rollout: Item) -> tuple[str, str] | None:
     """Kind and name of the object of its `workloadRef`."""
     found = (rollout.get("spec") or {}).get("workloadRef")
     return (str(found.get("kind")), str(found.get("name"))) if isinstance(found, dict) else None
 
 
-def holder_path(rollout: Item) -> str:
+def workload_ref_path(rollout: Item) -> str:
     """The API path of the `workloadRef` object; "" for a Rollout with its own template."""
-    kind, name = holder_of(rollout) or ("", "")
+    kind, name = workload_ref_of(rollout) or ("", "")
     return TEMPLATE_HOLDERS.get(kind, "").format(rollout["metadata"]["namespace"], name)
 
 
@@ -63,18 +63,18 @@ def with_live_hash(service: dict[str, Any], live: Item) -> dict[str, Any]:
     return {**service, "spec": {**spec, "selector": {**spec["selector"], POD_HASH: version}}}
 
 
-def as_controller_reads(rollout: Item) -> dict[str, Any]:
+def with_normalized_spec(rollout: Item) -> dict[str, Any]:
     """Normalizes a Rollout or ScaledJob, so that the controller's formatting and the manifest's compare as equal."""
-    return {**rollout, "spec": _respelled(rollout.get("spec") or {}, quantities=False)}
+    return {**rollout, "spec": _normalized(rollout.get("spec") or {}, quantities=False)}
 
 
-def _respelled(node: Any, *, quantities: bool) -> Any:
+def _normalized(node: Any, *, quantities: bool) -> Any:
     """Normalizes values as Go serializes them: drops zero values, and makes quantities such as `0.1` and `100m` equal."""
     if isinstance(node, list):
-        return [_respelled(one, quantities=quantities) for one in node]
+        return [_normalized(one, quantities=quantities) for one in node]
     if isinstance(node, dict):
         found = {
-            key: _respelled(one, quantities=quantities or key in ("resources", "sizeLimit", "divisor"))
+            key: _normalized(one, quantities=quantities or key in ("resources", "sizeLimit", "divisor"))
             for key, one in node.items()
         }
         return {key: one for key, one in found.items() if one or key == "pause"}

@@ -9,16 +9,16 @@ from functools import partial
 
 from failover.kube.connection.responses import NoSuchPath
 from failover.kube.connection.transport import Transport
-from failover.kube.reading.questions import Questions
+from failover.kube.reading.query_runner import ClusterQueryRunner
 from failover.model.errors import NotFound
 from failover.model.inventory import WorkloadState
 from failover.model.ports import Clock
 
 ONE_NODE = frozenset({"ReadWriteOnce", "ReadWriteOncePod"})
 MANY_NODES = "ReadWriteMany"
-KEPT_S = 600.0
+CACHE_TTL_S = 600.0
 """How long an answer is kept. The modes of a claim never change, but a claim may be made anew."""
-AGAIN_S = 20.0
+RETRY_S = 20.0
 """How soon a claim that could not be read is asked for again."""
 
 Claim = str
@@ -31,7 +31,7 @@ class Claims:
     def __init__(self, transport: Transport, clock: Clock) -> None:
         self._transport = transport
         self._clock = clock
-        self._questions = Questions(transport.target)
+        self._questions = ClusterQueryRunner(transport.target)
         self._one_node: dict[Claim, bool] = {}
         self._bound: dict[Claim, bool] = {}
         self._due: dict[Claim, float] = {}
@@ -53,10 +53,14 @@ class Claims:
         due = {path: None for path in asked if self._due.get(path, now) <= now}
         if due:
             errors = await self._questions.ask({path: partial(self._read, path) for path in due})
-            self._due |= dict.fromkeys(errors, self._clock.now().mono + AGAIN_S)
-        return tuple(self._judged(one, claims.get(one.ref, ()), stopped.get(one.ref, ())) for one in states)
+            self._due |= dict.fromkeys(errors, self._clock.now().mono + RETRY_S)
+        return tuple(
+            self._with_volume_info(one, claims.get(one.ref, ()), stopped.get(one.ref, ())) for one in states
+        )
 
-    def _judged(self, state: WorkloadState, mounted: Sequence[Claim], own: Sequence[Claim]) -> WorkloadState:
+    def _with_volume_info(
+        self, state: WorkloadState, mounted: Sequence[Claim], own: Sequence[Claim]
+    ) -> WorkloadState:
         if any(self._one_node.get(path, True) for path in mounted):
             state = replace(state, single_writer=True)
         bound = {self._bound.get(path) for path in own}
@@ -74,7 +78,7 @@ class Claims:
         modes = (found.get("spec") or {}).get("accessModes") or []
         self._one_node[claim] = MANY_NODES not in modes and not ONE_NODE.isdisjoint(modes)
         self._bound[claim] = (found.get("status") or {}).get("phase") != "Pending"
-        self._due[claim] = self._clock.now().mono + (KEPT_S if self._bound[claim] else AGAIN_S)
+        self._due[claim] = self._clock.now().mono + (CACHE_TTL_S if self._bound[claim] else RETRY_S)
 
 
 def _paths(state: WorkloadState, names: Sequence[str]) -> list[Claim]:

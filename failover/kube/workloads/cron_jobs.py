@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from failover.kube.apply.discovery import ObjectGetter
-from failover.kube.apply.field_owners import entries_of, has, is_own
+from failover.kube.apply.field_owners import has_field, is_failover_manager, managed_field_entries
 from failover.kube.connection.responses import Forbidden, NoSuchPath
 from failover.kube.workloads import scaled_objects as keda
 from failover.model.changes import CronJobChange
@@ -81,8 +81,8 @@ class CronJobs:
             )
 
         try:
-            if change.object.is_of_keda:
-                pause = keda.pause_of(change.object.kind)
+            if change.object.is_keda_object:
+                pause = keda.pause_annotations(change.object.kind)
                 notes = pause if change.suspend else dict.fromkeys(pause)
                 return _state(change.object, await patch(path, {"annotations": notes}))
             if change.last_schedule is not None:
@@ -116,30 +116,34 @@ def _is_marked(item: Mapping[str, Any]) -> bool:
 
 
 def _path(ref: ObjectRef) -> str:
-    if ref.is_of_keda:
+    if ref.is_keda_object:
         return f"/apis/{keda.GROUP}/v1alpha1/namespaces/{ref.namespace}/{ref.kind.lower()}s/{ref.name}"
     return f"/apis/batch/v1/namespaces/{ref.namespace}/cronjobs/{ref.name}"
 
 
 def _state(ref: ObjectRef, item: RawObject) -> CronJobState:
-    if ref.is_of_keda:
+    if ref.is_keda_object:
         return CronJobState(
             ref=ref,
             exists=True,
             marked=keda.pauses_in_standby(item),
-            suspended=keda.is_paused_by_us(item) or keda.is_paused_by_others(item),
+            suspended=keda.is_paused_by_failover(item) or keda.is_paused_by_others(item),
             by_others=keda.is_paused_by_others(item),
             resource_version=str(item["metadata"]["resourceVersion"]),
         )
     spec, status = item["spec"], item.get("status") or {}
     last = status.get("lastScheduleTime")
-    owners = (one["manager"] for one in entries_of(item) if has(one["fieldsV1"], ("f:spec", "f:suspend")))
+    owners = (
+        one["manager"]
+        for one in managed_field_entries(item)
+        if has_field(one["fieldsV1"], ("f:spec", "f:suspend"))
+    )
     return CronJobState(
         ref=ref,
         exists=True,
         marked=_is_marked(item),
         suspended=bool(spec.get("suspend")),
-        by_others=not all(map(is_own, owners)),
+        by_others=not all(map(is_failover_manager, owners)),
         forbids_overlap=spec.get("concurrencyPolicy") == "Forbid",
         last_schedule=datetime.fromisoformat(last) if last else None,
         running=len(status.get("active") or ()),

@@ -9,7 +9,7 @@ from failover.model.delivery import REPLICAS_IGNORED, Certainty, Delivery, Tool
 ManagedFields = Mapping[str, Any]
 """One of `metadata.managedFields`."""
 
-OURS = "failover-e"
+FAILOVER_MANAGER_PREFIX = "failover-e"
 """Prefix of the field manager that failover scales with."""
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 TRACKING_ID = "argocd.argoproj.io/tracking-id"
@@ -28,7 +28,7 @@ MARKS = {
 }
 """The annotation or label in which each tool names its source. A manager of another name that wrote it is that tool."""
 ARGO_LABELS = ("argocd.argoproj.io/instance", "app.kubernetes.io/instance")
-FLUX_LEAVES = {
+FLUX_OPT_OUTS = {
     "kustomize.toolkit.fluxcd.io/reconcile": ("disabled",),
     "kustomize.toolkit.fluxcd.io/ssa": ("ifnotpresent", "ignore"),
 }
@@ -38,10 +38,10 @@ FLUX_LEAVES = {
 def tool_of(item: Mapping[str, Any]) -> tuple[Tool, str] | None:
     """The delivery tool that manages this object, and its source; None if there is none."""
     found = _latest_tool(item["metadata"])
-    return None if found is None else (found[1], _source(found[1], _marks(item["metadata"])))
+    return None if found is None else (found[1], _source(found[1], _labels_and_annotations(item["metadata"])))
 
 
-def _marks(metadata: Mapping[str, Any]) -> dict[str, str]:
+def _labels_and_annotations(metadata: Mapping[str, Any]) -> dict[str, str]:
     return {**(metadata.get("labels") or {}), **(metadata.get("annotations") or {})}
 
 
@@ -56,15 +56,15 @@ def _latest_tool(metadata: Mapping[str, Any]) -> tuple[ManagedFields, Tool] | No
         return None
     # After a move from one tool to another, the entries of both stay.
     latest, tool = max(tools, key=lambda pair: (pair[0].get("time") or "", pair[1] is not Tool.HELM))
-    marks = _marks(metadata)
-    leaves = any(marks.get(key, "").lower() in on for key, on in FLUX_LEAVES.items())
+    marks = _labels_and_annotations(metadata)
+    leaves = any(marks.get(key, "").lower() in on for key, on in FLUX_OPT_OUTS.items())
     return None if tool is Tool.FLUX_KUSTOMIZE and leaves else (latest, tool)
 
 
 def delivery_of(item: Mapping[str, Any], field: str) -> Delivery | None:
     """The tool that would put this field of `spec` back; None if there is none."""
     metadata = item["metadata"]
-    if (found := _latest_tool(metadata)) is None or (marks := _marks(metadata)).get(
+    if (found := _latest_tool(metadata)) is None or (marks := _labels_and_annotations(metadata)).get(
         REPLICAS_IGNORED
     ) == "true":
         return None
@@ -79,8 +79,11 @@ def delivery_of(item: Mapping[str, Any], field: str) -> Delivery | None:
         sure = item["spec"].get(field) != 1 or any(entry.get("operation") == "Apply" for entry in owned)
         evidence = Certainty.NAMED if sure else Certainty.DEFAULT
     else:
-        ours = any(str(one.get("manager")).startswith(OURS) and _owns(one, field) for one in entries)
-        evidence = Certainty.HIDDEN if ours else None
+        managed = any(
+            str(one.get("manager")).startswith(FAILOVER_MANAGER_PREFIX) and _owns(one, field)
+            for one in entries
+        )
+        evidence = Certainty.HIDDEN if managed else None
     return None if evidence is None else Delivery(tool=tool, source=_source(tool, marks), evidence=evidence)
 
 

@@ -64,7 +64,7 @@ def workload_state(
     template, field = pod_template(item), ref.api.field
     annotations = (template.get("metadata") or {}).get("annotations") or {}
     scalers = [one for one in autoscalers if keda.target_of(one) == (ref.object_kind, ref.name)]
-    scaler = max(scalers, key=_is_of_keda, default=None)
+    scaler = max(scalers, key=_is_scaled_object, default=None)
     if ref.custom is not None and field not in spec:
         raise ValueError(
             f"the object has no spec.{field}: set that field, or set `replicasField` in "
@@ -156,12 +156,12 @@ def _as_custom(state: WorkloadState, status: dict[str, Any]) -> WorkloadState:
     )
 
 
-def _is_of_keda(autoscaler: dict[str, Any]) -> bool:
+def _is_scaled_object(autoscaler: dict[str, Any]) -> bool:
     return autoscaler.get("kind") == keda.KIND
 
 
 def _autoscaler(item: dict[str, Any]) -> Autoscaler:
-    metadata, spec, of_keda = item["metadata"], item["spec"], _is_of_keda(item)
+    metadata, spec, of_keda = item["metadata"], item["spec"], _is_scaled_object(item)
     name = f"{SCALED_OBJECT * of_keda}{metadata['name']}"
     least, (minimum, maximum) = limit_fields(name)[0], keda.limits_in(item.get("kind", ""), spec)
     return Autoscaler(

@@ -32,7 +32,7 @@ STARTS_NORMALLY = frozenset({None, "", "ContainerCreating", "PodInitializing"})
 QUOTA = "exceeded quota"
 """In the message of the API server's quota check."""
 
-WORDS_MAX = 200
+MESSAGE_CHARS_MAX = 200
 
 WaitGroup = tuple[WaitCause, str, float]
 
@@ -95,10 +95,10 @@ class ReplicaReader:
                 return replace(
                     known,
                     told=True,
-                    since=_changed(ready),
-                    scheduled=_changed(conditions.get("PodScheduled")),
+                    since=_transition_time(ready),
+                    scheduled=_transition_time(conditions.get("PodScheduled")),
                 )
-            cause, reason, message, since = _why(pod, status, conditions)
+            cause, reason, message, since = _not_ready_cause(pod, status, conditions)
             return replace(known, told=True, waits=(cause, intern(reason), intern(message)), since=since)
         except (ValueError, RecursionError):
             return known
@@ -116,7 +116,7 @@ class ReplicaReader:
     def _template(self, metadata: PodMetadata, spec: AdmittedSpec) -> Template:
         key = json.encode((metadata.labels, spec := replace(spec, node_name=None)))
         if key not in self._templates:
-            self._templates[key] = Template(metadata.labels or {}, _apart_from_page(spec))
+            self._templates[key] = Template(metadata.labels or {}, _detached_copy(spec))
         return self._templates[key]
 
 
@@ -137,7 +137,7 @@ class PodsOfWorkload:
     refused: int = 0
 
 
-class PodsSeen:
+class PodSummaries:
     """Sums up the pods of each workload at one moment. `replicas`: each with its node, "" for none."""
 
     def __init__(self, replicas: Iterable[tuple[str, Replica]], now: Now) -> None:
@@ -155,12 +155,12 @@ class PodsSeen:
         if replica.created > (found.newest.created if found.newest is not None else ""):
             found.newest = replica
         if replica.waits is not None:
-            (cause, reason, message), since = replica.waits, self._ago(replica.since)
+            (cause, reason, message), since = replica.waits, self._to_monotonic(replica.since)
             found.refused += cause is WaitCause.NO_NODE
             count, told = found.waiting.get((cause, reason, since), (0, message))
             found.waiting[cause, reason, since] = (count + 1, told)
         elif replica.told:
-            found.starts_s.append(self._ago(replica.since) - self._ago(replica.scheduled))
+            found.starts_s.append(self._to_monotonic(replica.since) - self._to_monotonic(replica.scheduled))
 
     def newest(self, ref: WorkloadRef) -> Template | None:
         """The labels and spec of the workload's newest pod; None without pods.
@@ -201,7 +201,7 @@ class PodsSeen:
             WaitingReplicas(
                 replicas=missing,
                 cause=WaitCause.QUOTA if QUOTA in message else WaitCause.FAILING,
-                since_mono=self._ago(_moment(failure.get("lastTransitionTime"))),
+                since_mono=self._to_monotonic(_parse_time(failure.get("lastTransitionTime"))),
                 reason=plain(failure.get("reason")),
                 message=message,
             ),
@@ -214,12 +214,12 @@ class PodsSeen:
         found = self._found.get(ref, PodsOfWorkload()).starts_s
         return max((start for start in found if start <= at_most_s), default=None)
 
-    def _ago(self, moment: float | None) -> float:
+    def _to_monotonic(self, moment: float | None) -> float:
         """Converts Unix time to monotonic seconds. None means now."""
         return self._now.mono - (0.0 if moment is None else max(0.0, self._wall - moment))
 
 
-def _why(
+def _not_ready_cause(
     pod: Pod, status: PodStatus, conditions: Mapping[str, StatusCondition]
 ) -> tuple[WaitCause, str, str, float | None]:
     """(cause, reason, message, since when) of a pod that is not ready."""
@@ -227,26 +227,26 @@ def _why(
     created = pod.metadata.creation_timestamp if pod.metadata is not None else None
     if pod.spec is None or not pod.spec.node_name:
         if scheduled is None:
-            return WaitCause.STARTING, "", "", _moment(created)
+            return WaitCause.STARTING, "", "", _parse_time(created)
         cause = WaitCause.NO_NODE if scheduled.status == "False" else WaitCause.STARTING
-        return cause, plain(scheduled.reason), plain(scheduled.message), _changed(scheduled)
+        return cause, plain(scheduled.reason), plain(scheduled.message), _transition_time(scheduled)
     last = conditions.get("Ready") or scheduled
-    since = _changed(last) if last is not None else _moment(created)
-    for reason, message in _troubles(status):
+    since = _transition_time(last) if last is not None else _parse_time(created)
+    for reason, message in _container_failures(status):
         return WaitCause.FAILING, plain(reason), plain(message), since
     return WaitCause.STARTING, "", "", since
 
 
-def _changed(condition: StatusCondition | None) -> float | None:
-    return _moment(condition.last_transition_time if condition is not None else None)
+def _transition_time(condition: StatusCondition | None) -> float | None:
+    return _parse_time(condition.last_transition_time if condition is not None else None)
 
 
-def _moment(text: str | None) -> float | None:
+def _parse_time(text: str | None) -> float | None:
     """Parses a timestamp to Unix time; None if there is none. Raises ValueError."""
     return datetime.fromisoformat(text).timestamp() if text else None
 
 
-def _apart_from_page(spec: AdmittedSpec) -> AdmittedSpec:
+def _detached_copy(spec: AdmittedSpec) -> AdmittedSpec:
     """A copy to keep: raw fields would hold their whole page in memory."""
     return replace(
         spec,
@@ -271,7 +271,7 @@ def _owners(
         yield WorkloadRef(object_kind=owner.kind, namespace=namespace, name=owner.name)
 
 
-def _troubles(status: PodStatus) -> Iterator[tuple[str, str]]:
+def _container_failures(status: PodStatus) -> Iterator[tuple[str, str]]:
     """(reason, message) of each container that cannot start, or has ended with an error and runs again."""
     for text in (status.init_container_statuses, status.container_statuses):
         for container in _CONTAINERS.decode(text) or ():
@@ -289,4 +289,4 @@ def _troubles(status: PodStatus) -> Iterator[tuple[str, str]]:
 
 def plain(text: object) -> str:
     """Reduces untrusted text to one short line without control characters, so that it is safe to print."""
-    return one_line(" ".join(str(text or "").split()), WORDS_MAX)
+    return one_line(" ".join(str(text or "").split()), MESSAGE_CHARS_MAX)

@@ -9,7 +9,7 @@ from failover.model.inventory import WorkloadState
 from failover.model.policy import WorkloadRef
 
 
-def from_number_to_number(change: ScaleChange, uid: str) -> list[dict[str, Any]]:
+def conditional_scale_patch(change: ScaleChange, uid: str) -> list[dict[str, Any]]:
     """A JSON patch of a Scale, conditional on the UID and the expected replica count.
 
     `resourceVersion` is not used, because status updates of a new workload change it several times a second. The server omits
@@ -23,7 +23,7 @@ def from_number_to_number(change: ScaleChange, uid: str) -> list[dict[str, Any]]
     ]
 
 
-def after_scale(
+def state_after_scale(
     change: ScaleChange, answer: dict[str, Any], before: WorkloadState | None, manager: str
 ) -> WorkloadState:
     """The workload after a scale request. The answer tells no readiness, so that is as last read (`before`).

@@ -16,8 +16,8 @@ from failover.model.objects import ObjectRef
 
 GROUP, KIND, PLURAL = "keda.sh", "ScaledObject", "scaledobjects"
 PAUSED_REPLICAS, PAUSED = "autoscaling.keda.sh/paused-replicas", "autoscaling.keda.sh/paused"
-PAUSED_BY_US = "failover/paused"
-PAUSE = {PAUSED_REPLICAS: "0", PAUSED_BY_US: "true"}
+PAUSED_BY_FAILOVER = "failover/paused"
+PAUSE = {PAUSED_REPLICAS: "0", PAUSED_BY_FAILOVER: "true"}
 JOB_KIND = "ScaledJob"
 MINIMUM_DEFAULT, MAXIMUM_DEFAULT = 0, 100
 
@@ -56,35 +56,35 @@ def idles(item: Item) -> bool:
     return not spec.get("minReplicaCount") or spec.get("idleReplicaCount") is not None
 
 
-def pause_of(kind: str) -> dict[str, str]:
+def pause_annotations(kind: str) -> dict[str, str]:
     """The annotations of our pause. A paused ScaledJob starts no Job, and lets those that run end."""
-    return {PAUSED: "true", PAUSED_BY_US: "true"} if kind == JOB_KIND else PAUSE
+    return {PAUSED: "true", PAUSED_BY_FAILOVER: "true"} if kind == JOB_KIND else PAUSE
 
 
 def pauses_in_standby(item: Item) -> bool:
     return PAUSES_IN_STANDBY in _annotations(item)
 
 
-def is_paused_by_us(item: Item) -> bool:
+def is_paused_by_failover(item: Item) -> bool:
     """Whether failover's pause is intact. False if somebody changed or removed the pause, even though failover's mark remains."""
-    return pause_of(item.get("kind", KIND)).items() <= _annotations(item).items()
+    return pause_annotations(item.get("kind", KIND)).items() <= _annotations(item).items()
 
 
 def is_paused_by_others(item: Item) -> bool:
     notes = _annotations(item)
     if item.get("kind") == JOB_KIND:
-        return notes.get(PAUSED) == "true" and not is_paused_by_us(item)
-    return (PAUSED_REPLICAS in notes and not is_paused_by_us(item)) or notes.get(PAUSED) == "true"
+        return notes.get(PAUSED) == "true" and not is_paused_by_failover(item)
+    return (PAUSED_REPLICAS in notes and not is_paused_by_failover(item)) or notes.get(PAUSED) == "true"
 
 
 def needs_a_pause(item: Item) -> bool:
     """Whether KEDA would start its workload again at 0 replicas."""
-    return not (idles(item) or is_paused_by_us(item) or is_paused_by_others(item))
+    return not (idles(item) or is_paused_by_failover(item) or is_paused_by_others(item))
 
 
 def paused(item: Item) -> dict[str, Any]:
     """The body with our pause, unless its manifest has the annotation itself."""
-    pause = pause_of(item["kind"])
+    pause = pause_annotations(item["kind"])
     if not pause.keys().isdisjoint(_annotations(item)):
         return dict(item)
     return {**item, "metadata": {**item["metadata"], "annotations": {**_annotations(item), **pause}}}
@@ -92,7 +92,7 @@ def paused(item: Item) -> dict[str, Any]:
 
 def pause_patch(item: Item, replicas: int) -> dict[str, Any] | None:
     """The merge patch that pauses or resumes a ScaledObject before its workload is scaled to `replicas`; None if none is needed."""
-    if not (is_paused_by_us(item) if replicas else needs_a_pause(item)):
+    if not (is_paused_by_failover(item) if replicas else needs_a_pause(item)):
         return None
     notes = dict.fromkeys(PAUSE) if replicas else PAUSE
     return {"metadata": {"resourceVersion": item["metadata"]["resourceVersion"], "annotations": notes}}

@@ -36,7 +36,9 @@ def services_path(namespace: str) -> str:
     return f"/api/v1/namespaces/{namespace}/services"
 
 
-def selecting(services: Sequence[ServiceObject], pods: Sequence[Mapping[str, str]]) -> list[ServiceObject]:
+def services_selecting(
+    services: Sequence[ServiceObject], pods: Sequence[Mapping[str, str]]
+) -> list[ServiceObject]:
     """The Services that select one of these pods, given by their labels. An alias, or one without a selector, selects none."""
     return [
         one

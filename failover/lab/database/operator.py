@@ -9,15 +9,15 @@ from typing import Any
 
 from aiohttp import web
 
-from failover.lab.kubeapi.kinds import CUSTOM, KINDS, Kind
+from failover.lab.kubeapi.kinds import CRD_KIND, KINDS, Kind
 from failover.lab.kubeapi.objects import ApiError, Object, ObjectStore
 from failover.lab.topology import DATABASE, member_name
 from failover.model.codec import from_plain
-from failover.model.replication import Look, MemberRole
+from failover.model.replication import MemberReport, MemberRole
 
 GROUP, FENCED = "postgresql.cnpg.io", "cnpg.io/fencedInstances"
 RECONCILE_EVERY_S = 0.25
-FIRST_BYTE, BYTES_A_WRITE = 0x3000000, 200
+FIRST_BYTE, BYTES_PER_WRITE = 0x3000000, 200
 DEFINITION = {
     "metadata": {"name": f"clusters.{GROUP}"},
     "spec": {
@@ -34,8 +34,8 @@ class Operator:
     fake database's socket.
     """
 
-    def __init__(self, store: ObjectStore, cluster: str, members: list[str], twin: str) -> None:
-        self._store, self._cluster, self._twin = store, cluster, twin
+    def __init__(self, store: ObjectStore, cluster: str, members: list[str], fake: str) -> None:
+        self._store, self._cluster, self._fake = store, cluster, fake
         self._members = {member_name(one): one for one in members}
         self._name = member_name(cluster)
         self._pod = f"{self._name}-1"
@@ -43,9 +43,9 @@ class Operator:
 
     async def start(self) -> None:
         """Creates the Cluster, unless the region has run before."""
-        if self._store.peek(CUSTOM, "", f"clusters.{GROUP}") is None:
+        if self._store.peek(CRD_KIND, "", f"clusters.{GROUP}") is None:
             self._store.create(KINDS["", "namespaces"], "", {"metadata": {"name": DATABASE}})
-            self._store.create(CUSTOM, "", DEFINITION)
+            self._store.create(CRD_KIND, "", DEFINITION)
             while (GROUP, "clusters") not in self._store.kinds():  # noqa: ASYNC110 - it is served after a set time
                 await asyncio.sleep(0.02)
             self._create(next(iter(self._members.values())))
@@ -76,7 +76,7 @@ class Operator:
             await self._reconcile()
             await asyncio.sleep(RECONCILE_EVERY_S)
 
-    async def _reconcile(self) -> Look | None:
+    async def _reconcile(self) -> MemberReport | None:
         """Syncs the Cluster with the fake database and returns the member's state; None while there is no Cluster."""
         if (item := self._store.peek(self._kind, DATABASE, self._name)) is None:
             return None
@@ -88,20 +88,20 @@ class Operator:
             "fenced": "*" in (metadata.get("annotations") or {}).get(FENCED, ""),
             "source": None if writes else self._members.get(replica.get("source", ""), self._cluster),
         }
-        look: Look = from_plain(Look, await self._ask(settings))
+        look: MemberReport = from_plain(MemberReport, await self._ask(settings))
         if self._store.peek(self._kind, DATABASE, self._name) is item:
             self._store.replace(self._kind, {**item, "status": self._status(look, replica)})
         return look
 
     async def _ask(self, request: dict[str, Any]) -> Any:
-        reader, writer = await asyncio.open_unix_connection(self._twin)
+        reader, writer = await asyncio.open_unix_connection(self._fake)
         try:
             writer.write(json.dumps(request).encode() + b"\n")
             return json.loads(await reader.readline())
         finally:
             writer.close()
 
-    def _status(self, look: Look, replica: Object) -> Object:
+    def _status(self, look: MemberReport, replica: Object) -> Object:
         """The Cluster's status. Like the real operator, reports a fenced or disconnected member as healthy."""
         status: Object = {
             "phase": "Cluster in healthy state",
@@ -140,4 +140,4 @@ class Operator:
 
 
 def _lsn(writes: int, less: int = 0) -> str:
-    return "{:X}/{:X}".format(*divmod(FIRST_BYTE + writes * BYTES_A_WRITE - less, 1 << 32))
+    return "{:X}/{:X}".format(*divmod(FIRST_BYTE + writes * BYTES_PER_WRITE - less, 1 << 32))

@@ -8,7 +8,7 @@ from typing import Any
 
 from failover.controller.clock import SystemClock
 from failover.lab.control import listen
-from failover.lab.twins.database import DatabaseWorld
+from failover.lab.fakes.database import DatabaseWorld
 from failover.model.codec import to_plain
 from failover.model.databases import Database, DatabaseMember, Driver
 from failover.model.ids import ClusterName, DatabaseName

@@ -26,23 +26,25 @@ def report_of(lab: LabProcesses, runs: Iterable[Run]) -> dict[str, Any]:
     return {**truth_of(lab), "safe_until": to_plain(next(printed, None))}
 
 
-def check_printed_time(report: dict[str, Any]) -> list[str]:
+def check_recovery_point(report: dict[str, Any]) -> list[str]:
     """Reports a problem if a write was lost that the plan had declared safe."""
     first, safe = report["first_lost"], report["safe_until"]
     if first is None or (safe is not None and datetime.fromisoformat(safe) <= datetime.fromisoformat(first)):
         return []
     return [
-        f"the write made at {clock(first)} is lost, but the plan said "
-        f"{f'that writes were safe until {clock(safe)}' if safe else 'that no write would be lost'}"
+        (
+            f"the write made at {clock(first)} is lost, but the plan said "
+            f"{f'that writes were safe until {clock(safe)}' if safe else 'that no write would be lost'}"
+        )
     ]
 
 
-def who_writes(truth: dict[str, Any]) -> str:
+def describe_writers(truth: dict[str, Any]) -> str:
     writers = truth["writers"]
     return f"{' and '.join(writers) or 'no database member'} take{'s' * (len(writers) < 2)} writes"
 
 
-def true_loss(truth: dict[str, Any]) -> str:
+def describe_lost_writes(truth: dict[str, Any]) -> str:
     if not truth["lost"]:
         return f"{truth['latest_writer']} has every acknowledged write"
     return (

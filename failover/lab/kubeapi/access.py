@@ -17,7 +17,7 @@ class AccessRule:
 
 
 @dataclass(frozen=True, slots=True)
-class Attributes:
+class ReviewAttributes:
     """One question of a SelfSubjectAccessReview."""
 
     verb: str
@@ -25,7 +25,7 @@ class Attributes:
     namespace: str = ""
 
 
-EVERYTHING = (AccessRule(("*",), ("*",)),)
+ALLOW_ALL_RULES = (AccessRule(("*",), ("*",)),)
 
 
 class TokenTable:
@@ -46,7 +46,7 @@ class TokenTable:
         """A token for a ServiceAccount. Always the lab user's own token, so it survives a restart."""
         return next(iter(self._users))
 
-    def allows(self, user: str, asked: Attributes) -> bool:
+    def allows(self, user: str, asked: ReviewAttributes) -> bool:
         """True if a rule of the user allows it."""
         return any(
             ("*" in rule.verbs or asked.verb in rule.verbs)
@@ -66,7 +66,7 @@ class TokenTable:
     def require(self, user: str, verb: str, kind: Kind, namespace: str, name: str, subresource: str) -> None:
         """Check that the user may do this. Raises ApiError 403 with the message of a real server."""
         resource = f"{kind.plural}/{subresource}" if subresource else kind.plural
-        if self.allows(user, Attributes(verb, resource, namespace)):
+        if self.allows(user, ReviewAttributes(verb, resource, namespace)):
             return
         scope = f' in the namespace "{namespace}"' if namespace else " at the cluster scope"
         raise ApiError(
@@ -77,10 +77,10 @@ class TokenTable:
         )
 
 
-def resource_attributes(spec: dict[str, Any]) -> Attributes:
+def resource_attributes(spec: dict[str, Any]) -> ReviewAttributes:
     """Read the question from a review's spec."""
     asked = spec.get("resourceAttributes", {})
     resource = asked.get("resource", "")
     if asked.get("subresource"):
         resource += "/" + asked["subresource"]
-    return Attributes(asked.get("verb", ""), resource, asked.get("namespace", ""))
+    return ReviewAttributes(asked.get("verb", ""), resource, asked.get("namespace", ""))

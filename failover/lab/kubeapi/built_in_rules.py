@@ -3,7 +3,7 @@
 import zlib
 from typing import Any
 
-from failover.lab.kubeapi.kinds import CUSTOM, Kind
+from failover.lab.kubeapi.kinds import CRD_KIND, Kind
 from failover.lab.kubeapi.objects import ApiError, Object, timestamp
 
 REPLICATED = frozenset({"replicas", "selector", "template", "minReadySeconds"})
@@ -39,8 +39,8 @@ def with_defaults(kind: Kind, item: Object) -> Object:
     if kind.scale and not kind.custom and "replicas" not in spec:
         return {**item, "spec": {**spec, "replicas": 1}}
     if kind.kind == "Service" and spec.get("type") != "ExternalName":
-        return {**item, "spec": _reachable(item["metadata"]["name"], spec)}
-    if kind is CUSTOM and "status" not in item:
+        return {**item, "spec": _with_service_defaults(item["metadata"]["name"], spec)}
+    if kind is CRD_KIND and "status" not in item:
         since = {"status": "True", "lastTransitionTime": timestamp()}
         conditions = [{"type": name, **since} for name in ("NamesAccepted", "Established")]
         return {**item, "status": {"acceptedNames": spec["names"], "conditions": conditions}}
@@ -51,7 +51,7 @@ def with_defaults(kind: Kind, item: Object) -> Object:
     return item
 
 
-def _reachable(name: str, spec: Object) -> Object:
+def _with_service_defaults(name: str, spec: Object) -> Object:
     """Fills in a Service's cluster IP, and node ports if its type needs them. Existing values are kept."""
     number = zlib.crc32(name.encode())
     address = f"10.96.{number >> 8 & 255}.{number & 255}"
@@ -73,15 +73,15 @@ def check_fields(kind: Kind, sent: Object) -> None:
         _refuse_unknown(kind, sent, sorted(sent.keys() - common - TOP_FIELDS[kind.kind]), "")
         for key, value in (sent.get("data") or {}).items():
             if not isinstance(value, str):
-                raise _untyped(kind, sent, f".data.{key}: expected string, got {value!r}")
+                raise _schema_error(kind, sent, f".data.{key}: expected string, got {value!r}")
 
 
 def _refuse_unknown(kind: Kind, sent: Object, unknown: list[str], path: str) -> None:
     if unknown:
-        raise _untyped(kind, sent, f"{path}.{unknown[0]}: field not declared in schema")
+        raise _schema_error(kind, sent, f"{path}.{unknown[0]}: field not declared in schema")
 
 
-def _untyped(kind: Kind, sent: Object, why: str) -> ApiError:
+def _schema_error(kind: Kind, sent: Object, why: str) -> ApiError:
     """The error for an apply that violates the schema. A real server answers with a 500 without a reason."""
     metadata = sent["metadata"]
     place = f"{metadata.get('namespace', '')}/{metadata['name']}; {kind.api_version}, Kind={kind.kind}"
@@ -95,21 +95,23 @@ def check(kind: Kind, before: Object | None, after: Object) -> None:
         for field in IMMUTABLE.get(kind.kind, ()):
             old = (before.get("spec") or {}).get(field)
             if old is not None and spec.get(field) != old:
-                raise _invalid(kind, after, f"spec.{field}", spec.get(field), "field is immutable")
+                raise _validation_error(kind, after, f"spec.{field}", spec.get(field), "field is immutable")
     if kind.scale:
         replicas = spec.get("replicas", 1)
         if not isinstance(replicas, int) or isinstance(replicas, bool) or replicas < 0:
-            raise _invalid(kind, after, "spec.replicas", replicas, "must be greater than or equal to 0")
+            raise _validation_error(
+                kind, after, "spec.replicas", replicas, "must be greater than or equal to 0"
+            )
     if kind.kind in SPEC_FIELDS:
         _check_selector(kind, after, spec)
     if kind.kind == "HorizontalPodAutoscaler" and spec.get("maxReplicas", 0) < spec.get("minReplicas", 1):
         why = "must be greater than or equal to `minReplicas`"
-        raise _invalid(kind, after, "spec.maxReplicas", spec.get("maxReplicas"), why)
+        raise _validation_error(kind, after, "spec.maxReplicas", spec.get("maxReplicas"), why)
     if kind.kind == "Job":
         policy = ((spec.get("template") or {}).get("spec") or {}).get("restartPolicy")
         if policy not in ("OnFailure", "Never"):
             why = 'valid values: "OnFailure", "Never"'
-            raise _invalid(kind, after, "spec.template.spec.restartPolicy", policy, why)
+            raise _validation_error(kind, after, "spec.template.spec.restartPolicy", policy, why)
 
 
 def _check_selector(kind: Kind, item: Object, spec: Object) -> None:
@@ -118,10 +120,10 @@ def _check_selector(kind: Kind, item: Object, spec: Object) -> None:
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
     if selector and not selector.items() <= labels.items():
         why = "`selector` does not match template `labels`"
-        raise _invalid(kind, item, "spec.template.metadata.labels", labels, why)
+        raise _validation_error(kind, item, "spec.template.metadata.labels", labels, why)
 
 
-def _invalid(kind: Kind, item: Object, field: str, value: Any, why: str) -> ApiError:
+def _validation_error(kind: Kind, item: Object, field: str, value: Any, why: str) -> ApiError:
     """The 422 of a real server."""
     group = f".{kind.group}" if kind.group else ""
     message = (

@@ -17,7 +17,7 @@ REVIEWS = {
     "selfsubjectaccessreviews": "SelfSubjectAccessReview",
     "selfsubjectrulesreviews": "SelfSubjectRulesReview",
 }
-IN_ALL = frozenset(
+CATEGORY_ALL_KINDS = frozenset(
     {
         "Pod",
         "Service",
@@ -75,7 +75,10 @@ class DiscoveryRoutes:
     async def _resources(self, request: web.Request) -> web.Response:
         group = request.match_info.get("group", "")
         resources = [
-            row for kind in self._store.kinds().values() if kind.group == group for row in _rows(kind)
+            row
+            for kind in self._store.kinds().values()
+            if kind.group == group
+            for row in _discovery_entries(kind)
         ]
         if group == AUTHORIZATION:
             resources = [
@@ -93,20 +96,20 @@ class DiscoveryRoutes:
 
     async def _access_review(self, request: web.Request) -> web.Response:
         user = self._access.authenticate(request.headers.get("Authorization", ""))
-        body = await _review(request, "SelfSubjectAccessReview")
+        body = await _parse_review(request, "SelfSubjectAccessReview")
         allowed = self._access.allows(user, resource_attributes(body.get("spec", {})))
         body["status"] = {"allowed": allowed, "reason": "" if allowed else "no rule of the lab allows it"}
         return web.json_response(body, status=201)
 
     async def _rules_review(self, request: web.Request) -> web.Response:
         user = self._access.authenticate(request.headers.get("Authorization", ""))
-        body = await _review(request, "SelfSubjectRulesReview")
+        body = await _parse_review(request, "SelfSubjectRulesReview")
         rules = self._access.rules(user, body.get("spec", {}).get("namespace", ""))
         body["status"] = {"resourceRules": rules, "nonResourceRules": [], "incomplete": False}
         return web.json_response(body, status=201)
 
 
-def _rows(kind: Kind) -> list[dict[str, Any]]:
+def _discovery_entries(kind: Kind) -> list[dict[str, Any]]:
     """The discovery entries of a kind: its own, and one for its scale subresource."""
     row: dict[str, Any] = {
         "name": kind.plural,
@@ -115,7 +118,7 @@ def _rows(kind: Kind) -> list[dict[str, Any]]:
         "singularName": kind.kind.lower(),
         "verbs": VERBS,
     }
-    more = {"shortNames": list(kind.short), "categories": ["all"] if kind.kind in IN_ALL else []}
+    more = {"shortNames": list(kind.short), "categories": ["all"] if kind.kind in CATEGORY_ALL_KINDS else []}
     found = [{**row, **{key: value for key, value in more.items() if value}}]
     if kind.scale:
         scale = {
@@ -128,7 +131,7 @@ def _rows(kind: Kind) -> list[dict[str, Any]]:
     return found
 
 
-async def _review(request: web.Request, kind: str) -> dict[str, Any]:
+async def _parse_review(request: web.Request, kind: str) -> dict[str, Any]:
     """Parse the body of an access review. kubectl sends protobuf, other clients JSON."""
     body = await request.read()
     try:

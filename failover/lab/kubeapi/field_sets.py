@@ -54,11 +54,11 @@ def element_name(item: dict[str, Any], keys: tuple[str, ...]) -> str:
     return node_of(dict(element_id(item, keys)))
 
 
-def written(before: Any, after: Any, field: str = "", *, keyed: bool = True) -> Fields:
+def changed_fields(before: Any, after: Any, field: str = "", *, keyed: bool = True) -> Fields:
     """The fields that were added or got another value."""
     if isinstance(before, dict) and isinstance(after, dict) and field not in ATOMIC:
         return {
-            f"f:{key}": written(before[key], item, key, keyed=keyed)
+            f"f:{key}": changed_fields(before[key], item, key, keyed=keyed)
             if key in before
             else fields_of(item, key, keyed=keyed)
             for key, item in after.items()
@@ -74,12 +74,12 @@ def written(before: Any, after: Any, field: str = "", *, keyed: bool = True) -> 
                 if name not in old:
                     changes[name] = {".": {}, **fields_of(item, keyed=keyed)}
                 elif old[name] != item:
-                    changes[name] = written(old[name], item, keyed=keyed)
+                    changes[name] = changed_fields(old[name], item, keyed=keyed)
             return changes
     return {}
 
 
-def common(one: Fields, other: Fields) -> Fields:
+def common_fields(one: Fields, other: Fields) -> Fields:
     """The intersection of two field sets."""
     return without(one, without(one, other))
 

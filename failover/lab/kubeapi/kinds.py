@@ -30,7 +30,7 @@ class Kind:
 
 RBAC, ADMISSION = "rbac.authorization.k8s.io", "admissionregistration.k8s.io"
 NETWORK, STORAGE = "networking.k8s.io", "storage.k8s.io"
-CUSTOM = Kind(
+CRD_KIND = Kind(
     "apiextensions.k8s.io",
     "v1",
     "customresourcedefinitions",
@@ -70,7 +70,7 @@ KINDS = {
         Kind("policy", "v1", "poddisruptionbudgets", "PodDisruptionBudget", short=("pdb",)),
         Kind("scheduling.k8s.io", "v1", "priorityclasses", "PriorityClass", namespaced=False, short=("pc",)),
         Kind(STORAGE, "v1", "storageclasses", "StorageClass", namespaced=False, short=("sc",)),
-        CUSTOM,
+        CRD_KIND,
         Kind(RBAC, "v1", "roles", "Role"),
         Kind(RBAC, "v1", "rolebindings", "RoleBinding"),
         Kind(RBAC, "v1", "clusterroles", "ClusterRole", namespaced=False),

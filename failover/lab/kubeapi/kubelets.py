@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import dataclass, field
 from typing import Any
 
-from failover.kube.workloads.argo_rollouts import holder_of
+from failover.kube.workloads.argo_rollouts import workload_ref_of
 from failover.lab.kubeapi.kinds import KINDS, Kind
 from failover.lab.kubeapi.objects import Object, ObjectStore, timestamp
 from failover.lab.kubeapi.pod_status import new_pod, quota_failure, running, starting, unschedulable
@@ -102,10 +102,10 @@ class Kubelets:
                 int(allocatable.get("pods", 110)),
             )
         for pod in self.store.select(PODS, None):
-            room = self._free.get(pod.get("spec", {}).get("nodeName", ""))
-            if room is not None:
+            capacity = self._free.get(pod.get("spec", {}).get("nodeName", ""))
+            if capacity is not None:
                 cpu_m, bytes_ = requests_of(pod["spec"])
-                room.take(cpu_m, bytes_)
+                capacity.take(cpu_m, bytes_)
 
     async def run(self) -> None:
         """Reconcile changed workloads and mark pods as ready, until cancelled."""
@@ -202,8 +202,8 @@ class Kubelets:
         node = next(
             (
                 name
-                for name, room in sorted(self._free.items(), key=lambda pair: -pair[1].pods)
-                if name not in without and room.fits(cpu_m, bytes_)
+                for name, capacity in sorted(self._free.items(), key=lambda pair: -pair[1].pods)
+                if name not in without and capacity.fits(cpu_m, bytes_)
             ),
             "",
         )
@@ -244,9 +244,9 @@ class Kubelets:
             pod = self.store.peek(PODS, namespace, name)
             if pod is None:
                 continue
-            room = self._free.get(pod["spec"].get("nodeName", ""))
-            if room is not None:
-                room.take(*requests_of(pod["spec"]), -1)
+            capacity = self._free.get(pod["spec"].get("nodeName", ""))
+            if capacity is not None:
+                capacity.take(*requests_of(pod["spec"]), -1)
             plural, owner = pod["metadata"]["labels"]["lab/owner"].split(".", 1)
             self._owned.get((plural, namespace, owner), {}).pop(name, None)
             self.store.delete(PODS, namespace, name)
@@ -290,7 +290,7 @@ class Kubelets:
             status["terminatingReplicas"] = stopping
         if kind.kind == "Rollout":
             status |= rollout_status(item, counts)
-            if holder := self.store.peek(DEPLOYMENTS, namespace, (holder_of(item) or ("", ""))[1]):
+            if holder := self.store.peek(DEPLOYMENTS, namespace, (workload_ref_of(item) or ("", ""))[1]):
                 status["workloadObservedGeneration"] = str(holder["metadata"]["generation"])
         if self.quota_full and len(pods) < self._wanted(kind, item):
             before = item.get("status", {}).get("conditions")

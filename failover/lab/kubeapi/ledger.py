@@ -8,7 +8,7 @@ import json
 from pathlib import Path
 from typing import TextIO
 
-from failover.lab.kubeapi.kinds import CUSTOM, KINDS, defined_kinds
+from failover.lab.kubeapi.kinds import CRD_KIND, KINDS, defined_kinds
 from failover.lab.kubeapi.objects import LogEntry, Object, ObjectStore
 
 NOT_SAVED = frozenset({"pods", "events"})
@@ -62,7 +62,7 @@ class Ledger:
                 found.pop(tuple(key), None)
             else:
                 found[tuple(key)] = value
-        definitions = [value for key, value in found.items() if key[:2] == (CUSTOM.group, CUSTOM.plural)]
+        definitions = [value for key, value in found.items() if key[:2] == (CRD_KIND.group, CRD_KIND.plural)]
         kinds = KINDS | defined_kinds(definitions, 0.0)
         return {key: value for key, value in found.items() if key[:2] in kinds}
 

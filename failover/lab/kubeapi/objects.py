@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from itertools import takewhile
 from typing import Any
 
-from failover.lab.kubeapi.kinds import CUSTOM, KINDS, Kind, defined_kinds
+from failover.lab.kubeapi.kinds import CRD_KIND, KINDS, Kind, defined_kinds
 
 Object = dict[str, Any]
 LOG_MAX = 20_000
@@ -92,26 +92,26 @@ class ObjectStore:
 
     def define_kinds(self, served_after_s: float = 0.0) -> None:
         """Serve exactly the kinds that are defined: new ones after a moment, as in a real cluster."""
-        found = defined_kinds(self.select(CUSTOM, None), time.monotonic() + served_after_s)
+        found = defined_kinds(self.select(CRD_KIND, None), time.monotonic() + served_after_s)
         self._custom = {key: self._custom.get(key, kind) for key, kind in found.items()}
 
-    def _of(self, kind: Kind) -> dict[tuple[str, str], Object]:
+    def _objects_of(self, kind: Kind) -> dict[tuple[str, str], Object]:
         return self.items.setdefault((kind.group, kind.plural), {})
 
     def get(self, kind: Kind, namespace: str, name: str) -> Object:
         """Returns a copy of the object. Raises ApiError 404."""
-        found = self._of(kind).get((namespace, name))
+        found = self._objects_of(kind).get((namespace, name))
         if found is None:
             raise ApiError(404, "NotFound", f'{qualified(kind)} "{name}" not found')
         return copy.deepcopy(found)
 
     def peek(self, kind: Kind, namespace: str, name: str) -> Object | None:
         """The object itself, not a copy; do not change it. None if it does not exist."""
-        return self._of(kind).get((namespace, name))
+        return self._objects_of(kind).get((namespace, name))
 
     def select(self, kind: Kind, namespace: str | None) -> Iterator[Object]:
         """Objects of a kind in name order; not copies."""
-        found = self._of(kind)
+        found = self._objects_of(kind)
         for key in sorted(found):
             if namespace is None or key[0] == namespace:
                 yield found[key]
@@ -125,7 +125,7 @@ class ObjectStore:
         name = metadata.get("name", "")
         if not name:
             raise ApiError(422, "Invalid", "metadata.name: Required value: name or generateName is required")
-        if (namespace, name) in self._of(kind):
+        if (namespace, name) in self._objects_of(kind):
             raise ApiError(409, "AlreadyExists", f'{qualified(kind)} "{name}" already exists')
         if kind.namespaced:
             metadata["namespace"] = namespace
@@ -151,22 +151,22 @@ class ObjectStore:
     def delete(self, kind: Kind, namespace: str, name: str) -> Object:
         """Removes an object and returns it. Raises ApiError 404."""
         value = self.get(kind, namespace, name)
-        del self._of(kind)[namespace, name]
+        del self._objects_of(kind)[namespace, name]
         self.version += 1
         value["metadata"]["resourceVersion"] = str(self.version)
-        self._announce(LogEntry(self.version, "DELETED", kind, value))
+        self._publish_change(LogEntry(self.version, "DELETED", kind, value))
         return value
 
     def _put(self, kind: Kind, change: str, value: Object) -> Object:
         self.version += 1
         metadata = value["metadata"]
         metadata["resourceVersion"] = str(self.version)
-        self._of(kind)[metadata.get("namespace", ""), metadata["name"]] = value
-        self._announce(LogEntry(self.version, change, kind, value))
+        self._objects_of(kind)[metadata.get("namespace", ""), metadata["name"]] = value
+        self._publish_change(LogEntry(self.version, change, kind, value))
         return copy.deepcopy(value)
 
-    def _announce(self, change: LogEntry) -> None:
-        if change.kind is CUSTOM:
+    def _publish_change(self, change: LogEntry) -> None:
+        if change.kind is CRD_KIND:
             self.define_kinds(SERVED_AFTER_S)
         if self.save_change is not None:
             self.save_change(change)

@@ -92,9 +92,9 @@ class ApiServer:
 
     async def start(self) -> None:
         """Begin to serve. Port 0 takes a free port."""
-        app = web.Application(client_max_size=BODY_MAX, middlewares=[self._faulty, _statuses])
+        app = web.Application(client_max_size=BODY_MAX, middlewares=[self._inject_faults, _errors_as_status])
         for path in self.pod_pages:
-            app.router.add_get(POD_PROXY + path, partial(self._from_pod, path))
+            app.router.add_get(POD_PROXY + path, partial(self._proxy_to_pod, path))
         self._rest.routes(app)
         self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)
         await self._runner.setup()
@@ -113,7 +113,7 @@ class ApiServer:
             await self._runner.cleanup()
             self._runner = None
 
-    async def _from_pod(self, path: str, request: web.Request) -> web.Response:
+    async def _proxy_to_pod(self, path: str, request: web.Request) -> web.Response:
         access, asked = self._rest.access, request.match_info
         user = access.authenticate(request.headers.get("Authorization", ""))
         access.require(user, "get", KINDS["", "pods"], asked["namespace"], asked["pod"], "proxy")
@@ -139,22 +139,22 @@ class ApiServer:
         if fence is None:
             return
         epoch = (fence.get("data") or {}).get("epoch")
-        ours = write.manager.removeprefix("failover-e")
+        managed = write.manager.removeprefix("failover-e")
         if applies:
-            ours = str((metadata.get("annotations") or {}).get(EPOCH_ANNOTATION, ""))
-            if write.dry_run and not ours:
+            managed = str((metadata.get("annotations") or {}).get(EPOCH_ANNOTATION, ""))
+            if write.dry_run and not managed:
                 return
-        if not ours.isdecimal():
+        if not managed.isdecimal():
             raise _denied(write, name, NO_EPOCH)
         if epoch is not None and not epoch.isdecimal():
             raise _denied(
                 write, name, "expression resulted in error: type conversion error from string to int"
             )
-        if epoch is not None and int(ours) < int(epoch):
+        if epoch is not None and int(managed) < int(epoch):
             raise _denied(write, name, NEWER_EPOCH)
 
     @web.middleware
-    async def _faulty(
+    async def _inject_faults(
         self, request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
     ) -> web.StreamResponse:
         faults = self.faults
@@ -167,9 +167,9 @@ class ApiServer:
             error = ApiError(
                 429, "TooManyRequests", "the server has received too many requests", retry_after=1
             )
-            return _answer(error)
+            return _error_response(error)
         if faults.error:
-            return _answer(ApiError(faults.error, "InternalError", "a fault injected by the lab"))
+            return _error_response(ApiError(faults.error, "InternalError", "a fault injected by the lab"))
         return await handler(request)
 
 
@@ -181,18 +181,18 @@ def _denied(write: AdmissionRequest, policy: str, message: str) -> ApiError:
 
 
 @web.middleware
-async def _statuses(
+async def _errors_as_status(
     request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
 ) -> web.StreamResponse:
     """Turn errors into Kubernetes Status answers."""
     try:
         return await handler(request)
     except ApiError as error:
-        return _answer(error)
+        return _error_response(error)
     except web.HTTPNotFound:
-        return _answer(ApiError(404, "NotFound", "the server could not find the requested resource"))
+        return _error_response(ApiError(404, "NotFound", "the server could not find the requested resource"))
 
 
-def _answer(error: ApiError) -> web.Response:
+def _error_response(error: ApiError) -> web.Response:
     headers = {"Retry-After": str(error.retry_after)} if error.retry_after is not None else {}
     return web.json_response(error.status(), status=error.code, headers=headers)

@@ -9,12 +9,12 @@ from failover.kube.apply.field_owners import union, without
 from failover.kube.workloads.objects import managers_of
 from failover.lab.kubeapi.field_sets import (
     Fields,
-    common,
+    changed_fields,
+    common_fields,
     element_name,
     fields_of,
     managed_part,
     names,
-    written,
 )
 from failover.lab.kubeapi.list_keys import ATOMIC, SETS, element_id, element_keys
 from failover.lab.kubeapi.objects import Object, timestamp
@@ -35,27 +35,29 @@ def apply(live: Object | None, sent: Object, manager: str, *, force: bool, keyed
     }
     before, wanted = managed_part(live), managed_part(sent)
     entries: list[Object] = list(live["metadata"].get("managedFields") or ())
-    ours = next((entry for entry in entries if _is_apply_of(entry, manager)), None)
-    others = [entry for entry in entries if entry is not ours]
+    managed = next((entry for entry in entries if _is_apply_of(entry, manager)), None)
+    others = [entry for entry in entries if entry is not managed]
     fields = fields_of(wanted, keyed=keyed)
     after = merged(before, wanted, keyed=keyed)
-    changed = written(before, after, keyed=keyed)
+    changed = changed_fields(before, after, keyed=keyed)
     conflicts = [
-        (_words(entry), name) for entry in others for name in names(common(entry["fieldsV1"], changed))
+        (_describe_owner(entry), name)
+        for entry in others
+        for name in names(common_fields(entry["fieldsV1"], changed))
     ]
     if conflicts and not force:
         raise ApplyConflict(conflicts)
-    others = [rest for entry in others if (rest := _less(entry, changed))] if conflicts else others
-    left_out = without(ours["fieldsV1"], fields) if ours else {}
+    others = [rest for entry in others if (rest := _entry_without(entry, changed))] if conflicts else others
+    left_out = without(managed["fieldsV1"], fields) if managed else {}
     for entry in others:
         left_out = without(left_out, entry["fieldsV1"])
     after = removed(after, left_out)
-    if ours is None or ours["fieldsV1"] != fields:
-        ours = _entry(sent, manager, "Apply", "", fields)
+    if managed is None or managed["fieldsV1"] != fields:
+        managed = _entry(sent, manager, "Apply", "", fields)
     metadata = {
         **{key: value for key, value in live["metadata"].items() if key not in before.get("metadata", {})},
         **after.get("metadata", {}),
-        "managedFields": [ours, *others],
+        "managedFields": [managed, *others],
     }
     kept = {key: live[key] for key in ("status",) if key in live}
     return {
@@ -72,7 +74,7 @@ def note_update(
 ) -> Object:
     """Returns `after` with `manager` as the only owner of the fields that differ from `before`."""
     old, new = managed_part(before), managed_part(after)
-    changed = written(old, new, keyed=keyed)
+    changed = changed_fields(old, new, keyed=keyed)
     gone = without(fields_of(old, keyed=keyed), fields_of(new, keyed=keyed))
     if not changed and not gone:
         return after
@@ -80,7 +82,7 @@ def note_update(
     entries: list[Object] = []
     kept: Fields = {}
     for entry in after["metadata"].get("managedFields") or ():
-        rest = _less(entry, lost)
+        rest = _entry_without(entry, lost)
         mine = (entry["manager"], entry["operation"], entry.get("subresource", "")) == (
             manager,
             "Update",
@@ -113,7 +115,9 @@ def with_scaled_by(before: Object, after: Object, manager: str | None, field: st
         return note_update(before, after, manager, "scale")
     number: Fields = {"f:spec": {f"f:{field}": {}}}
     entries = [
-        rest for entry in after["metadata"].get("managedFields") or () if (rest := _less(entry, number))
+        rest
+        for entry in after["metadata"].get("managedFields") or ()
+        if (rest := _entry_without(entry, number))
     ]
     return {**after, "metadata": {**after["metadata"], "managedFields": entries}}
 
@@ -171,7 +175,7 @@ def _is_apply_of(entry: Object, manager: str) -> bool:
     return (entry["manager"], entry["operation"], entry.get("subresource", "")) == (manager, "Apply", "")
 
 
-def _less(entry: Object, fields: Fields) -> Object | None:
+def _entry_without(entry: Object, fields: Fields) -> Object | None:
     """The entry without these fields; None if nothing is left."""
     rest = without(entry["fieldsV1"], fields)
     if rest == entry["fieldsV1"]:
@@ -191,7 +195,7 @@ def _entry(item: Object, manager: str, operation: str, subresource: str, fields:
     return {**entry, "subresource": subresource} if subresource else entry
 
 
-def _words(entry: Object) -> str:
+def _describe_owner(entry: Object) -> str:
     """How an API server names the owner of a field in a conflict."""
     by = f' with subresource "{entry["subresource"]}"' if entry.get("subresource") else ""
     using = f" using {entry['apiVersion']}" if entry["operation"] == "Update" else ""

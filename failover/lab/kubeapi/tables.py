@@ -18,7 +18,7 @@ def wants_table(accept: str) -> bool:
 def table_of(kind: Kind, items: Iterable[Object], metadata: Object) -> Object:
     """A Table of these objects. `metadata`: of the list."""
     found = list(items)
-    columns = _COLUMNS.get(kind.kind, _no_more)
+    columns = _COLUMNS.get(kind.kind, _no_extra_columns)
     rows = [_row(item, columns(item)) for item in found]
     names = ["Name", *columns({"metadata": {}, "spec": {}}), "Age"]
     definitions = [
@@ -58,7 +58,7 @@ def _age(metadata: Object) -> str:
     return f"{max(0, seconds)}s"
 
 
-def _no_more(item: Object) -> Cells:
+def _no_extra_columns(item: Object) -> Cells:
     del item
     return {}
 

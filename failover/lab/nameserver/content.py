@@ -119,7 +119,9 @@ class ZoneContent:
             alias = self.rrset(name, dns.rdatatype.CNAME)
             if alias is None:
                 rcode = dns.rcode.NOERROR if self.source(name) in self.names else dns.rcode.NXDOMAIN
-                return QueryAnswer(rcode=rcode, answer=tuple(answer), authority=(self._negative(),))
+                return QueryAnswer(
+                    rcode=rcode, answer=tuple(answer), authority=(self._negative_answer_soa(),)
+                )
             answer.append(alias)
             name = alias[0].target.canonicalize()
             if not name.is_subdomain(self.apex):
@@ -144,7 +146,7 @@ class ZoneContent:
         """True if a name lies at or below a delegation."""
         return self._delegation(name) is not None
 
-    def _negative(self) -> dns.rrset.RRset:
+    def _negative_answer_soa(self) -> dns.rrset.RRset:
         soa = self.rrset(self.apex, dns.rdatatype.SOA)
         assert soa is not None
         soa.update_ttl(min(soa.ttl, int(soa[0].minimum)))
@@ -154,7 +156,7 @@ class ZoneContent:
         """Apply the whole update or nothing. Returns the answer code and the next version, which is this one if nothing
         changed.
         """
-        rcode = self._prerequisites(message.prerequisite)
+        rcode = self._check_prerequisites(message.prerequisite)
         if rcode != dns.rcode.NOERROR:
             return rcode, self
         records = dict(self.records)
@@ -169,7 +171,7 @@ class ZoneContent:
             return dns.rcode.NOERROR, self
         return dns.rcode.NOERROR, replace(self, records=records)._next_serial()
 
-    def _prerequisites(self, prerequisites: Iterable[dns.rrset.RRset]) -> dns.rcode.Rcode:
+    def _check_prerequisites(self, prerequisites: Iterable[dns.rrset.RRset]) -> dns.rcode.Rcode:
         """Check the prerequisites in order (RFC 2136 section 3.2). Values are compared at the end, as whole RRsets."""
         owners = {owner for owner, _ in self.records}
         values: dict[RRsetKey, set[dns.rdata.Rdata]] = {}

@@ -17,8 +17,8 @@ import dns.tsig
 import dns.update
 
 from failover.lab.nameserver.content import ZoneContent
+from failover.lab.nameserver.fast_path import plain_answer
 from failover.lab.nameserver.faults import Faults
-from failover.lab.nameserver.plain import plain_answer
 
 PREREQUISITE_FAILED = (dns.rcode.NXRRSET, dns.rcode.YXRRSET, dns.rcode.NXDOMAIN, dns.rcode.YXDOMAIN)
 """Answers to an update whose prerequisite does not hold (RFC 2136 section 3.2)."""

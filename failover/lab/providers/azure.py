@@ -121,7 +121,7 @@ class AzureFake(TokenZone):
             case "GET", [kind, name] if (name, kind) in self.sets:
                 return web.json_response(self._document((name, kind)))
             case "GET", [_, name]:
-                return _own_error(
+                return _dns_service_error(
                     404, "NotFound", f"The resource record '{name}' does not exist in resource group."
                 )
             case "PUT" | "DELETE", [kind, name] if kind in FIELDS:
@@ -130,7 +130,7 @@ class AzureFake(TokenZone):
                 return await self._apply(
                     request, lambda: self._change(request.headers, (name, kind), properties)
                 )
-        return _own_error(400, "BadRequest", "The request is invalid.")
+        return _dns_service_error(400, "BadRequest", "The request is invalid.")
 
     def _apex_sets(self) -> dict[RecordKey, dict[str, Any]]:
         """The two record sets that Azure creates with a zone, and lists with the others."""
@@ -185,19 +185,21 @@ class AzureFake(TokenZone):
             return _error(403, "AuthorizationFailed", sentence)
         if self.faults.busy > 0:
             self.faults.busy -= 1
-            return _own_error(409, "Conflict", f"Another operation is pending for {name}.")
+            return _dns_service_error(409, "Conflict", f"Another operation is pending for {name}.")
         stale = headers.get("If-Match", etag) != etag and not self.faults.lax_fences
         if stale or (etag and headers.get("If-None-Match") == "*"):
-            return _own_error(
+            return _dns_service_error(
                 412, "PreconditionFailed", f"The Record set {name} has been modified or exists."
             )
         if properties is None:
             return None
         unknown = set(properties) - {"TTL", "metadata", "targetResource", FIELDS[kind][0]}
         if unknown or "TTL" not in properties or len(_values(kind, properties)) > RECORDS_MAX:
-            return _own_error(400, "BadRequest", "The record set is invalid.")
+            return _dns_service_error(400, "BadRequest", "The record set is invalid.")
         if any(other == name and beside != kind and "CNAME" in (kind, beside) for other, beside in self.sets):
-            return _own_error(409, "Conflict", "A CNAME record cannot share its name with another record.")
+            return _dns_service_error(
+                409, "Conflict", "A CNAME record cannot share its name with another record."
+            )
         return None
 
 
@@ -213,6 +215,6 @@ def _error(status: int, code: str, message: str) -> web.Response:
     return web.json_response({"error": {"code": code, "message": message}}, status=status)
 
 
-def _own_error(status: int, code: str, message: str) -> web.Response:
+def _dns_service_error(status: int, code: str, message: str) -> web.Response:
     """An error of Azure DNS itself."""
     return web.json_response({"code": code, "message": message}, status=status)

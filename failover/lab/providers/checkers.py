@@ -19,7 +19,7 @@ import aiohttp
 
 from failover.lab.providers.alias_targets import LoadBalancer, listed_balancer
 from failover.lab.providers.route53 import Route53Fake
-from failover.lab.providers.route53_checks import PROBED, HealthCheck
+from failover.lab.providers.route53_checks import ENDPOINT_CHECK_TYPES, HealthCheck
 
 CONNECT_S, ANSWER_S = 4.0, 2.0
 SEARCHED_BYTES = 5120
@@ -81,7 +81,7 @@ async def passes(check: HealthCheck, load_balancers: Mapping[str, LoadBalancer] 
 def probed_address(check: HealthCheck, load_balancers: Mapping[str, LoadBalancer]) -> str | None:
     """The loopback address at which a check is run. None if it has none, is disabled, or asks no endpoint."""
     config = dict(check.config)
-    if check.disabled or config.get("Type") not in PROBED:
+    if check.disabled or config.get("Type") not in ENDPOINT_CHECK_TYPES:
         return None
     if "IPAddress" in config:
         addresses: tuple[str, ...] = (config["IPAddress"],)

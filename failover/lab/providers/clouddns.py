@@ -14,9 +14,9 @@ from aiohttp import web
 
 from failover.lab.providers.clouddns_records import CloudDnsRefusal, apply
 from failover.lab.providers.clouddns_routing import as_listed, served
+from failover.lab.providers.provider_fake import ProviderFake
 from failover.lab.providers.service_account import Account
 from failover.lab.providers.shared import Bucket, RecordKey, ServedRecords, ZoneServers
-from failover.lab.providers.standin import StandIn
 from failover.lab.refusals import FENCE_PREFIX, fence_text
 
 QUOTA = {
@@ -32,7 +32,7 @@ PRIVATE_NAME_SERVER = "ns-gcp-private.googledomains.com."
 """The name server that every private zone lists. It cannot be queried."""
 
 
-class CloudDNSFake(StandIn):
+class CloudDNSFake(ProviderFake):
     """One managed zone with its name servers, tokens and limits.
 
     * `rate`, `burst`: requests of the project.
@@ -220,7 +220,7 @@ class CloudDNSFake(StandIn):
         try:
             asked = json.loads(body)
             for at, one in enumerate(asked.get("deletions", ())):
-                if self.faults.overlooks(one["type"]):
+                if self.faults.skips_match_for(one["type"]):
                     asked["deletions"][at] = self.rrsets.get((one["name"], one["type"]), one)
             after = apply(asked, self.rrsets, apex=self.apex, quota=self.quota)
         except ValueError:
@@ -232,7 +232,7 @@ class CloudDNSFake(StandIn):
         if self.faults.loses():
             return web.json_response(_change_document(number, asked, done=False))
         self.rrsets = after
-        delay_s = math.inf if self.faults.strands() else self.settle_s
+        delay_s = math.inf if self.faults.strands_this_change() else self.settle_s
         self._changes[number] = (asked, self._mono() + delay_s)
         self.publish_after(delay_s)
         if self.faults.lose_answers > 0:

@@ -57,7 +57,7 @@ class CloudflareFake(TokenZone):
 
     def set_records(self, name: str, kind: str, ttl: int, *values: str) -> None:
         """Replace the records of a name and type, as a person in the dashboard would."""
-        name = self._whole(name)
+        name = self._full_name(name)
         self.records = {
             key: one for key, one in self.records.items() if (one["name"], one["type"]) != (name, kind)
         }
@@ -76,7 +76,7 @@ class CloudflareFake(TokenZone):
 
     def put(self, *rows: Mapping[str, Any]) -> None:
         """Replace the records of these names and types, in the API's format. Raises CloudflareRefusal."""
-        keys = {(self._whole(row["name"]), row["type"]) for row in rows}
+        keys = {(self._full_name(row["name"]), row["type"]) for row in rows}
         held = [one for one in self.records.values() if (one["name"], one["type"]) in keys]
         self.records, _ = self._after({"deletes": held, "posts": rows})
         self.publish()
@@ -110,7 +110,7 @@ class CloudflareFake(TokenZone):
             }
         )
 
-    def _whole(self, name: str) -> str:
+    def _full_name(self, name: str) -> str:
         name = name.rstrip(".").lower()
         return (
             self.apex
@@ -138,13 +138,18 @@ class CloudflareFake(TokenZone):
             case _, ["zones", zone, *_] if zone != CLOUDFLARE_ZONE:
                 return answers.error(403, 10000, "Authentication error")
             case "GET", ["zones", _]:
-                rights = [
+                permissions = [
                     "#zone:read",
                     "#dns_records:read",
                     *([] if self.faults.denied else ["#dns_records:edit"]),
                 ]
                 servers = [one.rstrip(".") for one in self.name_servers.names]
-                told = {"name": self.apex, "status": "active", "name_servers": servers, "permissions": rights}
+                told = {
+                    "name": self.apex,
+                    "status": "active",
+                    "name_servers": servers,
+                    "permissions": permissions,
+                }
                 if self.partial:
                     told = {"name": self.apex, "status": "active", "type": "partial"}
                 return answers.result({"id": CLOUDFLARE_ZONE, **told})
@@ -213,16 +218,18 @@ class CloudflareFake(TokenZone):
                     raise CloudflareRefusal(*self.gone[1:])
                 if action != "deletes":
                     base = held if held and action == "patches" else DEFAULTS
-                    held = records[number] = self._checked({**base, **one, "id": number}, records.values())
+                    held = records[number] = self._validated_record(
+                        {**base, **one, "id": number}, records.values()
+                    )
                 done.setdefault(action, []).append(held or {})
         return records, done
 
-    def _checked(self, one: StoredRecord, others: Iterable[StoredRecord]) -> StoredRecord:
+    def _validated_record(self, one: StoredRecord, others: Iterable[StoredRecord]) -> StoredRecord:
         if "data" in one:
             one["content"] = "{priority} {target} {value}".format(**one["data"])
         if set(one) - FIELDS - {"id"} or not {"name", "type", "content"} <= set(one):
             raise CloudflareRefusal(1004, "DNS Validation Error")
-        one["name"], kind = self._whole(one["name"]), one["type"]
+        one["name"], kind = self._full_name(one["name"]), one["type"]
         if one["ttl"] != 1 and not self.ttl_min <= one["ttl"] <= 86400:
             raise CloudflareRefusal(
                 9021, f"TTL must be between {self.ttl_min} and 86400 seconds, or 1 for Automatic."

@@ -11,8 +11,8 @@ from failover.lab.providers.accounts import CLOUDFLARE_ZONE
 from failover.lab.providers.switches import TOKEN, TTL, MemberSetup, Row, SwitchFake
 
 ACCOUNT = "a" * 32
-MAPS = ("region_pools", "country_pools", "pop_pools")
-EDITABLE = {"description", "default_pools", "fallback_pool", "random_steering", *MAPS}
+POOL_MAP_FIELDS = ("region_pools", "country_pools", "pop_pools")
+EDITABLE = {"description", "default_pools", "fallback_pool", "random_steering", *POOL_MAP_FIELDS}
 
 
 def id_of(name: str) -> str:
@@ -45,7 +45,7 @@ class CloudflareLBFake(SwitchFake):
         }
         balancer |= {"steering_policy": "random", "default_pools": ids, "fallback_pool": ids[0]}
         balancer |= {"random_steering": {"default_weight": 1, "pool_weights": weights}} | {
-            one: {} for one in MAPS
+            one: {} for one in POOL_MAP_FIELDS
         }
         pools = [
             {
@@ -119,7 +119,7 @@ class CloudflareLBFake(SwitchFake):
         )
 
     def _problem(self, fields: Row, after: Row) -> str:
-        lists = [after["default_pools"], *(pools for one in MAPS for pools in after[one].values())]
+        lists = [after["default_pools"], *(pools for one in POOL_MAP_FIELDS for pools in after[one].values())]
         weights = after["random_steering"].get("pool_weights", {})
         named = {after["fallback_pool"], *weights, *(pool for one in lists for pool in one)}
         rules = {

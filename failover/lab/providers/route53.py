@@ -13,12 +13,12 @@ from typing import Any
 from aiohttp import web
 
 from failover.lab.providers.alias_targets import LoadBalancer, plain_host
+from failover.lab.providers.provider_fake import ProviderFake
 from failover.lab.providers.route53_answers import ZoneAnswers
 from failover.lab.providers.route53_checks import HealthCheck
 from failover.lab.providers.route53_records import ChangeBatch, InvalidChange, RRSet, parse_batch, sort_key
 from failover.lab.providers.shared import Bucket, ProviderFaults, RecordKey, ZoneServers
 from failover.lab.providers.signatures import signature_problem
-from failover.lab.providers.standin import StandIn
 from failover.lab.providers.xml import element, error_body, from_xml, parse, to_xml
 from failover.lab.refusals import FENCE_PREFIX, fence_text
 
@@ -35,7 +35,7 @@ class _Change:
     insync_at: float
 
 
-class Route53Fake(StandIn):
+class Route53Fake(ProviderFake):
     """One hosted zone with its name servers, health checks and limits.
 
     * `rate`, `burst`: requests of the account (10 a second, 50 at once, as documented since July 2026).
@@ -154,7 +154,7 @@ class Route53Fake(StandIn):
 
     def _answers(self) -> ZoneAnswers:
         return ZoneAnswers(
-            lax_members(self.rrsets.values()) if self.faults.lax_answers else self.rrsets.values(),
+            lax_routing_records(self.rrsets.values()) if self.faults.lax_answers else self.rrsets.values(),
             self.checks,
             apex=self.apex,
             hosted_zone=self.hosted_zone,
@@ -185,12 +185,12 @@ class Route53Fake(StandIn):
 
     async def answer(self, request: web.Request, body: bytes) -> web.StreamResponse:
         """Check the credentials, then the rate limit, then execute the request."""
-        refused = self._refused(request, body)
+        refused = self._auth_or_rate_error(request, body)
         if refused is not None:
             return refused
         return await self._route(request, body)
 
-    def _refused(self, request: web.Request, body: bytes) -> web.Response | None:
+    def _auth_or_rate_error(self, request: web.Request, body: bytes) -> web.Response | None:
         """The error for wrong credentials or an exceeded rate; None if the request may proceed."""
         if self.faults.expired:
             return _error(403, "ExpiredToken", "The security token included in the request is expired")
@@ -251,17 +251,17 @@ class Route53Fake(StandIn):
             after = self._after(batch)
         except InvalidChange as error:
             self._report_refused_fence(error.code, batch)
-            for part in parts_of(batch) if self.faults.lax_batches else ():
+            for part in split_by_dns_name(batch) if self.faults.lax_batches else ():
                 with suppress(InvalidChange):
                     self.rrsets = self._after(part)
             return _error(400, error.code, error.sentence)
         number = f"C{next(self._change_numbers):08d}"
         if self.faults.loses():
             lost = _Change(id=number, insync_at=math.inf)
-            return _answer("ChangeResourceRecordSetsResponse", self._info(lost))
+            return _answer("ChangeResourceRecordSetsResponse", self._change_info_xml(lost))
         self.rrsets = after
         self.changes_made += 1
-        delay_s = math.inf if self.faults.strands() else self.insync_s
+        delay_s = math.inf if self.faults.strands_this_change() else self.insync_s
         change = _Change(id=number, insync_at=now + delay_s)
         self._changes[change.id] = change
         self._busy_until = now + self.settle_s
@@ -269,7 +269,7 @@ class Route53Fake(StandIn):
         if self.faults.lose_answers > 0:
             self.faults.lose_answers -= 1
             await self._drop_connection(request)
-        return _answer("ChangeResourceRecordSetsResponse", self._info(change))
+        return _answer("ChangeResourceRecordSetsResponse", self._change_info_xml(change))
 
     def _report_refused_fence(self, code: str, batch: ChangeBatch) -> None:
         for action, one in batch.changes:
@@ -277,7 +277,7 @@ class Route53Fake(StandIn):
                 held = self.rrsets.get((one.name, "TXT", ""))
                 self.on_refused(code, fence_text(one.values), fence_text(held.values if held else ()))
 
-    def _info(self, change: _Change) -> str:
+    def _change_info_xml(self, change: _Change) -> str:
         done = self._mono() >= change.insync_at and not self.faults.frozen
         status = "INSYNC" if done else "PENDING"
         return element(
@@ -288,7 +288,7 @@ class Route53Fake(StandIn):
         change = self._changes.get(number)
         if change is None:
             return _error(404, "NoSuchChange", f"A change with id {number} does not exist.")
-        return _answer("GetChangeResponse", self._info(change))
+        return _answer("GetChangeResponse", self._change_info_xml(change))
 
     def _list(self, request: web.Request) -> web.Response:
         query = request.query
@@ -433,13 +433,16 @@ def lax_batch(
     """Rewrite the batch's deletions to match the current records, for the record types whose comparison `faults` disables."""
     return ChangeBatch(
         changes=tuple(
-            (action, held.get(one.key, one) if action == "DELETE" and faults.overlooks(one.kind) else one)
+            (
+                action,
+                held.get(one.key, one) if action == "DELETE" and faults.skips_match_for(one.kind) else one,
+            )
             for action, one in batch.changes
         )
     )
 
 
-def parts_of(batch: ChangeBatch) -> list[ChangeBatch]:
+def split_by_dns_name(batch: ChangeBatch) -> list[ChangeBatch]:
     """Splits a batch into one batch per DNS name."""
     names = dict.fromkeys(one.name for _, one in batch.changes)
     return [
@@ -447,6 +450,6 @@ def parts_of(batch: ChangeBatch) -> list[ChangeBatch]:
     ]
 
 
-def lax_members(rrsets: Iterable[RRSet]) -> list[RRSet]:
+def lax_routing_records(rrsets: Iterable[RRSet]) -> list[RRSet]:
     """The records without health checks, and with 1 for the weight 0."""
     return [replace(one, check="", weight=1 if one.weight == 0 else one.weight) for one in rrsets]

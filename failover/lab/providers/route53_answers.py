@@ -46,7 +46,7 @@ class ZoneAnswers:
     def targets(self) -> dict[RecordKey, ServedRecords]:
         """The addresses of the table's load balancers and of all other alias targets outside the zone."""
         aliases = (one for group in self._groups.values() for one in group if one.alias)
-        hosts = {*self._load_balancers, *(one.alias for one in aliases if not self._stays_in_zone(one))}
+        hosts = {*self._load_balancers, *(one.alias for one in aliases if not self._is_in_zone_alias(one))}
         return {
             (f"{prefix}{plain_host(host)}.", kind): ServedRecords(ttl=ALIAS_TTL, choices=((1, values),))
             for host in hosts
@@ -57,10 +57,10 @@ class ZoneAnswers:
 
     def shares(self, key: RecordKey) -> dict[str, float]:
         """Each served routing record's share of the answers for a DNS name and type, by set identifier."""
-        return {one.identifier: share for share, one in self._chosen(self._groups.get(key, []))}
+        return {one.identifier: share for share, one in self._served_records(self._groups.get(key, []))}
 
     def _answer(self, key: RecordKey) -> ServedRecords | None:
-        chosen = self._chosen(self._groups.get(key, []))
+        chosen = self._served_records(self._groups.get(key, []))
         parts = [(share, found) for share, one in chosen if (found := self._records_of(one)) is not None]
         if not parts:
             return None
@@ -72,12 +72,12 @@ class ZoneAnswers:
     def _records_of(self, one: RRSet) -> ServedRecords | None:
         if not one.alias:
             return ServedRecords(ttl=one.ttl, choices=((1, one.values),))
-        if self._stays_in_zone(one):
+        if self._is_in_zone_alias(one):
             return self._answer((one.alias, one.kind))
         values = balancer_of(self._load_balancers, one.alias).values(one.kind)
         return ServedRecords(ttl=ALIAS_TTL, choices=((1, values),)) if values else None
 
-    def _chosen(self, group: Sequence[RRSet]) -> list[tuple[float, RRSet]]:
+    def _served_records(self, group: Sequence[RRSet]) -> list[tuple[float, RRSet]]:
         """Return (share, record) for each routing record that is served. If all are unhealthy, all count as healthy."""
         if not group:
             return []
@@ -102,9 +102,9 @@ class ZoneAnswers:
             return False
         if not one.evaluates_target:
             return True
-        if self._stays_in_zone(one):
+        if self._is_in_zone_alias(one):
             return any(self._is_healthy(member) for member in self._groups.get((one.alias, one.kind), ()))
         return balancer_of(self._load_balancers, one.alias).healthy
 
-    def _stays_in_zone(self, one: RRSet) -> bool:
+    def _is_in_zone_alias(self, one: RRSet) -> bool:
         return one.alias_zone == self._hosted_zone

@@ -4,10 +4,10 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-PROBED = frozenset({"HTTP", "HTTPS", "HTTP_STR_MATCH", "HTTPS_STR_MATCH", "TCP"})
+ENDPOINT_CHECK_TYPES = frozenset({"HTTP", "HTTPS", "HTTP_STR_MATCH", "HTTPS_STR_MATCH", "TCP"})
 """The types of checks that ask an endpoint."""
 
-REQUIRED = {
+REQUIRED_FIELDS = {
     "HTTP": (),
     "HTTPS": (),
     "HTTP_STR_MATCH": ("SearchString",),
@@ -20,7 +20,7 @@ REQUIRED = {
 """The fields that each type of check needs."""
 
 _HOST = frozenset({"IPAddress", "FullyQualifiedDomainName"})
-_SWITCHES = ("Inverted", "Disabled")
+_FLAG_FIELDS = ("Inverted", "Disabled")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,7 +54,7 @@ class HealthCheck:
         return cls(
             id=row["Id"],
             reference=row.get("CallerReference", ""),
-            config=tuple(sorted((key, value) for key, value in settings.items() if key not in _SWITCHES)),
+            config=tuple(sorted((key, value) for key, value in settings.items() if key not in _FLAG_FIELDS)),
             version=row.get("HealthCheckVersion", 1),
             inverted=settings.get("Inverted", False),
             disabled=settings.get("Disabled", False),
@@ -82,13 +82,13 @@ class HealthCheck:
         """The reason why Route 53 refuses this configuration, or None."""
         settings = self.settings
         kind = settings.get("Type", "")
-        if kind not in REQUIRED:
+        if kind not in REQUIRED_FIELDS:
             return f"There is no health check of type {kind!r}"
-        if missing := [name for name in REQUIRED[kind] if name not in settings]:
+        if missing := [name for name in REQUIRED_FIELDS[kind] if name not in settings]:
             return f"A health check of type {kind} needs {missing[0]}"
-        if kind in PROBED and not _HOST & settings.keys():
+        if kind in ENDPOINT_CHECK_TYPES and not _HOST & settings.keys():
             return f"A health check of type {kind} needs IPAddress or FullyQualifiedDomainName"
-        if kind not in PROBED and {*_HOST, "Port"} & settings.keys():
+        if kind not in ENDPOINT_CHECK_TYPES and {*_HOST, "Port"} & settings.keys():
             return f"A health check of type {kind} has no endpoint"
         for child in _children(self):
             if child not in others or others[child].settings.get("Type") == "CALCULATED":

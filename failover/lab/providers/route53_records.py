@@ -333,11 +333,13 @@ def _group_problems(after: Mapping[tuple[str, str, str], RRSet], names: set[str]
                 f"RRSet of type CNAME with DNS name {name} is not permitted as it conflicts with other records with the same DNS name"
             )
         for kind, group in kinds.items():
-            found += [f"RRSet with DNS name {name}, type {kind} {text}" for text in _member_problems(group)]
+            found += [
+                f"RRSet with DNS name {name}, type {kind} {text}" for text in _routing_record_problems(group)
+            ]
     return found
 
 
-def _member_problems(group: Sequence[RRSet]) -> list[str]:
+def _routing_record_problems(group: Sequence[RRSet]) -> list[str]:
     """Problems among the record sets of one name and type."""
     routing, *others = sorted({one.routing for one in group})
     if others:

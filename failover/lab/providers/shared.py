@@ -71,11 +71,11 @@ class ProviderFaults:
     lax_batches: bool = False
     lax_answers: bool = False
 
-    def overlooks(self, kind: str) -> bool:
+    def skips_match_for(self, kind: str) -> bool:
         """True if a deletion of this record type succeeds without matching the stored record."""
         return self.lax_fences if kind == "TXT" else self.lax_weights
 
-    def strands(self) -> bool:
+    def strands_this_change(self) -> bool:
         """True if the fault `strand` applies to the current change. Decrements the fault's counter."""
         stranded = self.strand > 0
         self.strand -= stranded

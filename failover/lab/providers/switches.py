@@ -13,8 +13,8 @@ from typing import Any, NamedTuple
 
 from aiohttp import web
 
+from failover.lab.providers.provider_fake import ProviderFake
 from failover.lab.providers.shared import Bucket, ServedRecords, ZoneServers
-from failover.lab.providers.standin import StandIn
 
 TTL = 5
 TOKEN = "lab-switch-token"  # noqa: S105
@@ -29,7 +29,7 @@ class MemberSetup(NamedTuple):
     on: bool = True
 
 
-class SwitchFake(StandIn):
+class SwitchFake(ProviderFake):
     """A fake global load balancer or routing control service.
 
     * `held`: the vendor's objects, by DNS name.

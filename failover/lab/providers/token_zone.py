@@ -7,11 +7,11 @@ from pathlib import Path
 
 from aiohttp import web
 
+from failover.lab.providers.provider_fake import ProviderFake
 from failover.lab.providers.shared import Bucket, ZoneServers
-from failover.lab.providers.standin import StandIn
 
 
-class TokenZone(StandIn):
+class TokenZone(ProviderFake):
     """A fake DNS zone whose API needs a bearer token.
 
     `limit`: (requests per second, burst). `page_max`: items per page. `fail_after`: this many changes are applied and then

@@ -5,13 +5,13 @@ from typing import Any
 from xml.etree import ElementTree
 from xml.sax.saxutils import escape
 
-_NUMBERS = frozenset(
+_INTEGER_TAGS = frozenset(
     {
         *("TTL", "Weight", "Bias", "Port", "RequestInterval", "FailureThreshold", "HealthThreshold"),
         "HealthCheckVersion",
     }
 )
-_TRUTHS = frozenset(
+_BOOLEAN_TAGS = frozenset(
     {"EvaluateTargetHealth", "MultiValueAnswer", "Inverted", "Disabled", "EnableSNI", "MeasureLatency"}
 )
 _ITEM_OF_LIST = {
@@ -44,7 +44,7 @@ def from_xml(node: ElementTree.Element) -> Any:
     if len(node):
         return {child.tag: from_xml(child) for child in node}
     text = node.text or ""
-    return int(text) if node.tag in _NUMBERS else text == "true" if node.tag in _TRUTHS else text
+    return int(text) if node.tag in _INTEGER_TAGS else text == "true" if node.tag in _BOOLEAN_TAGS else text
 
 
 def to_xml(name: str, value: Any) -> str:

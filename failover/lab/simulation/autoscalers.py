@@ -20,7 +20,7 @@ MANAGER = "horizontal-pod-autoscaler"
 async def autoscale(world: TrueState) -> None:
     """Run the autoscalers forever. Workloads at 0 replicas are left alone. Deleting a workload does not reduce the total load."""
     recent: defaultdict[ClusterName, deque[int]] = defaultdict(lambda: deque(maxlen=STABILIZATION))
-    demand = sum(world.first_replicas(name, API) for name in world.clusters)
+    demand = sum(world.initial_replicas(name, API) for name in world.clusters)
     while True:
         load = demand * (1 + RISE * max(0.0, sin(world.mono / PERIOD_S)))
         shares = answered_shares(world, "ledger")

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from failover.controller.app import Controller
-from failover.lab.twins.source import TwinSource
+from failover.lab.fakes.source import InMemoryPolicySource
 from failover.model.ids import ApplicationName, Epoch
 from failover.model.objects import Manifests
 from failover.model.ports import Clock
@@ -15,7 +15,7 @@ from .fault_layers import Layers
 from .manifest_folder import ManifestFolder
 
 
-class SimSource(TwinSource):
+class SimSource(InMemoryPolicySource):
     """Gives one controller the manifests of the fleet's folder, if there is one."""
 
     def __init__(self, folder: ManifestFolder | None, holder: str) -> None:

@@ -71,7 +71,7 @@ ENFORCED_EARLIER = {
 """Second checks: rules that refuse only if an earlier part of the controller has a defect. Mutants and the rules' own
 tests cover them.
 """
-NOT_PLAYED = {
+NOT_SIMULATED = {
     "data": "no seed deletes an application",
     "needed": "no seed has more than one application with manifests",
     "published": "no seed deletes an application",
@@ -90,13 +90,13 @@ RARE = {
     "stale-evidence": "requires a quorum of vantages to stop reporting between a verdict and the first resulting change",
 }
 """Rules that 1,000 seeds reach at least once, but not twenty times."""
-TOO_LONG = {
+EXEMPT_ORACLES = {
     "I4 OnlyAfterTenBadMinutes": "seeds simulate less than ten minutes; `make disasters` covers this oracle",
     "I54 DrillsEndAtHome": "drills are simulated only in a separate range of seeds",
 }
 """Oracles that no ordinary seed exercises."""
 DATABASE_SEEDS_MIN, DATABASE_SEEDS_FOR_RULES = 30, 200
-OF_DATABASES = ("starts-empty", "writer-answers", "copy-behind")
+DATABASE_ONLY_RULES = ("starts-empty", "writer-answers", "copy-behind")
 """Rules that only seeds with a database reach."""
 DATABASE_STEPS = (
     *(
@@ -109,7 +109,7 @@ DATABASE_STEPS = (
 
 
 COMPARING_SEEDS = 200
-COMPARED = {
+MIN_COMPARISONS_PER_SEED = {
     "I44 RestingTotal": 2.0,
     "I44 RestingDivision": 2.0,
     "I44 AutoscalersAreAsBefore": 0.025,
@@ -117,13 +117,13 @@ COMPARED = {
 """Minimum comparisons per seed, in sweeps of `COMPARING_SEEDS` or more. Needed because these oracles skip some workloads."""
 
 
-def compared_too_seldom(seeds: int, checks: Mapping[str, int]) -> Iterator[str]:
+def comparison_gaps(seeds: int, checks: Mapping[str, int]) -> Iterator[str]:
     """Yield the oracles that made too few comparisons, with their counts."""
-    for label, each in COMPARED.items() if seeds >= COMPARING_SEEDS else ():
+    for label, each in MIN_COMPARISONS_PER_SEED.items() if seeds >= COMPARING_SEEDS else ():
         yield from _missing("oracle", [label], checks, int(each * seeds))
 
 
-def below_the_mark(
+def coverage_gaps(
     faults: Mapping[str, int],
     verdicts: Mapping[str, int],
     refusals: Mapping[str, int],
@@ -137,11 +137,13 @@ def below_the_mark(
     yield from _missing("fault", NOT_IN_INSTALLED, faults, MARK)
     yield from _missing("fault", (*faults_of("manifests"), *faults_of("members")), faults, MARK)
     yield from _missing("verdict", (kind.value for kind in VerdictKind), verdicts, MARK)
-    codes = (code for code in RULES if code not in (*ENFORCED_EARLIER, *NOT_PLAYED, *RARE, *OF_DATABASES))
+    codes = (
+        code for code in RULES if code not in (*ENFORCED_EARLIER, *NOT_SIMULATED, *RARE, *DATABASE_ONLY_RULES)
+    )
     yield from _missing("refusal", codes, refusals, MARK)
     yield from _missing("refusal", RARE, refusals, 1)
     yield from _missing(
-        "oracle", (one.label() for one in ORACLES if one.label() not in TOO_LONG), checks, MARK
+        "oracle", (one.label() for one in ORACLES if one.label() not in EXEMPT_ORACLES), checks, MARK
     )
     for kind, mark in RUNS.items():
         yield from _missing("run", {kind: mark}, runs, mark)
@@ -149,7 +151,7 @@ def below_the_mark(
     yield from _missing("step", wanted, steps, MARK)
 
 
-def databases_below_the_mark(
+def database_coverage_gaps(
     seeds: int, refusals: Mapping[str, int], steps: Mapping[str, int], checks: Mapping[str, int]
 ) -> Iterator[str]:
     """Yield the oracles, steps and refusals that this many database seeds should have exercised, but never did."""
@@ -157,7 +159,7 @@ def databases_below_the_mark(
         yield from _missing("oracle", (one.label() for one in DATABASES), checks, 1)
         yield from _missing("step", DATABASE_STEPS, steps, 1)
     if seeds >= DATABASE_SEEDS_FOR_RULES:
-        yield from _missing("refusal", OF_DATABASES, refusals, 1)
+        yield from _missing("refusal", DATABASE_ONLY_RULES, refusals, 1)
 
 
 def _missing(what: str, wanted: Iterable[str], met: Mapping[str, int], mark: int) -> Iterator[str]:

@@ -29,11 +29,11 @@ class ChangeRecorder:
 def unmet_expectations(expect: Expect, world: SimulatedWorld, recorder: ChangeRecorder) -> Iterator[str]:
     """Yield a sentence for each expectation that is not met: expected value and actual value."""
     status = _status(world)
-    yield from _of_world(expect, world, recorder)
+    yield from _unmet_in_world(expect, world, recorder)
     if status is None:
         yield "there is no leader, so `status` is unavailable"
         return
-    yield from _of_status(expect, world, status)
+    yield from _unmet_in_status(expect, world, status)
     log = "\n".join(world.lines)
     yield from (f"the log does not contain {words!r}" for words in expect.said if words not in log)
     yield from (f"the log contains {words!r}" for words in expect.unsaid if words in log)
@@ -44,7 +44,7 @@ def _status(world: SimulatedWorld) -> Status | None:
     return None if process is None or process.controller is None else process.controller.status()
 
 
-def _of_world(expect: Expect, world: SimulatedWorld, recorder: ChangeRecorder) -> Iterator[str]:
+def _unmet_in_world(expect: Expect, world: SimulatedWorld, recorder: ChangeRecorder) -> Iterator[str]:
     zone = world.zones[ZONE]
     for application, clusters in expect.records.items():
         wanted = sorted(clusters)
@@ -80,7 +80,7 @@ def _of_world(expect: Expect, world: SimulatedWorld, recorder: ChangeRecorder) -
             yield f"the single-writer workload has desired replicas in {_list(there)}; expected only in {expect.single_writer}"
 
 
-def _of_status(expect: Expect, world: SimulatedWorld, status: Status) -> Iterator[str]:
+def _unmet_in_status(expect: Expect, world: SimulatedWorld, status: Status) -> Iterator[str]:
     clusters = {str(item["name"]): item for item in status["clusters"]}
     for place, allowed in expect.verdicts.items():
         kinds = [allowed] if isinstance(allowed, str) else allowed
@@ -101,11 +101,11 @@ def _of_status(expect: Expect, world: SimulatedWorld, status: Status) -> Iterato
     ):  # fmt: skip
         if wanted is not None and sorted(wanted) != sorted(found):
             yield f"{what} {_list(sorted(found))}, not {_list(sorted(wanted))}"
-    yield from _codes("refusal", expect.refusals, status["refusals"])
-    yield from _codes("alert", expect.alerts, status["alerts"])
+    yield from _missing_codes("refusal", expect.refusals, status["refusals"])
+    yield from _missing_codes("alert", expect.alerts, status["alerts"])
     if expect.frozen is not None and expect.frozen is not bool(status["freeze"]):
         yield f"automation is {'' if status['freeze'] else 'not '}frozen"
-    waits = "; ".join(_waits(row) for row in status["runs"] if row["halted"] or row["waits_for"])
+    waits = "; ".join(_describe_wait(row) for row in status["runs"] if row["halted"] or row["waits_for"])
     for what, words, there in (
         ("doubt", expect.doubt, status["doubt"]),
         ("runs wait for", expect.waits, waits),
@@ -118,11 +118,11 @@ def _of_status(expect: Expect, world: SimulatedWorld, status: Status) -> Iterato
         yield f"{status['leader']['holder']} is the leader, not {expect.acts}"
 
 
-def _waits(row: RunRow) -> str:
+def _describe_wait(row: RunRow) -> str:
     return f"halted: {row['halted']['sentence']}" if row["halted"] else str(row["waits_for"])
 
 
-def _codes(what: str, wanted: list[str], standing: Sequence[AlertRow | RefusalRow]) -> Iterator[str]:
+def _missing_codes(what: str, wanted: list[str], standing: Sequence[AlertRow | RefusalRow]) -> Iterator[str]:
     codes = {str(item["code"]) for item in standing}
     for code in wanted:
         if code not in codes:

@@ -21,14 +21,16 @@ class Harm(StrEnum):
         return self.value.replace("-", " ")
 
 
-_DATA = (
+_DATA_RISK_ORACLES = (
     "I10 OneWriter", "I14", "I27", "I31", "I34", "I36", "I37 DebtsWhileWanted", "I41", "I47", "I48", "I49", "I50", "I52", "I53",
 )  # fmt: skip
-_CLIENTS = (
+_CLIENT_HARM_ORACLES = (
     "I4 NeverEvacuateWhatServes", "I9 CapacityFloor", "I10", "I11 NewAddressesServe", "I13", "I17", "I21 UnfinishedIsNotFinished",
     "I26 HomeIsRestored", "I39", "I40", "I42", "I44 DatabaseIsWhole", "I45", "I51", "I54", "I55", "liveness",
 )  # fmt: skip
-HARM_OF_ORACLES = dict.fromkeys(_CLIENTS, Harm.CLIENTS) | dict.fromkeys(_DATA, Harm.DATA)
+HARM_OF_ORACLES = dict.fromkeys(_CLIENT_HARM_ORACLES, Harm.CLIENTS) | dict.fromkeys(
+    _DATA_RISK_ORACLES, Harm.DATA
+)
 """The severity class by oracle label or invariant.
 
 Unlisted oracles check procedural rules: if breaking such a rule hurts a client, the judge reports that separately.

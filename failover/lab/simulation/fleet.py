@@ -7,7 +7,7 @@ A third of the seeds play three controllers that are the only vantages. The othe
 from dataclasses import dataclass, replace
 from random import Random
 
-from failover.model.drills import Drill, How
+from failover.model.drills import Drill, DrillMethod
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import (
     ApplicationName,
@@ -240,17 +240,17 @@ def shape_of(seed: int) -> Shape:
 
 def _undrilled_shape(seed: int) -> Shape:
     if seed in DATABASE_SEEDS or (seed in DRILL_SEEDS and seed % 10 == 0):
-        return _mostly_notified(seed, Random(f"fleet/{seed}").choices(WITH_DATABASE, (3, 2, 1))[0])  # noqa: S311 - reproducible, not secret
+        return _maybe_add_notifiers(seed, Random(f"fleet/{seed}").choices(WITH_DATABASE, (3, 2, 1))[0])  # noqa: S311 - reproducible, not secret
     steered = Random(f"owners/{seed}").random() < STEERED_SHARE  # noqa: S311 - reproducible, not secret
     scheduled = Random(f"timetable/{seed}").random() < SCHEDULED_SHARE  # noqa: S311 - reproducible, not secret
-    shape = _mostly_notified(seed, _plain_shape(seed))
+    shape = _maybe_add_notifiers(seed, _plain_shape(seed))
     shape = shape.with_steered_name() if steered else shape
     drawn = int(Random(f"trait/{seed}").random() / TRAIT_SHARE)  # noqa: S311 - reproducible, not secret
     trait = TRAITS[drawn] if drawn < len(TRAITS) and seed > PLAIN_SEEDS else ""
     return (shape.with_timetable() if scheduled else shape).with_trait(trait)
 
 
-def _mostly_notified(seed: int, shape: Shape) -> Shape:
+def _maybe_add_notifiers(seed: int, shape: Shape) -> Shape:
     drawn = Random(f"notifiers/{seed}").random() < MORE_NOTIFIERS_SHARE  # noqa: S311 - reproducible, not secret
     return shape.with_notifiers() if drawn and seed > PLAIN_SEEDS else shape
 
@@ -293,11 +293,11 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
     shop = Application(
         name=ApplicationName("shop"),
         mode=mode,
-        workloads=_parts(shape)
+        workloads=_shop_workloads(shape)
         if shape.parts
         else (Workload(ref=WEB, placement=even if shape.deploys else rules),),
         together=shape.parts,
-        dns=(_name("shop", names),),
+        dns=(_dns_name("shop", names),),
         floor=random.choice((60, 100)),
         on_shortage=_on_shortage(random, shape),
         tier=1,
@@ -314,7 +314,7 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
                 writers=Writers.SINGLE,
             ),
         ),
-        dns=(_name("ledger", names),),
+        dns=(_dns_name("ledger", names),),
         floor=60,
         on_shortage=OnShortage.PARTIAL,
         tier=2,
@@ -353,7 +353,7 @@ def _vantages(shape: Shape) -> tuple[VantageEntry, ...]:
     )
 
 
-def _parts(shape: Shape) -> tuple[Workload, ...]:
+def _shop_workloads(shape: Shape) -> tuple[Workload, ...]:
     """The workloads of `shop` in a fleet with `parts`.
 
     The first placement group cannot absorb a lost cluster's replicas of `WEB`: its maximum prevents that, or in a `short` fleet
@@ -402,7 +402,7 @@ def _on_shortage(random: Random, shape: Shape) -> OnShortage:
     return OnShortage.SHED if shape.short else drawn
 
 
-def _name(application: str, clusters: tuple[ClusterName, ...]) -> DNSName:
+def _dns_name(application: str, clusters: tuple[ClusterName, ...]) -> DNSName:
     return DNSName(
         name=f"{application}.{APEX}", zone=ZONE, record_type=RecordType.A, ttl=TTL_S, clusters=clusters
     )
@@ -416,7 +416,7 @@ def with_drill(policy: Policy, seed: int) -> Policy:
     drill = Drill(
         name="monthly",
         domains=tuple(f"region/{name}" for name in dice.sample(regions, len(regions))),
-        how=How.REGION if whole else How.APPLICATION,
+        how=DrillMethod.REGION if whole else DrillMethod.APPLICATION,
         applications=() if whole else (ApplicationName("shop"),),
         databases=tuple(one.name for one in policy.databases if dice.random() < 0.7),
         hold_s=dice.choice((10.0, 30.0, 90.0)),

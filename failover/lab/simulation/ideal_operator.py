@@ -13,9 +13,9 @@ from .fleet import MAIN_WORKLOADS, ZONE
 from .lost_requests import RequestShares, Resolvers, lost_share
 from .true_state import TrueState
 
-WORTH = 0.1
+ERROR_RATE_MARGIN = 0.1
 """The operator leaves a cluster whose error rate exceeds the best cluster's by at least this much."""
-CALM_S = 60.0
+RECOVERED_AFTER_S = 60.0
 """A cluster counts as recovered after serving without errors for this many seconds."""
 
 
@@ -49,12 +49,12 @@ class IdealOperator:
 
     def measure(self) -> float:
         """The share of requests that would fail now. Call once per second."""
-        self._watch()
+        self._track_failures()
         timing = self._world.policy.fleet.timing
         reaction_s = timing.interval_s + timing.confirm_s
         now = self._world.mono
         worst = {name: self._failures.get(name, NO_FAILURE) for name in self._world.clusters}
-        bearable = min(item.share for item in worst.values()) + WORTH
+        bearable = min(item.share for item in worst.values()) + ERROR_RATE_MARGIN
         kept = tuple(
             name for name, item in worst.items() if item.share < bearable or now - item.began_at < reaction_s
         )
@@ -68,7 +68,7 @@ class IdealOperator:
         ready = {name: self._ready(name) for name in self._world.clusters}
         return lost_share(self._world, self._application, self._resolvers.ask(answer), ready, self._demand)
 
-    def _watch(self) -> None:
+    def _track_failures(self) -> None:
         world, now = self._world, self._world.mono
         for name in world.clusters:
             share = world.gray_share(name) if world.serves(name, self._application) else 1.0
@@ -76,16 +76,16 @@ class IdealOperator:
             if share > 0:
                 before = known or ClusterFailure(began_at=now, ended_at=now, share=share)
                 self._failures[name] = ClusterFailure(
-                    began_at=before.began_at if share < before.share + WORTH else now,
+                    began_at=before.began_at if share < before.share + ERROR_RATE_MARGIN else now,
                     ended_at=now,
                     share=max(share, before.share),
                 )
-            elif known is not None and now - known.ended_at > CALM_S:
+            elif known is not None and now - known.ended_at > RECOVERED_AFTER_S:
                 del self._failures[name]
 
     def _add_replicas(self, kept: tuple[ClusterName, ...]) -> None:
         """Scale up the remaining clusters that can start pods, so that they share the demand evenly."""
-        able = [name for name in kept if starts_pods(self._world, name)]
+        able = [name for name in kept if can_start_pods(self._world, name)]
         for name in able:
             missing = ceil(self._demand / len(able)) - self._usual[name]
             missing -= sum(count for _, count in self._added[name])
@@ -102,7 +102,7 @@ class IdealOperator:
         return usual + sum(count for at, count in self._added[name] if at <= self._world.mono)
 
 
-def starts_pods(world: TrueState, name: ClusterName) -> bool:
+def can_start_pods(world: TrueState, name: ClusterName) -> bool:
     """True if replicas that are added to the cluster now will run."""
     cluster = world.clusters[name]
     faults = cluster.faults

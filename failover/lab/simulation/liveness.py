@@ -13,17 +13,17 @@ from failover.model.policy import WorkloadRef
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
-from failover.status.outages import OPEN
+from failover.status.outages import UNFINISHED_STATES
 
 from .controller_processes import SimProcess
 from .findings import Violation
 from .fleet import APEX, BATCH, LARGE, LARGE_PER_NODE, MAIN_WORKLOADS, ZONE
-from .lost_requests import CARRIES
+from .lost_requests import MAX_LOAD_FACTOR
 from .waiting import QUIET_PHASE_S
 from .world import SimulatedWorld
 
 NO_LEADER = frozenset({"no-controller", "journal", "no-quorum", "controller-unfit"})
-HOLDS = frozenset({"doubt", "frozen", "paused"})
+AUTOMATION_STOPPED = frozenset({"doubt", "frozen", "paused"})
 """These conditions stop all automation."""
 LEFT_TO_PEOPLE = frozenset({"refused", "not-moved", "recommended", "run-partial"})
 TOO_FEW_REPLICAS = frozenset({"too-few-replicas", "stuck-replicas", "uneven"})
@@ -38,7 +38,7 @@ def check_liveness(world: SimulatedWorld) -> list[Violation]:
     """Return the violations at this moment."""
     sentences = [*_defects(world)]
     leader = next((one for one in _running_controllers(world) if one.acting), None)
-    sentences += _without_leader(world) if leader is None else _left_undone(world, leader.status())
+    sentences += _without_leader(world) if leader is None else _unfinished_work(world, leader.status())
     return [Violation(invariant="liveness", at=world.mono, sentence=one) for one in sentences]
 
 
@@ -62,7 +62,7 @@ def _without_leader(world: SimulatedWorld) -> Iterator[str]:
         yield "no controller can lead, and status gives no reason"
 
 
-def _left_undone(world: SimulatedWorld, status: Status) -> Iterator[str]:
+def _unfinished_work(world: SimulatedWorld, status: Status) -> Iterator[str]:
     if not (_changes_are_hindered(world) or _votes_are_hindered(world)):
         yield from (
             f"{run['id']} hangs: the run is still in progress, although no fault blocks it"
@@ -136,20 +136,22 @@ def _missing_replicas(
     """The remaining clusters run fewer replicas than the whole fleet should, although there is capacity for more."""
     ref, remaining = MAIN_WORKLOADS[application], [name for name in world.clusters if name not in lost]
     ready = sum(world.ready(name, ref) for name in remaining)
-    unmanaged = sum(world.first_replicas(name, ref) for name in lost if (application, name) in world.unplaced)
-    demand = world.demand(ref) - unmanaged - _given_up_by_people(world, ref)
+    unmanaged = sum(
+        world.initial_replicas(name, ref) for name in lost if (application, name) in world.unplaced
+    )
+    demand = world.demand(ref) - unmanaged - _removed_by_hand(world, ref)
     if world.is_autoscaled(ref):  # its autoscalers decide how many replicas carry the load
-        demand = ceil(demand / CARRIES)
+        demand = ceil(demand / MAX_LOAD_FACTOR)
     if ready >= demand or not any(_has_free_capacity(world, name) for name in remaining):
         return
     set_back = any(str(ref) in text for one in status["clusters"] for text in one["taken_back"])
     if not set_back and not any(
-        _names(one, application) for one in _warnings(world, status, TOO_FEW_REPLICAS)
+        _mentions(one, application) for one in _warnings(world, status, TOO_FEW_REPLICAS)
     ):
         yield f"{application} has only {ready} of {demand} replicas ready, and status gives no reason"
 
 
-def _given_up_by_people(world: SimulatedWorld, ref: WorkloadRef) -> int:
+def _removed_by_hand(world: SimulatedWorld, ref: WorkloadRef) -> int:
     """How many baseline replicas people removed with kubectl. A count set by hand becomes the baseline (docs/guides/placement.md)."""
     numbers = {
         name: number
@@ -157,7 +159,7 @@ def _given_up_by_people(world: SimulatedWorld, ref: WorkloadRef) -> int:
         for _, one, number, manager in cluster.scaled_by
         if one == ref and manager == "kubectl" and number
     }
-    return sum(max(0, world.first_replicas(name, ref) - number) for name, number in numbers.items())
+    return sum(max(0, world.initial_replicas(name, ref) - number) for name, number in numbers.items())
 
 
 # -- what `status` says ----------------------------------------------------------------------------------------------------
@@ -170,7 +172,7 @@ def _is_explained(
     liars = sum(one.faults.has("always-up") for one in world.vantages.values())
     if liars >= world.policy.fleet.quorum:
         return True  # no controller can know of the loss
-    codes = HOLDS
+    codes = AUTOMATION_STOPPED
     codes |= CANNOT_CHANGE if _changes_are_hindered(world) else frozenset()
     cordoned = any(one["cordoned"] for one in status["vantages"])  # a person's order, like a pause
     codes |= (
@@ -182,7 +184,9 @@ def _is_explained(
     refused_whole = any(not one["application"] and one.get("about") in regions for one in status["refusals"])
     return (
         bool(_warnings(world, status, codes))
-        or any(run["state"] in OPEN and application in run["applications"] for run in status["runs"])
+        or any(
+            run["state"] in UNFINISHED_STATES and application in run["applications"] for run in status["runs"]
+        )
         or any(
             refused_whole or _concerns(one, application, regions)
             for one in _warnings(world, status, LEFT_TO_PEOPLE)
@@ -209,10 +213,10 @@ def _warnings(world: SimulatedWorld, status: Status, codes: Collection[str]) -> 
 
 def _concerns(condition: Condition, application: str, lost_regions: Collection[str]) -> bool:
     """True if the condition names the application, or names a lost region and no application."""
-    if any(_names(condition, one) for one in MAIN_WORKLOADS):
-        return _names(condition, application)
-    return any(_names(condition, region) for region in lost_regions)
+    if any(_mentions(condition, one) for one in MAIN_WORKLOADS):
+        return _mentions(condition, application)
+    return any(_mentions(condition, region) for region in lost_regions)
 
 
-def _names(condition: Condition, name: str) -> bool:
+def _mentions(condition: Condition, name: str) -> bool:
     return name in condition.subject or name in condition.sentence

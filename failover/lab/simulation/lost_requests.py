@@ -14,7 +14,7 @@ from failover.model.ids import ClusterName
 from .fleet import APEX, MAIN_WORKLOADS, TTL_S, ZONE
 from .true_state import TrueState
 
-CARRIES = 1.5
+MAX_LOAD_FACTOR = 1.5
 """The multiple of its usual load that a replica can handle before requests fail.
 
 Replicas are sized for two-thirds utilization, so two thirds of them can serve all clients.
@@ -95,7 +95,7 @@ def lost_share(
         if cluster is None or not world.serves(cluster, application):
             lost += share
         elif share > 0:
-            carried = min(1.0, CARRIES * ready[cluster] / (share * demand))
+            carried = min(1.0, MAX_LOAD_FACTOR * ready[cluster] / (share * demand))
             lost += share * (1.0 - carried * (1.0 - world.gray_share(cluster)))
     return lost
 

@@ -16,8 +16,8 @@ SHOP = ApplicationName("shop")
 NAMESPACE = ObjectRef(group="", kind="Namespace", namespace="", name="shop")
 SETTINGS = ObjectRef(group="", kind="ConfigMap", namespace="shop", name="settings")
 TOKEN = ObjectRef(group="", kind="Secret", namespace="shop", name="token")
-ENTRANCE = ObjectRef(group="", kind="Service", namespace="shop", name="web")
-SERVER = object_of(WEB)
+WEB_SERVICE = ObjectRef(group="", kind="Service", namespace="shop", name="web")
+WEB_DEPLOYMENT = object_of(WEB)
 INVOICES = ObjectRef(group="batch", kind="CronJob", namespace="shop", name="invoices")
 """A CronJob that must be active (`due`) in only one cluster."""
 ANNEX = ObjectRef(group="", kind="Namespace", namespace="", name="annex")
@@ -29,8 +29,8 @@ PLURALS = {
     NOTES: "configmaps",
     SETTINGS: "configmaps",
     TOKEN: "secrets",
-    ENTRANCE: "services",
-    SERVER: "deployments",
+    WEB_SERVICE: "services",
+    WEB_DEPLOYMENT: "deployments",
     INVOICES: "cronjobs",
 }
 """All objects of the application, in the order of creation."""
@@ -76,10 +76,11 @@ class ManifestFolder:
                 ref=ref,
                 api_version=_api_version(ref),
                 body=canonical_json(self._body(ref)),
-                replicas=self.replicas if ref == SERVER else None,
+                replicas=self.replicas if ref == WEB_DEPLOYMENT else None,
                 requests=REQUESTS,
                 traits=Traits(
-                    selected=ref == SERVER and ENTRANCE not in self.missing, due_once=ref == INVOICES
+                    selected=ref == WEB_DEPLOYMENT and WEB_SERVICE not in self.missing,
+                    due_once=ref == INVOICES,
                 ),
             )
             for ref in PLURALS
@@ -101,11 +102,11 @@ class ManifestFolder:
             return {"data": {"release": str(self.version), "level": "info"}}
         if ref == TOKEN:
             return {"type": "Opaque", "data": {"token": self.secret(self.version)}}
-        if ref == ENTRANCE:
+        if ref == WEB_SERVICE:
             return {"spec": {"selector": labels, "ports": [{"name": "http", "port": 80, "protocol": "TCP"}]}}
         if ref == INVOICES:
             return {"spec": {"schedule": "0 3 * * *", "concurrencyPolicy": "Forbid"}}
-        if ref == SERVER:
+        if ref == WEB_DEPLOYMENT:
             container = {
                 "name": "web",
                 "image": f"shop/web:{self.version}",

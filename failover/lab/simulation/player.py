@@ -41,10 +41,16 @@ from .simulated_operators import (
 )
 from .timely_conditions import evaluate_in_time
 from .vantages import STEP_S
-from .waiting import QUIET_PHASE_S, end_of_freezes, end_of_open_runs, wait_until_healthy, wait_until_settled
+from .waiting import (
+    QUIET_PHASE_S,
+    wait_for_open_runs,
+    wait_until_healthy,
+    wait_until_settled,
+    wait_until_thawed,
+)
 from .world import SimulatedWorld
 
-LEAST_S = 300.0
+MIN_DURATION_S = 300.0
 """Shortest simulated duration of a seed, in seconds."""
 ROUNDING_S = 0.001
 """Larger than the rounding errors of added virtual seconds."""
@@ -128,7 +134,7 @@ def schedule_of(
             )
             for number, (name, at, seconds, lasts) in enumerate(database_faults(dice, seed + phase, only))
         )
-        return _in_order(list(drawn), seed, phase, one_may_last=not only)
+        return _finalize_schedule(list(drawn), seed, phase, one_may_last=not only)
     names = drawn_faults()
     rotation = [] if only else [names[(seed + phase) % len(names)]] * ROTATION_COUNT
     kinds = sorted(only) if only else dice.sample(names, dice.randint(1, KINDS_MAX))
@@ -151,10 +157,10 @@ def schedule_of(
     if not only:
         found += _faults_of_areas(seed, phase, fault_phase_s)
     found = [replace(item, dice=f"{seed}/{phase}") for item in found]
-    return _in_order(found, seed, phase, one_may_last=not only)
+    return _finalize_schedule(found, seed, phase, one_may_last=not only)
 
 
-def _in_order(
+def _finalize_schedule(
     drawn: list[ScheduledFault], seed: int, phase: int, *, one_may_last: bool
 ) -> tuple[ScheduledFault, ...]:
     """Sort the faults by their start. In some seeds, let one of any kind last to the end."""
@@ -215,7 +221,7 @@ def play(
     schedule: Sequence[ScheduledFault] | None = None,
     *,
     fault_phase_s: float = FAULT_PHASE_S,
-    least_s: float = LEAST_S,
+    least_s: float = MIN_DURATION_S,
     only: Sequence[str] = (),
     shape: Shape | None = None,
     tell: bool = False,
@@ -270,13 +276,13 @@ async def _play_world(
             oracle.finish()
         for planned, undo in lasting:
             _end_fault(world, planned, undo)
-        await end_of_freezes(world)
+        await wait_until_thawed(world)
         typed = await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
         if shape.drilled:
             await play_one_drill(world)
             typed += await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
         await wait_for_receivers(world)
-        await end_of_open_runs(world)  # a time window may have opened one meanwhile
+        await wait_for_open_runs(world)  # a time window may have opened one meanwhile
         for oracle in oracles:
             oracle.settled(typed)
         await witness.wait_for_the_end()
@@ -374,7 +380,7 @@ async def _play_phase(
             await fail_back_regions(world, FAILBACK_S if asks else 1.0)
             await rebalance_after_manual_scaling(world, random.Random(f"even/{result.seed}/{since}"))  # noqa: S311 - reproducible, not secret
             await wait_until_settled(
-                world, max(QUIET_PHASE_S / 10, since + LEAST_S + ROUNDING_S - world.mono)
+                world, max(QUIET_PHASE_S / 10, since + MIN_DURATION_S + ROUNDING_S - world.mono)
             )
     except TimeoutError:
         result.violations.append(

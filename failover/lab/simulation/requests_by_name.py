@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from failover.lab.twins.resolver import TwinResolver
+from failover.lab.fakes.resolver import InMemoryResolver
 from failover.model.ids import ClusterName
 from failover.model.observation import Outcome, ProbeDefinition, ProbeResult, Signal
-from failover.probes.by_name import Aim
+from failover.probes.by_name import AddressedRequest
 
 from .fleet import MAIN_WORKLOADS
 from .true_state import LATENCY_S, TrueState
@@ -20,14 +20,14 @@ class SimClient:
     def __init__(self, world: TrueState, vantage: str) -> None:
         self._world, self._vantage = world, vantage
         dice = world.random if world.policy.measures_clients else world.dice_of_checks
-        self._resolver = TwinResolver(world.zones.values(), world.full_policy.fleet.clusters, dice)
+        self._resolver = InMemoryResolver(world.zones.values(), world.full_policy.fleet.clusters, dice)
 
     def ask(self, definition: ProbeDefinition) -> ProbeResult:
         """The result that the vantage reports, after `latency_ms`."""
         if definition.by_name is None:
             return self._request(definition, definition.subject.cluster)
         aim = self._resolver.aim(definition, self._world.mono)
-        if not isinstance(aim, Aim):
+        if not isinstance(aim, AddressedRequest):
             return replace(aim, latency_ms=LATENCY_S * 1000)
         cluster = self._world.cluster_at(aim.request.address) or aim.request.subject.cluster
         return aim.completed(self._request(definition, cluster))

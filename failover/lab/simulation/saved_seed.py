@@ -14,12 +14,12 @@ from .player import Result, ScheduledFault, play
 BYTES_MAX = 1 << 20
 
 
-class StoryError(ValueError):
+class SavedSeedError(ValueError):
     """The file is not a valid saved seed. The message gives the reason."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Story:
+class SavedSeed:
     """A saved seed.
 
     `about`: the defect that it once showed. `shape`: name of the fleet. All other random choices follow from `seed`.
@@ -35,37 +35,37 @@ class Story:
         return play(self.seed, self.schedule, shape=SHAPES[self.shape], tell=tell)
 
 
-def story_of(result: Result, schedule: Sequence[ScheduledFault], about: str = "") -> Story:
+def saved_seed_of(result: Result, schedule: Sequence[ScheduledFault], about: str = "") -> SavedSeed:
     """Build a saved seed from a result and the schedule to keep."""
-    return Story(seed=result.seed, shape=result.shape, schedule=tuple(schedule), about=about)
+    return SavedSeed(seed=result.seed, shape=result.shape, schedule=tuple(schedule), about=about)
 
 
-def write_story(path: Path, story: Story) -> None:
+def write_saved_seed(path: Path, story: SavedSeed) -> None:
     """Write a saved seed as JSON. Raises OSError."""
     path.write_text(json.dumps(to_plain(story), indent=1) + "\n", encoding="utf-8")
 
 
-def read_story(path: Path) -> Story:
-    """Read and check a saved seed. Raises StoryError if the content is wrong, OSError if the file cannot be read."""
+def read_saved_seed(path: Path) -> SavedSeed:
+    """Read and check a saved seed. Raises SavedSeedError if the content is wrong, OSError if the file cannot be read."""
     with path.open("rb") as file:
         content = file.read(BYTES_MAX + 1)
     if len(content) > BYTES_MAX:
-        raise StoryError(f"larger than {BYTES_MAX} bytes")
+        raise SavedSeedError(f"larger than {BYTES_MAX} bytes")
     try:
-        story: Story = from_plain(Story, json.loads(content))
+        story: SavedSeed = from_plain(SavedSeed, json.loads(content))
     except DecodeError as error:
-        raise StoryError(f"not a valid saved seed: {error}") from None
+        raise SavedSeedError(f"not a valid saved seed: {error}") from None
     except (ValueError, RecursionError) as error:
-        raise StoryError(f"not JSON: {error}") from None
+        raise SavedSeedError(f"not JSON: {error}") from None
     if story.shape not in SHAPES:
-        raise StoryError(f"`shape` must be one of {', '.join(SHAPES)}")
+        raise SavedSeedError(f"`shape` must be one of {', '.join(SHAPES)}")
     for number, item in enumerate(story.schedule, 1):
         if item.fault not in FAULTS:
-            raise StoryError(
+            raise SavedSeedError(
                 f"fault {number} of `schedule` is unknown: {item.fault}; `--list-faults` shows the valid names"
             )
         if not (0 <= item.at < float("inf") and 0 <= item.seconds < float("inf")):
-            raise StoryError(
+            raise SavedSeedError(
                 f"fault {number} of `schedule`: `at` and `seconds` must be finite numbers of seconds, 0 or more"
             )
     return story

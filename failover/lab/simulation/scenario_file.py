@@ -12,7 +12,7 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError, model_valida
 from failover.lab.scenario import ScenarioError
 from failover.model.policy import Mode, OnShortage
 from failover.model.verdict import VerdictKind
-from failover.policy.text import NotText, decoded
+from failover.policy.text import NotText, decode_text
 
 from .faults import FAULTS
 from .faults.registry import Fault
@@ -74,7 +74,7 @@ class Expect(_Strict):
     unsaid: list[str] = Field(default_factory=list)
 
     @model_validator(mode="after")
-    def _known_names(self) -> "Expect":
+    def _check_names(self) -> "Expect":
         for name, kinds in self.verdicts.items():
             if name not in CLUSTERS | REGIONS:
                 raise ValueError(f"there is no cluster or region {name!r}")
@@ -106,7 +106,7 @@ class TimelineEntry(_Strict):
     expect: Expect | None = None
 
     @model_validator(mode="after")
-    def _one_thing(self) -> "TimelineEntry":
+    def _check_entry_kind(self) -> "TimelineEntry":
         if sum(item is not None for item in (self.fault, self.command, self.expect)) != 1:
             raise ValueError("a timeline entry must have exactly one of `fault`, `command` and `expect`")
         if self.fault is not None and self.fault not in KINDS:
@@ -157,7 +157,7 @@ class Script(_Strict):
     expect: Expect
 
     @model_validator(mode="after")
-    def _asks_something(self) -> "Script":
+    def _require_expectation(self) -> "Script":
         if not self.expect.model_fields_set:
             keys = ", ".join(map(_kebab, Expect.model_fields))
             raise ValueError(f"`expect` is empty, so the scenario could not fail; set at least one of {keys}")
@@ -172,7 +172,7 @@ def load_script(name: str) -> Script:
             raise ScenarioError(
                 f"{path} is larger than {SIZE_MAX // 1024} KiB, the limit for a scenario file"
             )
-        text = decoded(path.read_bytes())
+        text = decode_text(path.read_bytes())
     except NotText as error:
         raise ScenarioError(f"{path}:{error.line}:{error.column}: the file {error}") from None
     except OSError as error:

@@ -21,7 +21,7 @@ from .expectations import ChangeRecorder, unmet_expectations
 from .fault_layers import Undo
 from .fleet import FIVE_REGIONS, INSTALLED, MAIN_WORKLOADS, WHOLE
 from .ideal_operator import IdealOperator
-from .judge.rules import OF_PAGES_AND_STATUS, judge
+from .judge.rules import PAGE_AND_STATUS_RULES, judge
 from .judge.witness import Witness
 from .liveness import check_liveness
 from .lost_requests import LostRequests, LostSecond
@@ -66,7 +66,7 @@ class TargetedRandom(random.Random):
 
 
 @dataclass(slots=True)
-class Staged:
+class SimulatedScenarioResult:
     """The result of a scenario.
 
     * `unmet`: (seconds since the start, expectation that was not met).
@@ -104,11 +104,11 @@ CheckHook = Callable[[Expect, SimulatedWorld, ChangeRecorder], None]
 """Called at each check, with the expectations and the state that they are compared with."""
 
 
-def stage(script: Script, *, on_check: CheckHook | None = None) -> Staged:
+def simulate_scenario(script: Script, *, on_check: CheckHook | None = None) -> SimulatedScenarioResult:
     """Play a scenario in virtual time. The same scenario produces the same log. Raises ScenarioError if it asks for
     something impossible.
     """
-    found = Staged()
+    found = SimulatedScenarioResult()
     collecting = gc.isenabled()
     gc.disable()
     try:
@@ -146,7 +146,7 @@ def apply_settings(policy: Policy, settings: ScenarioSettings) -> Policy:
     )
 
 
-async def _play(script: Script, found: Staged, on_check: CheckHook | None) -> None:
+async def _play(script: Script, found: SimulatedScenarioResult, on_check: CheckHook | None) -> None:
     world = SimulatedWorld(script.seed, FLEETS[script.policy.fleet])
     for cluster in world.clusters.values():
         cluster.ready_s = script.policy.ready_s
@@ -172,7 +172,7 @@ async def _play(script: Script, found: Staged, on_check: CheckHook | None) -> No
         # Oracles finish before the controllers stop: they judge open runs by the active controller's state.
         for oracle in oracles:
             oracle.finish()
-        found.violations += judge(witness.record, OF_PAGES_AND_STATUS)
+        found.violations += judge(witness.record, PAGE_AND_STATUS_RULES)
     finally:
         found.simulated_s, found.lines = world.mono, world.lines
         await world.stop()
@@ -187,7 +187,11 @@ class Timeline:
     """Plays the timeline of a scenario in order of time. Entries of the same second keep the file's order."""
 
     def __init__(
-        self, world: SimulatedWorld, recorder: ChangeRecorder, found: Staged, on_check: CheckHook | None
+        self,
+        world: SimulatedWorld,
+        recorder: ChangeRecorder,
+        found: SimulatedScenarioResult,
+        on_check: CheckHook | None,
     ) -> None:
         self._world, self._ledger, self._found, self._beside = world, recorder, found, on_check
         self._began = world.mono
@@ -212,14 +216,14 @@ class Timeline:
 
     async def play(self, script: Script) -> None:
         for moment in sorted(script.timeline, key=lambda item: item.at):
-            await self._until(moment.at)
+            await self._advance_to(moment.at)
             if moment.fault is not None:
                 await self._start_fault(moment, moment.fault)
             elif moment.command is not None:
                 await self._world.command(**moment.command)
             else:
                 self.check(moment)
-        await self._until(max((end for end, _, _ in self._ends), default=self.second))
+        await self._advance_to(max((end for end, _, _ in self._ends), default=self.second))
 
     def check(self, moment: TimelineEntry) -> None:
         """Check the expectations of this moment, and record those that are not met."""
@@ -232,7 +236,7 @@ class Timeline:
             for sentence in unmet_expectations(moment.expect, self._world, self._ledger)
         ]
 
-    async def _until(self, second: float) -> None:
+    async def _advance_to(self, second: float) -> None:
         """Wait until this second, and end faults that are over."""
         while due := sorted((item for item in self._ends if item[0] <= second), key=lambda item: item[0]):
             end, name, undo = due[0]

@@ -5,15 +5,15 @@ from itertools import pairwise
 from typing import Any
 
 from failover.controller.state.context import Context
-from failover.lab.simulation.databases.people import clone_by_hand, mend_copies, request_of
-from failover.lab.simulation.oracles.members import not_the_owners
+from failover.lab.simulation.databases.people import clone_by_hand, reclone_broken_standbys, request_of
+from failover.lab.simulation.oracles.routing_records import drift_from_owner
 from failover.lab.simulation.simulated_operators import TRY_EVERY_S, end_of_run
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.time import EPOCH_START
 from failover.status.conditions import conditions_of
 
 COMMANDS_MAX = 10
-NAMED_BY_REFUSALS = ("conflict", "not-ours")
+SUGGESTED_OVERRIDES = ("conflict", "not-ours")
 """Overrides that a refusal suggests when a command meets an object that someone else manages."""
 PATIENCE_S = 300.0
 """How long the operator waits for a command, or repeats a refused one: longer than a hold-down and the time to be stable."""
@@ -27,18 +27,18 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
     typed: list[str] = []
     since = world.mono
     while len(typed) < COMMANDS_MAX and world.mono - since < PATIENCE_S:
-        offered, busy = _offered(world)
-        if not offered and not busy and is_settled() and not any(not_the_owners(world)):
+        offered, busy = _suggested_commands(world)
+        if not offered and not busy and is_settled() and not any(drift_from_owner(world)):
             break
         for command, request in sorted(offered, key=lambda one: typed.count(one[0])):  # untried ones first
             answer = await world.command(**request)
             said = f"{answer.get('error')} {answer.get('expected_outcome')}"
             if "By hand" in said:
                 clone_by_hand(world, request["cluster"])
-            if rule := next((one for one in NAMED_BY_REFUSALS if one in said), ""):
+            if rule := next((one for one in SUGGESTED_OVERRIDES if one in said), ""):
                 command = f"{command} --override {rule}"
                 answer = await world.command(
-                    **request | {"overrides": [*request["overrides"], *NAMED_BY_REFUSALS]}
+                    **request | {"overrides": [*request["overrides"], *SUGGESTED_OVERRIDES]}
                 )
             if "error" in answer or (
                 request["verb"] == "start" and not answer.get("run") and command in typed
@@ -53,7 +53,7 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
     return typed
 
 
-def _offered(world: SimulatedWorld) -> tuple[list[tuple[str, dict[str, Any]]], bool]:
+def _suggested_commands(world: SimulatedWorld) -> tuple[list[tuple[str, dict[str, Any]]], bool]:
     """Return the suggested commands that change something, each with its request, and whether the controller is busy.
 
     Busy means that a run is open, or that zones or clusters have yet to be read again. A broken database member without a
@@ -63,15 +63,19 @@ def _offered(world: SimulatedWorld) -> tuple[list[tuple[str, dict[str, Any]]], b
     if process is None or process.controller is None:
         return [], True
     conditions = conditions_of(process.controller.status(), world.clock.now().wall.timestamp())
-    mend_copies(world, conditions)
+    reclone_broken_standbys(world, conditions)
     commands = dict.fromkeys(command for one in conditions for command in one.commands)
     requests = ((command, _request(command.split()[1:])) for command in commands)
     context = process.controller.context
-    busy = bool(context.open_runs()) or not context.observed.zones_since_changes() or _is_unread(context)
+    busy = (
+        bool(context.open_runs())
+        or not context.observed.zones_since_changes()
+        or _has_stale_inventory(context)
+    )
     return [(command, one) for command, one in requests if one], busy
 
 
-def _is_unread(context: Context) -> bool:
+def _has_stale_inventory(context: Context) -> bool:
     now, inventories = context.now(), context.observed.inventories
     readings = (
         now.wall_of(seen.taken_mono) for name, seen in inventories.items() if context.observed.reads(name)

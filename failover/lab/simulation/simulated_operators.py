@@ -16,7 +16,7 @@ TRY_EVERY_S = 5.0
 PUSH_EVERY_S = 2.0
 AWAITING_APPROVAL = "awaiting-approval"
 APPROVED_SHARE = 0.7
-BALANCED_SHARE = 0.1
+REBALANCE_SHARE = 0.1
 UNEVEN_SHARE = 0.2
 FIRST_DEPLOYS_MAX = 2
 """The second deploy should find nothing left to change."""
@@ -72,7 +72,7 @@ async def deploy_first_version(world: SimulatedWorld) -> None:
 
 async def maybe_rebalance(world: SimulatedWorld, dice: Random) -> None:
     """In a tenth of the seeds, start a rebalancing before any failback."""
-    if dice.random() < BALANCED_SHARE:
+    if dice.random() < REBALANCE_SHARE:
         await world.command("start", kind="rebalance", reason="the load is uneven")
 
 

@@ -8,11 +8,11 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from failover.kube.apply.client import MERGE
-from failover.lab.twins.cluster import TwinCluster
-from failover.lab.twins.objects import address_of
-from failover.lab.twins.store import TwinStore
-from failover.lab.twins.workloads import TwinWorkload
-from failover.lab.twins.zone import TwinNameServer, TwinZone
+from failover.lab.fakes.cluster import InMemoryCluster
+from failover.lab.fakes.objects import parse_api_path
+from failover.lab.fakes.store import InMemoryStore
+from failover.lab.fakes.workloads import InMemoryWorkload
+from failover.lab.fakes.zone import InMemoryNameServer, InMemoryZone
 from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
 from failover.model.cron_jobs import CronJobState
 from failover.model.errors import LocalFault, OutcomeUnknown, StoreUnavailable, TargetError, Unavailable
@@ -40,14 +40,14 @@ WRITE_TIMEOUT_S = 10.0
 """Both timeouts are those of `kube/connection/transport.py`."""
 
 
-class Unanswered(NamedTuple):
+class UnansweredWrite(NamedTuple):
     """Why a write gets no answer, and after how many seconds the controller gives up."""
 
     why: str
     after_s: float
 
 
-class SimClusterPort(TwinCluster):
+class SimClusterPort(InMemoryCluster):
     """A cluster's API server as one controller process reaches it."""
 
     def __init__(self, world: TrueState, target: SimCluster, process: SimProcess) -> None:
@@ -184,7 +184,7 @@ class SimClusterPort(TwinCluster):
     async def _reach(self) -> None:
         faults = self._target.api
         await self._world.clock.sleep(self._latency_s + faults.top("slow", 0.0))
-        if self._nothing_arrives or self._sim.is_dead(self._target.name) or faults.has("silent"):
+        if self._drops_requests or self._sim.is_dead(self._target.name) or faults.has("silent"):
             await self._world.clock.sleep(CONNECT_TIMEOUT_S)
             raise Unavailable("no answer in time", target=self.name)
         if faults.has("local"):
@@ -200,38 +200,38 @@ class SimClusterPort(TwinCluster):
         A read precedes every write, so a connection exists. A write without an answer takes effect in half of the
         cases.
         """
-        unanswered = self._unanswered()
+        unanswered = self._why_unanswered()
         if unanswered is None:
             return await super()._write(permit, uid, execute)
         await self._world.clock.sleep(self._latency_s + self._target.api.top("slow", 0.0))
-        self._about_to_send(permit, uid)
-        if not self._nothing_arrives and self._sim.random.random() < 0.5:
+        self._check_before_send(permit, uid)
+        if not self._drops_requests and self._sim.random.random() < 0.5:
             with contextlib.suppress(TargetError):
                 execute()
         await self._world.clock.sleep(unanswered.after_s)
         raise OutcomeUnknown(unanswered.why, target=self.name)
 
     @property
-    def _nothing_arrives(self) -> bool:
+    def _drops_requests(self) -> bool:
         """True if requests vanish without an error: in the network, or at a machine that is down."""
         name = self._target.name
         silent = self._sim.is_dead(name) and self._sim.dead.top(name, None) is not Outcome.REFUSED
         return silent or self._target.api.has("isolated") or self._process.cut_off
 
-    def _unanswered(self) -> Unanswered | None:
+    def _why_unanswered(self) -> UnansweredWrite | None:
         """Why a write sent now would have an unknown outcome. None: it is answered, or fails before it is sent."""
         name, faults = self._target.name, self._target.api
-        if self._nothing_arrives:
-            return Unanswered("no answer in time", WRITE_TIMEOUT_S)
+        if self._drops_requests:
+            return UnansweredWrite("no answer in time", WRITE_TIMEOUT_S)
         if self._sim.is_dead(name):
             return None  # no connection: it is refused
         if faults.has("silent"):
-            return Unanswered("no answer in time", WRITE_TIMEOUT_S)
+            return UnansweredWrite("no answer in time", WRITE_TIMEOUT_S)
         if faults.has("local") or faults.has("refuses") or not faults.has("fails"):
             return None
-        return Unanswered(faults.top("fails", ""), 0.0)
+        return UnansweredWrite(faults.top("fails", ""), 0.0)
 
-    def _apply(self, permit: Permit, change: ScaleChange, workload: TwinWorkload) -> None:
+    def _apply(self, permit: Permit, change: ScaleChange, workload: InMemoryWorkload) -> None:
         minimum = change.field is ScaleField.AUTOSCALER_MIN
         seen = workload.autoscaler.min_replicas if minimum and workload.autoscaler else workload.wanted
         super()._apply(permit, change, workload)
@@ -259,7 +259,7 @@ class SimClusterPort(TwinCluster):
             return self._set_suspend(permit, path, body)
         if content_type == MERGE:  # the second half of a forced apply: who owns its fields
             return super()._execute(permit, method, path, body, content_type)
-        objects, key = self._target.objects, address_of(path).key
+        objects, key = self._target.objects, parse_api_path(path).key
         before, stored = objects.find(key), objects.stored() if method == "DELETE" else {}
 
         def note() -> None:
@@ -277,7 +277,7 @@ class SimClusterPort(TwinCluster):
         return item
 
     def _set_suspend(self, permit: Permit, path: str, body: Any) -> dict[str, Any]:
-        objects, key = self._target.objects, address_of(path).key
+        objects, key = self._target.objects, parse_api_path(path).key
         before = objects.find(key)
         try:
             return super()._execute(permit, "PATCH", path, body, MERGE)
@@ -321,7 +321,7 @@ class SimClusterPort(TwinCluster):
         )
 
 
-class SimZonePort(TwinZone):
+class SimZonePort(InMemoryZone):
     """A DNS zone as one controller process reaches it."""
 
     def __init__(self, world: TrueState, target: SimZone, process: SimProcess) -> None:
@@ -362,7 +362,7 @@ class SimZonePort(TwinZone):
         await self._process.wait_while_frozen()
         return answers
 
-    def _answering(self) -> list[TwinNameServer]:
+    def _answering(self) -> list[InMemoryNameServer]:
         return [] if self._process.cut_off else super()._answering()
 
     async def _reach(self, *, sent_changes: bool) -> None:
@@ -375,7 +375,7 @@ class SimZonePort(TwinZone):
         await super()._reach(sent_changes=sent_changes)
 
 
-class SimStorePort(TwinStore):
+class SimStorePort(InMemoryStore):
     """The store as one controller process uses it. Without a quorum of etcd it reads an old copy, and writes nothing."""
 
     def __init__(self, world: TrueState, process: SimProcess) -> None:

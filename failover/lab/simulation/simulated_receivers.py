@@ -5,7 +5,7 @@ are unaffected.
 from functools import partial
 from random import Random
 
-from failover.lab.twins.receivers import Receivers
+from failover.lab.fakes.receivers import Receivers
 from failover.model.errors import OutcomeUnknown, Rejected, TargetError, Throttled, Unavailable
 from failover.model.notifier import Message, Notifier
 from failover.model.ports import Clock

@@ -6,10 +6,10 @@ from dataclasses import replace
 from typing import Any, Protocol
 
 from failover.dnszones.steering.routing_records import RoutingRecord
-from failover.lab.twins.cluster import ClusterWorld
-from failover.lab.twins.objects import ObjectKey
-from failover.lab.twins.routed_name import IsHealthy, all_healthy
-from failover.lab.twins.zone import RecordKey, Version, ZoneWorld
+from failover.lab.fakes.cluster import ClusterWorld
+from failover.lab.fakes.objects import ObjectKey
+from failover.lab.fakes.routed_name import IsHealthy, all_healthy
+from failover.lab.fakes.zone import RecordKey, Version, ZoneWorld
 from failover.model.ids import Epoch, IntentId
 from failover.model.inventory import WorkloadState
 from failover.model.objects import ObjectRef
@@ -23,7 +23,7 @@ from . import trace
 from .controller_processes import SimProcess
 from .fault_layers import Layers
 from .fleet import WEB
-from .manifest_folder import NAMESPACE, PLURALS, SERVER
+from .manifest_folder import NAMESPACE, PLURALS, WEB_DEPLOYMENT
 from .steered_name import SteeredName
 
 RESTORED = "restored"
@@ -87,7 +87,7 @@ class SimCluster(ClusterWorld):
         self.disturbed_at = float("-inf")
         """When others last changed or deleted an object."""
 
-    def disturb(self) -> None:
+    def note_external_change(self) -> None:
         """Record that another client has just changed an object."""
         self.disturbed_at = self.clock.now().mono
 
@@ -112,19 +112,21 @@ class SimCluster(ClusterWorld):
 
     def remove_object(self, ref: ObjectRef) -> None:
         """Delete an object as another client would. Deleting a namespace also deletes its contents."""
-        self.disturb()
+        self.note_external_change()
         gone = {ref, *(one for one in PLURALS if ref == NAMESPACE and one.namespace == ref.name)}
-        if SERVER in gone and WEB in self.workloads:
+        if WEB_DEPLOYMENT in gone and WEB in self.workloads:
             self.remember(WEB)
         self.objects.remove(key_of(ref))
         self.removed |= gone
-        self.removed_alone = self.removed_alone - gone if SERVER in gone else self.removed_alone | gone
+        self.removed_alone = (
+            self.removed_alone - gone if WEB_DEPLOYMENT in gone else self.removed_alone | gone
+        )
 
     def rebuild(self) -> None:
         """Replace the cluster with a new one that has the same name and copies of the objects."""
         self.uid += "-rebuilt"
         self.objects.renew()
-        self.disturb()
+        self.note_external_change()
 
     def wanted_since(self, ref: WorkloadRef, since: float) -> set[int]:
         """Return every desired replica count that the workload has had since the given time."""

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from random import Random
 
 from failover.dnszones.steering.routing_records import ALIAS_TTL_S, RoutingRecord
-from failover.lab.twins.routed_name import OFF_CHECK, IsHealthy, RoutedName, all_healthy
+from failover.lab.fakes.routed_name import OFF_CHECK, IsHealthy, RoutedName, all_healthy
 from failover.model.ids import ClusterName
 from failover.model.members import Routing, Weight
 from failover.model.policy import Application, ClusterEntry, Policy
@@ -94,7 +94,7 @@ class SteeredName:
                 found[cluster] = max(found.get(cluster, 0), 0 if one.check == OFF_CHECK else one.weight)
         return found
 
-    def steered_in(self, policy: Policy) -> Policy:
+    def apply_to_policy(self, policy: Policy) -> Policy:
         """Return the policy with the application's DNS name steered, and its placement limited to clusters that have routing
         records.
         """
@@ -104,11 +104,12 @@ class SteeredName:
             fleet=replace(policy.fleet, clusters=tuple(map(_with_ipv6, policy.fleet.clusters))),
             zones=tuple(replace(zone, provider=provider) for zone in policy.zones),
             applications=tuple(
-                self._steered(one) if one.name == self.application else one for one in policy.applications
+                self._steer_application(one) if one.name == self.application else one
+                for one in policy.applications
             ),
         )
 
-    def _steered(self, application: Application) -> Application:
+    def _steer_application(self, application: Application) -> Application:
         (name,), members = application.dns, self.members
         clusters = tuple(one for one in name.clusters if one in members)
         return replace(

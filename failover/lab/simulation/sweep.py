@@ -14,7 +14,7 @@ from .faults.registry import drawn_faults, faults_of
 from .findings import Harm, Violation
 from .fleet import SHAPES, Shape
 from .oracles import DATABASE_ORACLES, ORACLES
-from .player import LEAST_S, Result, ScheduledFault, play, schedule_of
+from .player import MIN_DURATION_S, Result, ScheduledFault, play, schedule_of
 
 OnProgress = Callable[["Sweep", int], None]
 """Called after each seed with the results so far and the total number of seeds."""
@@ -53,7 +53,7 @@ class Sweep:
         return hashlib.sha256("\n".join(self.digests).encode()).hexdigest()
 
     @property
-    def of_databases(self) -> bool:
+    def has_databases(self) -> bool:
         """True if the sweep's seeds have a database. Such seeds have their own faults, oracles and coverage minimums."""
         return any(SHAPES[name].database and not SHAPES[name].drilled for name in self.fleets)
 
@@ -63,20 +63,20 @@ class Sweep:
 
     def never_met(self) -> list[str]:
         """Faults and oracles that no seed exercised."""
-        faults = [*faults_of(LOSS), *faults_of(TROUBLE)] if self.of_databases else drawn_faults()
-        oracles = DATABASE_ORACLES if self.of_databases else ORACLES
+        faults = [*faults_of(LOSS), *faults_of(TROUBLE)] if self.has_databases else drawn_faults()
+        oracles = DATABASE_ORACLES if self.has_databases else ORACLES
         kinds = [f"fault {name}" for name in faults if not self.faults[name]]
         return kinds + [f"oracle {one.label()}" for one in oracles if not self.checks[one.label()]]
 
     def below_the_mark(self) -> list[str]:
         """Everything that was exercised too rarely. Sweeps of fewer than 1,000 seeds are checked only for their comparisons."""
-        if self.of_databases:
-            return list(coverage.databases_below_the_mark(self.seeds, self.refusals, self.steps, self.checks))
-        seldom = list(coverage.compared_too_seldom(self.seeds, self.checks))
+        if self.has_databases:
+            return list(coverage.database_coverage_gaps(self.seeds, self.refusals, self.steps, self.checks))
+        seldom = list(coverage.comparison_gaps(self.seeds, self.checks))
         if self.seeds < coverage.SEEDS:
             return seldom
         return seldom + list(
-            coverage.below_the_mark(
+            coverage.coverage_gaps(
                 self.faults, self.verdicts, self.refusals, self.steps, self.checks, self.runs
             )
         )
@@ -86,7 +86,7 @@ def sweep(
     seeds: Sequence[int],
     *,
     only: Sequence[str] = (),
-    least_s: float = LEAST_S,
+    least_s: float = MIN_DURATION_S,
     processes: int | None = None,
     progress: OnProgress | None = None,
 ) -> Sweep:
@@ -95,11 +95,11 @@ def sweep(
     workers = processes or os.cpu_count() or 1
     tasks = [(seed, tuple(only), least_s) for seed in seeds]
     if workers == 1 or len(tasks) == 1:
-        results: Iterable[Result] = map(_one, tasks)
+        results: Iterable[Result] = map(_play_seed, tasks)
         _gather(found, results, len(tasks), progress)
     else:
         with ProcessPoolExecutor(max_workers=workers) as pool:
-            _gather(found, pool.map(_one, tasks), len(tasks), progress)
+            _gather(found, pool.map(_play_seed, tasks), len(tasks), progress)
     found.seconds = time.monotonic() - began
     return found
 
@@ -111,7 +111,7 @@ def _gather(found: Sweep, results: Iterable[Result], total: int, progress: OnPro
             progress(found, total)
 
 
-def _one(task: tuple[int, tuple[str, ...], float]) -> Result:
+def _play_seed(task: tuple[int, tuple[str, ...], float]) -> Result:
     seed, only, least_s = task
     return play(seed, schedule_of(seed, only=only), least_s=least_s, only=only)
 
@@ -129,7 +129,7 @@ def shrink(
         index = 0
         while index < len(kept):
             fewer = [*kept[:index], *kept[index + size :]]
-            if _breaks(seed, fewer, finding, shape):
+            if _reproduces_finding(seed, fewer, finding, shape):
                 kept = fewer
             else:
                 index += size
@@ -137,7 +137,9 @@ def shrink(
     return tuple(kept)
 
 
-def _breaks(seed: int, schedule: Sequence[ScheduledFault], finding: Violation, shape: Shape | None) -> bool:
+def _reproduces_finding(
+    seed: int, schedule: Sequence[ScheduledFault], finding: Violation, shape: Shape | None
+) -> bool:
     wanted = (finding.invariant, finding.check, finding.harm)
     played = play(seed, schedule, shape=shape, until=[] if finding.rated else [finding.invariant])
     return any((one.invariant, one.check, one.harm) == wanted for one in played.violations)

@@ -5,19 +5,19 @@ for 15 s, and a page that waits for a minute up to 15 s late.
 """
 
 from failover.controller.pace import Pace
-from failover.health.checks.series import LASTING_S
+from failover.health.checks.series import PAGE_AFTER_S
 from failover.lab.simulation.world import SimulatedWorld
 from failover.status.condition import Severity
 
-SHIPPED_S = Pace().conditions_every_s
-SECOND_LOOK_S = 10.0
+PRODUCTION_INTERVAL_S = Pace().conditions_every_s
+PAGE_RECHECK_S = 10.0
 
 
 async def evaluate_in_time(world: SimulatedWorld) -> None:
     """Evaluate the conditions ten seconds after a page begins, and when a warning about failing clients is due to become a page."""
     first_seen: dict[tuple[int, tuple[str, str], Severity], float] = {}
     while True:
-        await world.clock.sleep(SHIPPED_S)
+        await world.clock.sleep(PRODUCTION_INTERVAL_S)
         before, first_seen = first_seen, {}
         for number, process in enumerate(world.processes):
             if process.controller is None or not process.alive or not process.clock.running.is_set():
@@ -27,8 +27,8 @@ async def evaluate_in_time(world: SimulatedWorld) -> None:
                 key = (number, one.key, one.severity)
                 age_s = world.mono - first_seen.setdefault(key, before.get(key, world.mono))
                 if one.severity is Severity.PAGE:
-                    is_due |= SECOND_LOOK_S <= age_s < SECOND_LOOK_S + SHIPPED_S
+                    is_due |= PAGE_RECHECK_S <= age_s < PAGE_RECHECK_S + PRODUCTION_INTERVAL_S
                 elif one.code == "clients-fail":
-                    is_due |= LASTING_S <= age_s < LASTING_S + SHIPPED_S
+                    is_due |= PAGE_AFTER_S <= age_s < PAGE_AFTER_S + PRODUCTION_INTERVAL_S
             if is_due:
                 watch.fresh_status()

@@ -6,7 +6,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from failover.lab.twins.routed_name import RoutedName
+from failover.lab.fakes.routed_name import RoutedName
 from failover.model.journal import JournalEntry
 from failover.model.observation import Observation, Outcome
 from failover.model.plan import Plan

@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Any
 
 from failover.controller.policies.stored_policy import REVISIONS_KEY
-from failover.lab.twins.store import StoreDisk
+from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import VirtualClock
 from failover.model.ids import ApplicationName, ClusterName, Epoch, RegionName, Subject, VantageName
 from failover.model.journal import IntentRecorded
@@ -67,7 +67,7 @@ class TrueState:
         self.steered = draw_steered_name(seed, shape, self.policy) if shape.steered else None
         """The DNS name whose routing records another tool owns; None if the fleet has none."""
         if self.steered is not None:
-            self.policy = self.steered.steered_in(self.policy)
+            self.policy = self.steered.apply_to_policy(self.policy)
         self.to_push: Policy | None = None
         """The policy that people want in the store; None in a fleet whose controllers get their policy directly."""
         if shape.scheduled:
@@ -138,12 +138,12 @@ class TrueState:
     def _create_workloads_and_records(self, shape: Shape, seed: int) -> None:
         for name, cluster in self.clusters.items():
             for ref in (API,) if shape.deploys else (WEB, API):
-                workload = cluster.add(ref, REPLICAS if self._begins_in(name, ref) else 0)
+                workload = cluster.add(ref, REPLICAS if self._initially_runs_in(name, ref) else 0)
                 workload.requests = LARGE if shape.short else workload.requests
             cluster.workloads[API].autoscaler = AUTOSCALER if shape.trait == AUTOSCALED else None
             cluster.ready_s = SLOW_START_S if shape.trait == SLOW_PODS else cluster.ready_s
             for ref in self.parts[1:]:
-                cluster.add(ref, int(self._begins_in(name, ref)))
+                cluster.add(ref, int(self._initially_runs_in(name, ref)))
             if shape.short:
                 cluster.add(BATCH, 1).requests = LARGE
             if name in WRITER_CLUSTERS:
@@ -155,7 +155,7 @@ class TrueState:
                 sorted(
                     value
                     for value, cluster in self._cluster_by_address.items()
-                    if self._begins_in(cluster, ref)
+                    if self._initially_runs_in(cluster, ref)
                 )
             )
             for name, ref in MAIN_WORKLOADS.items()
@@ -174,7 +174,7 @@ class TrueState:
         if self.database is not None:
             self.database.install(seed, self.zones)
 
-    def _begins_in(self, cluster: str, ref: WorkloadRef) -> bool:
+    def _initially_runs_in(self, cluster: str, ref: WorkloadRef) -> bool:
         steered = self.steered
         if (
             steered is not None
@@ -186,11 +186,11 @@ class TrueState:
             return self.database.begins_in(cluster, ref)
         return cluster != STANDBY or ref not in self.parts
 
-    def first_replicas(self, cluster: str, ref: WorkloadRef) -> int:
+    def initial_replicas(self, cluster: str, ref: WorkloadRef) -> int:
         """The replicas of a workload in a cluster before anything breaks."""
         if ref == BOOKS:
             return int(cluster == WRITER_CLUSTERS[0])
-        return (REPLICAS if ref in (WEB, API) else 1) * self._begins_in(cluster, ref)
+        return (REPLICAS if ref in (WEB, API) else 1) * self._initially_runs_in(cluster, ref)
 
     def is_autoscaled(self, ref: WorkloadRef) -> bool:
         return ref == API and self.trait == AUTOSCALED
@@ -198,7 +198,7 @@ class TrueState:
     def demand(self, ref: WorkloadRef) -> int:
         """The replicas of a main workload that clients need: those it began with, except where a person deleted it."""
         return REPLICAS * sum(
-            self._begins_in(name, ref) and (name, ref) not in self.deleted for name in self.clusters
+            self._initially_runs_in(name, ref) and (name, ref) not in self.deleted for name in self.clusters
         )
 
     def standbys(self, application: str) -> set[ClusterName]:
@@ -212,7 +212,7 @@ class TrueState:
         return {
             name
             for name in self.standbys(application)
-            if self._begins_in(name, ref) and (name, ref) not in self.deleted
+            if self._initially_runs_in(name, ref) and (name, ref) not in self.deleted
         }
 
     def ttl_s(self, application: str) -> int:
@@ -304,7 +304,7 @@ class TrueState:
     def refresh_serving(self) -> None:
         """Record outages that began or ended, and announce those of whole clusters."""
         if self.database is not None:
-            self.database.follow_fleet()
+            self.database.sync_with_fleet()
         for (name, application), before in list(self._was_serving.items()):
             serving = self.serves(name, application)
             if serving == before:

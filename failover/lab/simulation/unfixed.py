@@ -12,7 +12,7 @@ class UnfixedError(ValueError):
 
 
 @dataclass(frozen=True, slots=True)
-class Unfixed:
+class UnfixedFindings:
     """`known`: (seed or story, invariant). A line of the file has these two words, and then the cause."""
 
     known: frozenset[tuple[str, str]] = frozenset()
@@ -26,7 +26,7 @@ class Unfixed:
         ]
 
 
-def read_unfixed(path: Path) -> Unfixed:
+def read_unfixed(path: Path) -> UnfixedFindings:
     """Parse the list. Raises UnfixedError if a line is malformed, OSError if the file cannot be read."""
     known = set()
     for number, line in enumerate(path.read_text(encoding="utf-8-sig", errors="replace").splitlines(), 1):
@@ -36,4 +36,4 @@ def read_unfixed(path: Path) -> Unfixed:
                 f"line {number} needs a seed, an invariant and the cause, such as `17 I43 no page for ...`"
             )
         known |= {(words[0], invariant) for invariant in words[1].split(",")} if words else set()
-    return Unfixed(frozenset(known))
+    return UnfixedFindings(frozenset(known))

@@ -104,9 +104,9 @@ class Probing:
         self._series: list[NextProbe] = []
         self._sent: list[PendingObservation] = []
         self._pull_at = world.mono
-        self._pull()
+        self._pull_probe_list()
 
-    def _pull(self) -> None:
+    def _pull_probe_list(self) -> None:
         """Pull the probe list from a controller. Without an answer, or with the same list, nothing changes. Unchanged
         series continue.
         """
@@ -125,14 +125,17 @@ class Probing:
         numbers = count(max((item.number for item in self._series), default=-1) + 1)
         self._series += [
             NextProbe(
-                now + self._dice(item).uniform(0, item.interval_s), next(numbers), item, item.definition_hash
+                now + self._random_for(item).uniform(0, item.interval_s),
+                next(numbers),
+                item,
+                item.definition_hash,
             )
             for key, item in wanted.items()
             if key not in kept
         ]
         heapq.heapify(self._series)
 
-    def _dice(self, definition: ProbeDefinition) -> random.Random:
+    def _random_for(self, definition: ProbeDefinition) -> random.Random:
         return self._world.dice_of_checks if definition.quickest_s else self._world.random
 
     def stop(self) -> None:
@@ -152,12 +155,12 @@ class Probing:
         if self._stopped or (faults and (faults.has("asleep") or faults.has("dead"))):
             return
         if now >= self._pull_at:
-            self._pull()
+            self._pull_probe_list()
         stuck = bool(faults) and faults.has("stuck")
         while not stuck and self._series and self._series[0].at <= now:
             due = self._series[0]
             latency_s = self._probe(due.definition, due.digest, now)
-            pace = due.definition.interval_s * self._dice(due.definition).uniform(
+            pace = due.definition.interval_s * self._random_for(due.definition).uniform(
                 1 - self._jitter, 1 + self._jitter
             )
             at = max(due.at + pace, now + latency_s)
@@ -181,7 +184,7 @@ class Probing:
         if faults:
             late_s += faults.top("late", 0.0)
             if faults.has("reorder"):
-                late_s += self._dice(definition).random() * faults.top("reorder", 0.0)
+                late_s += self._random_for(definition).random() * faults.top("reorder", 0.0)
             times = 2 if faults.has("double") else 1
         reported = outcome if by_name else world.reported_outcome(self._state.name, definition, outcome)
         for turn in range(times):
@@ -221,7 +224,7 @@ class Probing:
                 suspect="its reference addresses do not answer" if state.faults.has("suspect") else "",
                 journal_head=head,
                 journal_mark=mark,
-            ).carrying(observations)
+            ).with_observations(observations)
             controller.receive(report)
             if controller.policy.generation != self._generation:
                 self._pull_at = now  # the answer to a report says so

@@ -11,7 +11,7 @@ QUIET_PHASE_S = 45.0
 """After the last fault, the controller has this long to recover."""
 WAKE_UP_S = 100.0
 """A controller that was frozen needs this long to warm up, confirm an outage and act."""
-REST_MAX_S = 700.0
+SETTLE_MAX_S = 700.0
 """How long open runs may take to finish. Longer than a step waits for its replicas."""
 
 
@@ -45,7 +45,7 @@ async def wait_until_settled(world: SimulatedWorld, quiet_s: float = QUIET_PHASE
     await world.clock.sleep(quiet_s)
     await answer_waiting_runs(world)
     failed = ""
-    while world.mono - began < REST_MAX_S:
+    while world.mono - began < SETTLE_MAX_S:
         process = world.acting
         controller = process.controller if process is not None else None
         settled = world.mono - world.thawed_at >= WAKE_UP_S and world.mono - world.zones_changed_at >= ttl_s
@@ -58,14 +58,14 @@ async def wait_until_settled(world: SimulatedWorld, quiet_s: float = QUIET_PHASE
         await world.clock.sleep(1.0)
 
 
-async def end_of_open_runs(world: SimulatedWorld) -> None:
+async def wait_for_open_runs(world: SimulatedWorld) -> None:
     """Wait until the runs that are open now have ended."""
     controller = world.acting.controller if world.acting is not None else None
     for run in controller.context.open_runs() if controller is not None else ():
         await end_of_run(world, run.id)
 
 
-async def end_of_freezes(world: SimulatedWorld) -> None:
+async def wait_until_thawed(world: SimulatedWorld) -> None:
     """Wait until no controller that is also a vantage is frozen. Without its vote, clusters stay unknown."""
     frozen = [one for one in world.processes if world.homes and one.alive and not one.clock.running.is_set()]
     for process in frozen:

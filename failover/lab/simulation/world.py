@@ -31,7 +31,7 @@ from .true_state import TrueState
 from .vantages import STEP_S, Probing, VantageState
 
 PERSON = "ada@desk"
-ANSWER_S = 60.0
+ANSWER_TIMEOUT_S = 60.0
 """Seconds that an operator waits for a controller's answer."""
 PACE = Pace(
     tick_s=1.0,
@@ -98,7 +98,7 @@ class SimulatedWorld(TrueState):
     def start_vantage(self, name: str) -> None:
         """Start or restart a vantage, with a new boot id. In an installed fleet that restarts its controller."""
         if self.homes:
-            self._end_controllers({name})
+            self._restart_controllers({name})
             return
         state = self.vantages[VantageName(name)]
         if state.probing is not None:
@@ -169,16 +169,16 @@ class SimulatedWorld(TrueState):
         if self.homes or not any(process.alive for process in self.processes):
             self.boot()
 
-    def follow_homes(self) -> None:
+    def sync_installed_controllers(self) -> None:
         """Stop installed controllers whose cluster or vantage is down, and restart those that can run again."""
         if self.homes:
-            self._end_controllers({name for name in self.homes if not self._can_run(name)})
+            self._restart_controllers({name for name in self.homes if not self._can_run(name)})
 
     def _can_run(self, vantage: str) -> bool:
         dead = self.vantages[VantageName(vantage)].faults.has("dead")
         return not dead and not self.is_dead(self.homes[vantage])
 
-    def _end_controllers(self, vantages: set[str]) -> None:
+    def _restart_controllers(self, vantages: set[str]) -> None:
         """Stop the controllers of these vantages at once, then start every controller that can run."""
         ending = [process for process in self.processes if process.alive and process.vantage in vantages]
         for process in ending:
@@ -223,7 +223,7 @@ class SimulatedWorld(TrueState):
             source=SimSource(self.folder, process.holder),
             pace=PACE,
             vantage=vantage if self.homes else "",
-            on_observation=self._witness_of(process, prober),
+            on_observation=self._observation_callback(process, prober),
         )
         if self.to_push is not None:
             process.task = start_task(
@@ -233,12 +233,12 @@ class SimulatedWorld(TrueState):
         else:
             process.controller = controller = assemble(ports, self.policy, host)
             process.task = asyncio.ensure_future(
-                self._run_beside(controller) if self.folder or self.homes else controller.run()
+                self._run_with_loops(controller) if self.folder or self.homes else controller.run()
             )
         self.processes.append(process)
         self.note(trace.ControllerEvent(at=self.mono, holder=process.holder, what="boot"))
 
-    def _witness_of(self, process: SimProcess, prober: SimProber) -> Callable[[Observation], None]:
+    def _observation_callback(self, process: SimProcess, prober: SimProber) -> Callable[[Observation], None]:
         """Return a callback that passes each observation to the oracles once, whether this process made it or got it from another
         controller.
         """
@@ -258,7 +258,7 @@ class SimulatedWorld(TrueState):
 
         return heard
 
-    async def _run_beside(self, controller: Controller) -> None:
+    async def _run_with_loops(self, controller: Controller) -> None:
         """Run the controller with the loops that manifests and etcd need."""
         async with asyncio.TaskGroup() as group:
             if self.folder:
@@ -286,9 +286,9 @@ class SimulatedWorld(TrueState):
         await asyncio.gather(process.task, return_exceptions=True)
         if not self.homes:  # etcd knows nothing of processes: there the lease has to run out
             self.disk.gone.add(process.holder)
-        torn = self.disk.torn
+        incomplete = self.disk.torn
         self.disk.crash()
-        for entry in torn:
+        for entry in incomplete:
             late_s = self.mono - self.disk.torn_mono
             self.note(trace.Journaled(at=self.mono, holder=process.holder, entry=entry, late_s=late_s))
         process.controller = None
@@ -312,7 +312,7 @@ class SimulatedWorld(TrueState):
     async def command(self, verb: str, **request: Any) -> dict[str, Any]:
         """Send an operator's command to the leader, and return its answer or `{"error": ...}`.
 
-        After `ANSWER_S` the operator stops waiting. A controller that was frozen may still execute the command when it
+        After `ANSWER_TIMEOUT_S` the operator stops waiting. A controller that was frozen may still execute the command when it
         continues.
         """
         process = self.acting
@@ -320,7 +320,7 @@ class SimulatedWorld(TrueState):
             return {"error": "no controller answers"}
         asking = asyncio.ensure_future(self._run_command(process, process.controller, verb, request))
         self.background_tasks.append(asking)
-        done, _ = await asyncio.wait([asking], timeout=ANSWER_S)
+        done, _ = await asyncio.wait([asking], timeout=ANSWER_TIMEOUT_S)
         return asking.result() if done else {"error": "no answer in time"}
 
     async def _run_command(

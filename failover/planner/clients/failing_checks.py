@@ -22,7 +22,7 @@ fixed.
 """
 
 
-def unless_check_fails(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
+def refuse_if_check_fails(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """The application's part of the plan; left out if it would send more clients to a cluster that fails the check."""
     if not fleet.snapshot.failing_checks or fleet.request.run_kind not in CHECKED_RUNS:
         return part
@@ -52,7 +52,7 @@ def _refusal(fleet: FleetView, application: Application, part: ApplicationSteps)
         return None
     moved = moved_clients(part.plan.records, fleet.published)
     harmed = moved.sent_to(
-        [name for name in failing if not _may_mend(fleet, part, name)],
+        [name for name in failing if not _may_fix_check(fleet, part, name)],
         unserved=[
             name for name in moved.losing if name in failing or _serves_nobody(fleet, application, name)
         ],
@@ -69,7 +69,7 @@ def _refusal(fleet: FleetView, application: Application, part: ApplicationSteps)
     )
 
 
-def _may_mend(fleet: FleetView, part: ApplicationSteps, cluster: ClusterName) -> bool:
+def _may_fix_check(fleet: FleetView, part: ApplicationSteps, cluster: ClusterName) -> bool:
     """Whether the plan first brings objects or replicas that the cluster lacks. The run then checks it before DNS changes."""
     restores = fleet.request.run_kind in (RunKind.FAILBACK, RunKind.SYNC)
     for step in part.steps:
@@ -102,12 +102,12 @@ def plan_with_failing_last(
     parts = plan_jointly(fleet, concerned)
     if not any(last_resorts(fleet, one) for one in concerned):
         return parts
-    suffering = frozenset(part.plan.application for part in parts if any(_undone([part])))
+    suffering = frozenset(part.plan.application for part in parts if any(_count_unmoved([part])))
     for names in dict.fromkeys((suffering, frozenset(one.name for one in concerned))):
-        if fleet.unplanned and any(undone := _undone(parts)):
+        if fleet.unplanned and any(undone := _count_unmoved(parts)):
             others = plan_jointly(_without_checks(fleet, names), concerned)
-            parts = others if _undone(others) < undone else parts
-    return [_with_last_resorts(fleet, part) for part in parts]
+            parts = others if _count_unmoved(others) < undone else parts
+    return [_with_last_resort_notes(fleet, part) for part in parts]
 
 
 def _without_checks(fleet: FleetView, applications: frozenset[ApplicationName]) -> FleetView:
@@ -118,13 +118,13 @@ def _without_checks(fleet: FleetView, applications: frozenset[ApplicationName]) 
     return replace(fleet, snapshot=replace(fleet.snapshot, failing_checks=failing, uncovered_names=uncovered))
 
 
-def _undone(parts: Sequence[ApplicationSteps]) -> tuple[int, int]:
+def _count_unmoved(parts: Sequence[ApplicationSteps]) -> tuple[int, int]:
     """Count the applications that are left out or held back, and the unplaced replicas."""
     plans = [part.plan for part in parts]
     return sum(bool(one.left_out or one.held_back) for one in plans), sum(one.unplaced for one in plans)
 
 
-def _with_last_resorts(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
+def _with_last_resort_notes(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """The part with a note for each remaining cluster that fails the application's check, or lacks its certificate."""
     application = fleet.policy.application(part.plan.application)
     notes = tuple(

@@ -12,7 +12,7 @@ from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, Workload
 from failover.planner.clients.floor import keeps_floor
-from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.records.clients import Clients, Shares
 
 Ready = Mapping[ClusterName, int]
@@ -58,11 +58,13 @@ class Service:
         """The share of clients that are served: a cluster serves all of its own with two thirds of the replicas that they need."""
         if not self.needed:
             return (
-                min(Fraction(1), self.capacity / (LEAST_READY * self.demand)) if self.demand else Fraction(1)
+                min(Fraction(1), self.capacity / (MIN_READY_SHARE * self.demand))
+                if self.demand
+                else Fraction(1)
             )
         return sum(
             (
-                share * min(Fraction(1), self.ready.get(name, 0) / (LEAST_READY * self.needed[name]))
+                share * min(Fraction(1), self.ready.get(name, 0) / (MIN_READY_SHARE * self.needed[name]))
                 for name, share in self.shares.items()
                 if share
             ),
@@ -80,7 +82,7 @@ class Service:
             if before is not None and before.needed.get(name):
                 least = min(least, ceil(self.needed[name] * before.ready.get(name, 0) / before.needed[name]))
             elif before is not None and before.needed:
-                least = min(least, max(1, ceil(LEAST_READY * self.needed[name] * before.served)))
+                least = min(least, max(1, ceil(MIN_READY_SHARE * self.needed[name] * before.served)))
             if self.ready.get(name, 0) < least:
                 found[name] = least
         return found
@@ -97,7 +99,7 @@ def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, fl
     """Like `service`, for the traffic `shares` that DNS will have after a change."""
     if not (need.follows_names and clients.known):
         return Service(ready=ready, demand=need.demand, shares={}, needed={}, least={})
-    at_rest = clients.resting_shares(need.resting)
+    at_rest = clients.baseline_shares(need.resting)
     reached = {name: count for name, count in ready.items() if name in shares}
     if need.each:
         demand = min(need.demand, max(need.resting.values(), default=0) * len(reached))
@@ -114,20 +116,20 @@ def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, fl
     demand = min(max(demand, rest), rest * 100 // max(1, floor))
     needed = {name: share * rest for name, share in shares.items()} if rest else {}
     least = {
-        name: ceil(count * min(LEAST_READY, _at_rest(need, name, at_rest, rest)))
+        name: ceil(count * min(MIN_READY_SHARE, _baseline_ratio(need, name, at_rest, rest)))
         for name, count in needed.items()
     }
     return Service(ready=reached, demand=demand, shares=shares, needed=needed, least=least)
 
 
-def while_draining(clients: Clients, need: Need, sources: Collection[ClusterName]) -> Need:
+def need_during_drain(clients: Clients, need: Need, sources: Collection[ClusterName]) -> Need:
     """Return the `Need` during a drain of `sources`. A source that the policy no longer lists may still have clients, which move
     too.
     """
     return replace(need, drained=(clients.shares(need.resting).keys() & set(sources)) - clients.listed)
 
 
-def _at_rest(need: Need, cluster: ClusterName, shares: Shares, demand: int) -> Fraction:
+def _baseline_ratio(need: Need, cluster: ClusterName, shares: Shares, demand: int) -> Fraction:
     """Return a cluster's baseline replicas divided by the replicas that its share of clients needs."""
     return need.resting[cluster] / (shares[cluster] * demand) if shares.get(cluster) else Fraction(1)
 

@@ -10,7 +10,7 @@ from enum import Enum
 from failover.model.ids import ClusterName, DatabaseName, RegionName
 from failover.model.policy import Application, Fleet, PlacementRule, Policy
 from failover.model.snapshot import Snapshot
-from failover.planner.databases.situation import Decision, Situation
+from failover.planner.databases.situation import DatabaseSituation, WriterDecision
 
 STANDBY_GROUPS = 10
 """Added to a standby cluster's placement group, so that it comes after every group of the writer's region."""
@@ -18,7 +18,7 @@ WITHOUT_DATABASE_S = 366 * 86400.0
 """Replaces `movesOnAfter` while the database has no writer: replicas that crash for that reason would crash elsewhere too."""
 
 
-class Standbys(Enum):
+class StandbyReplicaLimit(Enum):
     """The replicas that a cluster outside the writer's region may take."""
 
     WARM = "those that the policy keeps warm"
@@ -29,10 +29,10 @@ class Standbys(Enum):
 def with_writers(
     policy: Policy,
     snapshot: Snapshot,
-    decisions: Mapping[DatabaseName, Decision],
+    decisions: Mapping[DatabaseName, WriterDecision],
     *,
     writers: Mapping[DatabaseName, ClusterName | None],
-    standbys: Standbys = Standbys.WARM,
+    standbys: StandbyReplicaLimit = StandbyReplicaLimit.WARM,
 ) -> Policy:
     """Return the policy with each application's placement and DNS names restricted according to these writers."""
     applications = []
@@ -42,7 +42,7 @@ def with_writers(
             writer = writers[use.database]
             if use.beside:
                 region = policy.fleet.region_of[writer or _likely_writer(one, found, snapshot)]
-                one = in_region(one, policy.fleet, region, standbys)
+                one = restrict_to_region(one, policy.fleet, region, standbys)
             if not found.writes(found.state.writer):
                 one = replace(one, moves_on_after_s=WITHOUT_DATABASE_S)
             if regions := unfenced_regions(found, writer):
@@ -51,14 +51,14 @@ def with_writers(
     return replace(policy, applications=tuple(applications))
 
 
-def unfenced_regions(found: Situation, writer: ClusterName | None) -> set[RegionName]:
+def unfenced_regions(found: DatabaseSituation, writer: ClusterName | None) -> set[RegionName]:
     """The regions with a deposed writer that may take writes. They get no clients of the database's applications."""
     region_of = found.policy.fleet.region_of
     regions = {region_of[name] for name in found.state.unfenced(found.now)}
     return regions - {region_of[writer]} if writer is not None else regions
 
 
-def _likely_writer(application: Application, found: Situation, snapshot: Snapshot) -> ClusterName:
+def _likely_writer(application: Application, found: DatabaseSituation, snapshot: Snapshot) -> ClusterName:
     """Guess the writer when none is known, so that the application stays where it runs. A new application starts at the first
     member.
     """
@@ -71,8 +71,11 @@ def _likely_writer(application: Application, found: Situation, snapshot: Snapsho
     return max(found.database.clusters, key=replicas)
 
 
-def in_region(
-    application: Application, fleet: Fleet, region: RegionName, standbys: Standbys = Standbys.WARM
+def restrict_to_region(
+    application: Application,
+    fleet: Fleet,
+    region: RegionName,
+    standbys: StandbyReplicaLimit = StandbyReplicaLimit.WARM,
 ) -> Application:
     """The application as it is served beside a writer in this region."""
     home = {entry.name for entry in fleet.clusters if entry.region == region}
@@ -85,8 +88,8 @@ def in_region(
 
     def placed(rules: tuple[PlacementRule, ...], standby: int) -> tuple[PlacementRule, ...]:
         def as_standby(rule: PlacementRule) -> PlacementRule:
-            kept = max(standby, rule.cluster in warm) if standbys is Standbys.WARM else 0
-            most = rule.max_replicas if standbys is Standbys.ANY else max(rule.min_replicas, kept)
+            kept = max(standby, rule.cluster in warm) if standbys is StandbyReplicaLimit.WARM else 0
+            most = rule.max_replicas if standbys is StandbyReplicaLimit.ANY else max(rule.min_replicas, kept)
             return replace(rule, group=rule.group + STANDBY_GROUPS, max_replicas=most)
 
         if home.isdisjoint(rule.cluster for rule in rules):
@@ -101,7 +104,10 @@ def in_region(
         placement=placed(application.placement, 0),
         dns=tuple(
             replace(
-                name, clusters=tuple(one for one in name.clusters if one in home or standbys is Standbys.ANY)
+                name,
+                clusters=tuple(
+                    one for one in name.clusters if one in home or standbys is StandbyReplicaLimit.ANY
+                ),
             )
             for name in application.dns
         ),

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from failover.model.database_steps import Way
+from failover.model.database_steps import PromotionMethod
 from failover.model.databases import part_name
 from failover.model.ids import ClusterName, DatabaseName
 from failover.model.plan import RunKind
@@ -11,18 +11,18 @@ from failover.model.policy import Mode, Policy
 from failover.model.reasons import KEEPS_WRITER
 from failover.model.replication import MemberRole
 from failover.model.snapshot import Snapshot
-from failover.planner.databases.promoting import after_loss, by_person
-from failover.planner.databases.situation import NO_WRITER, Decision, Situation, stays
-from failover.planner.databases.switching import is_aurora_in_a_lost_region, planned_move
+from failover.planner.databases.promoting import decide_after_loss, decide_manual_promotion
+from failover.planner.databases.situation import NO_WRITER, DatabaseSituation, WriterDecision, keep_writer
+from failover.planner.databases.switching import decide_switchover, is_aurora_in_a_lost_region
 
-AWAY = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING, RunKind.PREPARATION)
+LEAVING_RUNS = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING, RunKind.PREPARATION)
 
 
 def situations_of(
     snapshot: Snapshot, policy: Policy, assumed_down: tuple[ClusterName, ...] = ()
-) -> list[Situation]:
+) -> list[DatabaseSituation]:
     return [
-        Situation(
+        DatabaseSituation(
             database=one,
             state=snapshot.databases[one.name],
             policy=policy,
@@ -35,7 +35,7 @@ def situations_of(
     ]
 
 
-def decide(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> dict[DatabaseName, Decision]:
+def decide(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> dict[DatabaseName, WriterDecision]:
     """One decision for each database of the policy."""
     cordoned = {
         entry.name
@@ -61,52 +61,56 @@ def decide(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> dict[Dat
 
 
 def _decide(
-    found: Situation, request: PlanRequest, last: set[ClusterName], barred: set[ClusterName]
-) -> Decision:
+    found: DatabaseSituation, request: PlanRequest, last: set[ClusterName], barred: set[ClusterName]
+) -> WriterDecision:
     """Decide for one database. `last`: members that a switchover chooses only as a last resort. `barred`: members that it never
     chooses.
     """
     kind, state = request.run_kind, found.state
     if request.database == found.database.name and request.member is not None:
-        return _commanded(found, request, request.member) if kind is not RunKind.REJOIN else stays(found)
+        return (
+            _decide_on_command(found, request, request.member)
+            if kind is not RunKind.REJOIN
+            else keep_writer(found)
+        )
     homes = [
         name for name in state.record.homes if name in request.sources and name in found.database.clusters
     ]
     returns = kind is RunKind.FAILBACK and bool(homes)
-    leaves = kind in AWAY and state.writer in request.sources
-    if unpromoted := _unpromoted(found, request):
+    leaves = kind in LEAVING_RUNS and state.writer in request.sources
+    if unpromoted := _handle_pending_promotion(found, request):
         return unpromoted
     if state.writer is None and kind is not RunKind.DEPLOY:
         sentence = f"no member of database {found.name} is known to be its writer: see `failover database status {found.name}`"
         asked = (
-            kind in AWAY
-            and _is_named(found, request)
+            kind in LEAVING_RUNS
+            and _is_requested(found, request)
             and not set(request.sources).isdisjoint(found.database.clusters)
         )
-        return replace(stays(found, found.refuse(NO_WRITER, sentence)), asked=asked)
+        return replace(keep_writer(found, found.refuse(NO_WRITER, sentence)), asked=asked)
     if not (returns or leaves):
-        return replace(stays(found), asked=False)
+        return replace(keep_writer(found), asked=False)
     if request.keep_running:
-        return _keeps_running(found)
+        return _refuse_keep_running(found)
     if kind not in (RunKind.DRAIN, RunKind.FAILBACK) and not found.writes(state.writer):
-        decision = after_loss(found, request.sources) if _concerns(found, request) else None
-    elif not _is_named(found, request):
-        return _stays_for_others(found)
+        decision = decide_after_loss(found, request.sources) if _concerns(found, request) else None
+    elif not _is_requested(found, request):
+        return _refuse_partial_move(found)
     elif returns:
-        decision = _planned(found, request, homes[:1])
+        decision = _decide_planned_move(found, request, homes[:1])
     elif kind is RunKind.DRAIN or found.beside:
         others = [
             one
             for one in found.database.clusters
             if one not in {*request.sources, *barred} and not found.is_lost(one)
         ]
-        decision = _planned(found, request, sorted(others, key=last.__contains__))
+        decision = _decide_planned_move(found, request, sorted(others, key=last.__contains__))
     else:
         decision = None
-    return replace(stays(found), asked=False) if decision is None else _within_mode(decision, request)
+    return replace(keep_writer(found), asked=False) if decision is None else _limit_to_mode(decision, request)
 
 
-def _is_named(found: Situation, request: PlanRequest) -> bool:
+def _is_requested(found: DatabaseSituation, request: PlanRequest) -> bool:
     """Whether the request is about everything, the database itself, or all of its applications."""
     asked, own = set(request.applications), {one.name for one in found.applications}
     if request.of_drill:
@@ -114,44 +118,48 @@ def _is_named(found: Situation, request: PlanRequest) -> bool:
     return not asked or part_name(found.database.name) in asked or (bool(own) and own <= asked)
 
 
-def _concerns(found: Situation, request: PlanRequest) -> bool:
-    return _is_named(found, request) or any(one.name in request.applications for one in found.applications)
+def _concerns(found: DatabaseSituation, request: PlanRequest) -> bool:
+    return _is_requested(found, request) or any(
+        one.name in request.applications for one in found.applications
+    )
 
 
-def _stays_for_others(found: Situation) -> Decision:
+def _refuse_partial_move(found: DatabaseSituation) -> WriterDecision:
     names = ", ".join(one.name for one in found.applications)
     sentence = (
         f"the application must be served in the same region as the writer of database {found.name}. The writer moves "
         f"only with all of its applications ({names}), or with `failover database switch`"
     )
-    return replace(stays(found, found.refuse("beside", sentence)), asked=False)
+    return replace(keep_writer(found, found.refuse("beside", sentence)), asked=False)
 
 
-def _keeps_running(found: Situation) -> Decision:
+def _refuse_keep_running(found: DatabaseSituation) -> WriterDecision:
     """A switchover stops the old writer, so `--keep-running` makes none. The applications beside the writer stay with it."""
     sentence = (
         f"the application must be served in the same region as the writer of database {found.name}, which "
         f"stays in {found.state.writer}; a drain without --keep-running moves both"
     )
     return replace(
-        stays(found, replace(found.refuse(KEEPS_WRITER, sentence), overridable=False)), asked=False
+        keep_writer(found, replace(found.refuse(KEEPS_WRITER, sentence), overridable=False)), asked=False
     )
 
 
-def _commanded(found: Situation, request: PlanRequest, target: ClusterName) -> Decision:
+def _decide_on_command(found: DatabaseSituation, request: PlanRequest, target: ClusterName) -> WriterDecision:
     state = found.state
     settled = target == state.writer and state.writing(found.now) in ((), (target,))
     if request.accepts_loss and not (settled and (found.writes(target) or state.record.pending)):
-        decision = by_person(found, target, request.overrides)
+        decision = decide_manual_promotion(found, target, request.overrides)
         return replace(decision, command=found.promote_command(target) if decision.refusal is None else "")
-    decision = planned_move(found, [target], request.overrides)
+    decision = decide_switchover(found, [target], request.overrides)
     command = found.switch_command(target) if decision.refusal is None else ""
     return replace(decision, command=command, pins=not request.accepts_loss)
 
 
-def _planned(found: Situation, request: PlanRequest, candidates: list[ClusterName]) -> Decision:
+def _decide_planned_move(
+    found: DatabaseSituation, request: PlanRequest, candidates: list[ClusterName]
+) -> WriterDecision:
     decision, loss = (
-        planned_move(found, candidates, request.overrides),
+        decide_switchover(found, candidates, request.overrides),
         request.run_kind not in (RunKind.DRAIN, RunKind.FAILBACK),
     )
     target, writer = decision.target, found.state.writer
@@ -162,29 +170,29 @@ def _planned(found: Situation, request: PlanRequest, candidates: list[ClusterNam
     if found.manual and target != writer:
         sentence = f"make {target} the writer of {found.name} with your own tools, then record the change with `{command}`"
         refusal = found.refuse("manual", sentence)
-        return Decision(situation=found, target=target, refusal=refusal, prepares=True, command=command)
+        return WriterDecision(situation=found, target=target, refusal=refusal, prepares=True, command=command)
     if loss and is_aurora_in_a_lost_region(found):
         sentence = (
             "AWS supports switchovers only between healthy regions, so you must move database "
             f"{found.name} manually: see `failover database status {found.name}`"
         )
-        return Decision(
+        return WriterDecision(
             situation=found,
             target=target,
             refusal=found.refuse(NO_WRITER, sentence),
             prepares=True,
             command=command,
         )
-    if request.run_kind is RunKind.DRAIN and (stranded := _stranded(found, request, target)):
+    if request.run_kind is RunKind.DRAIN and (stranded := _stranded_cluster(found, request, target)):
         sentence = (
             f"cluster {stranded} would keep receiving traffic after the writer of database {found.name} has left its "
             f"region: drain the whole region, or move the database first with `{command}`"
         )
-        return stays(found, found.refuse("beside", sentence), command)
+        return keep_writer(found, found.refuse("beside", sentence), command)
     return replace(decision, command=command)
 
 
-def _stranded(found: Situation, request: PlanRequest, target: ClusterName) -> str:
+def _stranded_cluster(found: DatabaseSituation, request: PlanRequest, target: ClusterName) -> str:
     """Return an undrained cluster that would keep serving a `beside` application in the region that the writer leaves, or ""."""
     region_of, writer = found.policy.fleet.region_of, found.state.writer
     left = region_of[writer] if writer is not None and region_of[writer] != region_of[target] else None
@@ -192,7 +200,7 @@ def _stranded(found: Situation, request: PlanRequest, target: ClusterName) -> st
     return next((name for name in clusters if region_of[name] == left and name not in request.sources), "")
 
 
-def _unpromoted(found: Situation, request: PlanRequest) -> Decision | None:
+def _handle_pending_promotion(found: DatabaseSituation, request: PlanRequest) -> WriterDecision | None:
     """Handle a member that still answers as a standby database although its promotion was sent; None in other cases.
 
     After a loss, the promotion is sent again, and never to another member.
@@ -203,19 +211,20 @@ def _unpromoted(found: Situation, request: PlanRequest) -> Decision | None:
     command = found.switch_command(chosen)
     lost = request.run_kind.answers_loss and any(one.cluster in request.sources for one in record.deposed)
     if record.lossy and lost and _concerns(found, request) and not found.state.writing(found.now):
-        return _within_mode(
-            Decision(situation=found, target=chosen, way=Way.UNFENCED, command=command), request
+        return _limit_to_mode(
+            WriterDecision(situation=found, target=chosen, way=PromotionMethod.UNFENCED, command=command),
+            request,
         )
     refusal = found.refuse(
         NO_WRITER, f"the promotion of {found.name} at {chosen} is not complete: finish it with `{command}`"
     )
-    prepares = request.run_kind in AWAY and request.run_kind is not RunKind.DRAIN
-    return Decision(
+    prepares = request.run_kind in LEAVING_RUNS and request.run_kind is not RunKind.DRAIN
+    return WriterDecision(
         situation=found, target=chosen, refusal=refusal, prepares=prepares, asked=False, command=command
     )
 
 
-def _within_mode(decision: Decision, request: PlanRequest) -> Decision:
+def _limit_to_mode(decision: WriterDecision, request: PlanRequest) -> WriterDecision:
     """Limit automation to the strictest mode of the database's applications. The other applications still get their replicas
     meanwhile.
     """
@@ -232,13 +241,13 @@ def _within_mode(decision: Decision, request: PlanRequest) -> Decision:
     )
     prepares = request.run_kind not in (RunKind.DRAIN, RunKind.FAILBACK)
     target = decision.target if prepares else found.state.writer
-    return Decision(situation=found, target=target, refusal=refusal, prepares=prepares, command=command)
+    return WriterDecision(situation=found, target=target, refusal=refusal, prepares=prepares, command=command)
 
 
-def resting_writer(decision: Decision, request: PlanRequest) -> ClusterName | None:
+def baseline_writer(decision: WriterDecision, request: PlanRequest) -> ClusterName | None:
     """Return the baseline writer: the member that writes after this plan and all remaining failbacks."""
     state = decision.situation.state
     homes = [name for name in state.record.homes if name in decision.situation.database.clusters]
-    if request.run_kind in AWAY or decision.way is None:
+    if request.run_kind in LEAVING_RUNS or decision.way is None:
         return homes[0] if homes else state.writer
     return homes[0] if homes and request.run_kind is RunKind.FAILBACK else decision.target

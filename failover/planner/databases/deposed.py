@@ -3,19 +3,19 @@
 Its fencing is pending until it is reachable. It rejoins as a standby database only when a person asks.
 """
 
-from failover.model.database_steps import DatabaseAction, DatabaseMove, Until
+from failover.model.database_steps import AwaitedMemberState, DatabaseAction, DatabaseMove
 from failover.model.databases import Driver, fence_part_name, part_name
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.reasons import Refusal
-from failover.model.replication import Deposed, MemberRole
+from failover.model.replication import DeposedWriter, MemberRole
 from failover.model.steps import Step
 from failover.planner.databases.rebuilding import steps_by_hand, why_by_hand
-from failover.planner.databases.situation import Situation, clock_text
-from failover.planner.databases.writer_steps import Chain
+from failover.planner.databases.situation import DatabaseSituation, clock_text
+from failover.planner.databases.writer_steps import DatabaseStepChain
 
 
-def is_still_the_writer(found: Situation, cluster: ClusterName) -> bool:
+def is_still_the_writer(found: DatabaseSituation, cluster: ClusterName) -> bool:
     """Whether a deposed member writes, and the promotion of its successor never took effect."""
     chosen = found.state.record.writer
     if chosen is None or not found.state.record.pending or not found.writes(cluster):
@@ -26,7 +26,7 @@ def is_still_the_writer(found: Situation, cluster: ClusterName) -> bool:
     )
 
 
-def owed_fences(found: Situation) -> list[ClusterName]:
+def pending_fences(found: DatabaseSituation) -> list[ClusterName]:
     """Return the deposed writers that are reachable now and have not been told to stop.
 
     If somebody has lifted a member's fence, it is fenced again only once it reports being a writer, because a person may be
@@ -41,16 +41,16 @@ def owed_fences(found: Situation) -> list[ClusterName]:
     ]
 
 
-def plan_fence(found: Situation, cluster: ClusterName) -> Plan:
-    chain = Chain(found.database, fence_part_name(found.database.name))
+def plan_fence(found: DatabaseSituation, cluster: ClusterName) -> Plan:
+    chain = DatabaseStepChain(found.database, fence_part_name(found.database.name))
     chain.fence(cluster)
     note = f"the old writer at {cluster} is reachable again and must be stopped, because {found.state.writer} has replaced it"
     return _plan(found, RunKind.FENCING, chain.part, chain.steps, note)
 
 
-def plan_rejoin(found: Situation, cluster: ClusterName, *, discards: bool) -> Plan:
+def plan_rejoin(found: DatabaseSituation, cluster: ClusterName, *, discards: bool) -> Plan:
     chain, deposed = (
-        Chain(found.database, part_name(found.database.name)),
+        DatabaseStepChain(found.database, part_name(found.database.name)),
         found.state.record.deposal(cluster),
     )
     if deposed is None:
@@ -59,26 +59,28 @@ def plan_rejoin(found: Situation, cluster: ClusterName, *, discards: bool) -> Pl
             "replaced by a promotion, so there is nothing to discard"
         )
         return _plan(found, RunKind.REJOIN, chain.part, (), "", found.refuse("not-deposed", sentence))
-    if refusal := _not_by_us(found, deposed, discards=discards):
+    if refusal := _rejoin_refusal(found, deposed, discards=discards):
         return _plan(found, RunKind.REJOIN, chain.part, (), "", refusal)
     if found.manual:
         chain.wait(
-            Until.FOLLOWS,
+            AwaitedMemberState.FOLLOWS,
             cluster,
             f"you confirm that {cluster} is a standby database again: the manual driver cannot verify this",
         )
     else:
         reason = f"{cluster} becomes a standby database of {found.state.writer}, and its unreplicated writes are erased"
         chain.change(DatabaseAction.DISCARD, cluster, reason, other=found.state.writer)
-        chain.wait(Until.FOLLOWS, cluster, f"the database at {cluster} must replay the writer's log")
-    return _plan(found, RunKind.REJOIN, chain.part, chain.steps, beyond_history(found, deposed))
+        chain.wait(
+            AwaitedMemberState.FOLLOWS, cluster, f"the database at {cluster} must replay the writer's log"
+        )
+    return _plan(found, RunKind.REJOIN, chain.part, chain.steps, describe_diverged_writes(found, deposed))
 
 
-def _not_by_us(found: Situation, deposed: Deposed, *, discards: bool) -> Refusal | None:
+def _rejoin_refusal(found: DatabaseSituation, deposed: DeposedWriter, *, discards: bool) -> Refusal | None:
     cluster, writer = deposed.cluster, found.state.writer
     if not discards:
         return found.refuse(
-            "discard", f"{beyond_history(found, deposed)}. Save what you need, then add --discard"
+            "discard", f"{describe_diverged_writes(found, deposed)}. Save what you need, then add --discard"
         )
     if found.manual:
         return None
@@ -89,11 +91,11 @@ def _not_by_us(found: Situation, deposed: Deposed, *, discards: bool) -> Refusal
         )
     if not (why := why_by_hand(found, cluster)):
         return None
-    sentence = f"{beyond_history(found, deposed)}. {why}. By hand:"
+    sentence = f"{describe_diverged_writes(found, deposed)}. {why}. By hand:"
     return found.refuse("by-hand", sentence, *steps_by_hand(found, deposed, writer))
 
 
-def beyond_history(found: Situation, deposed: Deposed) -> str:
+def describe_diverged_writes(found: DatabaseSituation, deposed: DeposedWriter) -> str:
     """Returns a clause about the old writer's writes that the new writer lacks."""
     written, head = found.member(deposed.cluster).written, f"the old writer at {deposed.cluster}"
     since = (
@@ -107,7 +109,7 @@ def beyond_history(found: Situation, deposed: Deposed) -> str:
 
 
 def _plan(
-    found: Situation,
+    found: DatabaseSituation,
     kind: RunKind,
     part: ApplicationName,
     steps: tuple[Step, ...],
@@ -131,7 +133,7 @@ def _plan(
     )
 
 
-def way_back(found: Situation, cluster: ClusterName) -> tuple[str, str]:
+def rejoin_advice(found: DatabaseSituation, cluster: ClusterName) -> tuple[str, str]:
     """Return advice and a command for making this old writer a standby database. If the driver cannot rewind, the command only
     prints or waits.
     """

@@ -1,13 +1,13 @@
 """Decides whether there is evidence that a database's writer is gone. A missing response alone is not evidence."""
 
 from failover.model.replication import ELECTION_S, MemberRole
-from failover.planner.databases.situation import Situation
+from failover.planner.databases.situation import DatabaseSituation
 
-RECEIVES_S = 20.0
+RECENT_REPLICATION_S = 20.0
 """If a standby database has received data within this time, its writer is alive."""
 
 
-def is_seen_without_writer(found: Situation) -> bool:
+def is_seen_without_writer(found: DatabaseSituation) -> bool:
     """Whether the writer's own cluster reports that no instance writes, or the standby databases' replication streams have ended.
 
     A standby that replays from an archive is no evidence, because it may get nothing for minutes from a healthy writer.
@@ -22,7 +22,9 @@ def is_seen_without_writer(found: Situation) -> bool:
     streams = [one for one in copies if not one.look.from_archive]
     if member.our_fault or any(one.look.streaming for one in copies):
         return False
-    if not all(one.grew_mono is not None and now.mono - one.grew_mono >= RECEIVES_S for one in streams):
+    if not all(
+        one.grew_mono is not None and now.mono - one.grew_mono >= RECENT_REPLICATION_S for one in streams
+    ):
         return False
     if not member.answers(now):
         return bool(streams)

@@ -8,22 +8,22 @@ from failover.model.reasons import Refusal
 from failover.model.replication import ARCHIVING_S, FRESH_S, MemberRole
 from failover.model.snapshot import Snapshot
 from failover.model.text import capitalised
-from failover.planner.databases.deposed import beyond_history, owed_fences, way_back
+from failover.planner.databases.deposed import describe_diverged_writes, pending_fences, rejoin_advice
 from failover.planner.databases.evidence import is_seen_without_writer
 from failover.planner.databases.promoting import command_for_writer
-from failover.planner.databases.situation import NO_WRITER, Situation, clock_text
+from failover.planner.databases.situation import NO_WRITER, DatabaseSituation, clock_text
 from failover.planner.databases.switching import (
     awaits_first_segment,
     is_aurora_in_a_lost_region,
     lossless_target,
 )
-from failover.planner.databases.writer_steps import name_change
+from failover.planner.databases.writer_steps import writer_dns_change
 
-PATIENCE_S = 30.0
+REPORT_AFTER_S = 30.0
 """The wait before a problem is reported, which is longer than an instance takes to restart."""
-MOVE_S = 50.0
+SLOW_MOVE_S = 50.0
 """The wait before a slow move is reported, which is longer than a normal demotion and promotion together."""
-DEMOTION_S = 25.0
+SLOW_DEMOTION_S = 25.0
 """A demotion that takes longer than this is reported."""
 
 
@@ -40,34 +40,34 @@ class DatabaseFinding:
 
 
 def findings_of(
-    found: Situation, snapshot: Snapshot, *, moving: bool, fencing: bool, why: str = ""
+    found: DatabaseSituation, snapshot: Snapshot, *, moving: bool, fencing: bool, why: str = ""
 ) -> list[DatabaseFinding]:
     """Return the database's problems.
 
     `moving`, `fencing`: a run is moving the writer, or fencing an old one. `why`: automation's reason for not promoting.
     """
-    rows = [*_two_writers(found, fencing=fencing), *_deposed(found, moving=moving)]
+    rows = [*_two_writers(found, fencing=fencing), *_old_writer_findings(found, moving=moving)]
     if not moving and not found.writes(found.state.writer):
-        rows += [*_no_writer(found, why), *_diverged(found)]
+        rows += [*_no_writer(found, why), *_divergence_findings(found)]
     elif not moving:
         rows += [
             *_no_commits(found),
             *_stranded_writer(found),
-            *_diverged(found),
-            *_copies(found),
-            *_obstacles(found),
-            *_name(found, snapshot),
+            *_divergence_findings(found),
+            *_lag_findings(found),
+            *_not_ready_findings(found),
+            *_dns_findings(found, snapshot),
         ]
     else:
         rows += [*_slow_move(found), *_hung_demotion(found), *_no_commits(found)]
     return rows
 
 
-def _slow_move(found: Situation) -> Iterator[DatabaseFinding]:
+def _slow_move(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
     """Report a switchover that has left the database without a writer for too long. After a loss, the loss itself pages."""
     silent_s = found.state.silent_s(found.now)
     # The last segment is archived and replayed, and the promotion asks the archive for timelines.
-    limit_s = MOVE_S + 3 * ARCHIVING_S * any(one.look.from_archive for one in found.state.seen.members)
+    limit_s = SLOW_MOVE_S + 3 * ARCHIVING_S * any(one.look.from_archive for one in found.state.seen.members)
     if found.manual or silent_s < limit_s or any(map(found.is_lost, found.database.clusters)):
         return
     summary = f"no member of database {found.name} answers as its writer"
@@ -78,11 +78,11 @@ def _slow_move(found: Situation) -> Iterator[DatabaseFinding]:
     yield DatabaseFinding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 
-def _hung_demotion(found: Situation) -> Iterator[DatabaseFinding]:
+def _hung_demotion(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
     record = found.state.record
     if record.demoted is None or record.handover is not None or record.pending or record.at is None:
         return
-    if (found.now.wall - record.at).total_seconds() >= DEMOTION_S:
+    if (found.now.wall - record.at).total_seconds() >= SLOW_DEMOTION_S:
         name = record.demoted
         summary = f"the demotion of database {found.name} at {name} has not finished"
         sentence = (
@@ -93,18 +93,18 @@ def _hung_demotion(found: Situation) -> Iterator[DatabaseFinding]:
         yield DatabaseFinding(code="member-not-ready", member=name, summary=summary, sentence=sentence)
 
 
-def _no_commits(found: Situation) -> Iterator[DatabaseFinding]:
+def _no_commits(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
     """Report `no-writer` for a writer whose commits hang, because the effect on clients is the same."""
     writer = found.state.writer
     if writer is None or not found.writes(writer) or (since := found.member(writer).blocked_mono) is None:
         return
-    if found.now.mono - since >= PATIENCE_S:
+    if found.now.mono - since >= REPORT_AFTER_S:
         summary = f"the writer of {found.name} at {writer} cannot commit transactions"
         sentence = f"{capitalised(summary)}: {found.member(writer).look.commit_obstacle}."
         yield DatabaseFinding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
 
-def _is_confirmed_lost(found: Situation, cluster: ClusterName | None) -> bool:
+def _is_confirmed_lost(found: DatabaseSituation, cluster: ClusterName | None) -> bool:
     verdict = found.judgement.of_cluster(cluster) if cluster is not None else None
     return (
         verdict is not None
@@ -113,11 +113,11 @@ def _is_confirmed_lost(found: Situation, cluster: ClusterName | None) -> bool:
     )
 
 
-def _stranded_writer(found: Situation) -> Iterator[DatabaseFinding]:
+def _stranded_writer(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
     """Report an Aurora writer in a lost region. Automation makes no switchover, and its `beside` applications serve nobody until
     it moves.
     """
-    writer, copy = found.state.writer, found.best_copy()
+    writer, copy = found.state.writer, found.best_standby()
     if (
         found.beside
         and copy is not None
@@ -128,7 +128,7 @@ def _stranded_writer(found: Situation) -> Iterator[DatabaseFinding]:
         sentence = (
             f"{capitalised(summary)}, although RDS reports it as available. If only your clusters have failed there, "
             f"`{found.switch_command(copy)}` loses no data. During an AWS outage, that switchover can hang and block "
-            f"a database failover. With a failover, {found.may_be_lost(copy)}:"
+            f"a database failover. With a failover, {found.describe_data_loss(copy)}:"
         )
         commands = (f"{command_for_writer(found, copy)} --override writer-answers",)
         yield DatabaseFinding(
@@ -136,7 +136,7 @@ def _stranded_writer(found: Situation) -> Iterator[DatabaseFinding]:
         )
 
 
-def _two_writers(found: Situation, *, fencing: bool) -> Iterator[DatabaseFinding]:
+def _two_writers(found: DatabaseSituation, *, fencing: bool) -> Iterator[DatabaseFinding]:
     writing, writer = found.state.writing(found.now), found.state.writer
     if len(writing) < 2 or writer is None:
         return
@@ -167,13 +167,13 @@ def _two_writers(found: Situation, *, fencing: bool) -> Iterator[DatabaseFinding
     )
 
 
-def _deposed(found: Situation, *, moving: bool) -> Iterator[DatabaseFinding]:
+def _old_writer_findings(found: DatabaseSituation, *, moving: bool) -> Iterator[DatabaseFinding]:
     unfenced = found.state.unfenced(found.now)
     for one in found.state.record.deposed:
         name = one.cluster
         if name in unfenced:
             then = "Make sure that it stays stopped"
-            if found.database.can_fence(name) and name not in owed_fences(found) and found.writes(name):
+            if found.database.can_fence(name) and name not in pending_fences(found) and found.writes(name):
                 then = "It still accepts writes although its settings should prevent that: delete its pods"
             elif found.database.can_fence(name):
                 then = "It will be fenced as soon as it is reachable"
@@ -185,15 +185,15 @@ def _deposed(found: Situation, *, moving: bool) -> Iterator[DatabaseFinding]:
                 and found.writes(found.state.writer)
                 and not (moving or found.database.can_fence(name))
             ):
-                then, command = way_back(found, name)
+                then, command = rejoin_advice(found, name)
                 sentence, commands = f"{sentence} {then}", (command,)
             yield DatabaseFinding(
                 code="unfenced", member=name, summary=summary, sentence=sentence, commands=commands
             )
         else:
             summary = f"the old writer of {found.name} at {name} is not a standby database yet"
-            then, command = way_back(found, name)
-            sentence = f"{found.name}: {beyond_history(found, one)}. The old writer no longer accepts writes."
+            then, command = rejoin_advice(found, name)
+            sentence = f"{found.name}: {describe_diverged_writes(found, one)}. The old writer no longer accepts writes."
             if found.member(name).error and found.member(name).was_fenced:
                 sentence += f" It does not answer now: {found.silence(name)}."
             waits = moving or not (found.manual or found.writes(found.state.writer))
@@ -206,13 +206,13 @@ def _deposed(found: Situation, *, moving: bool) -> Iterator[DatabaseFinding]:
             )
 
 
-def _no_writer(found: Situation, why: str) -> Iterator[DatabaseFinding]:
+def _no_writer(found: DatabaseSituation, why: str) -> Iterator[DatabaseFinding]:
     state, now, writer = found.state, found.now, found.state.writer
     lost = _is_confirmed_lost(found, writer)
     stopped = lossless_target(found)
     if not (lost or stopped) and (found.manual or state.silent_s(now) < FRESH_S):
         return
-    early = state.may_be_electing(now) or (not (lost or stopped) and state.silent_s(now) < PATIENCE_S)
+    early = state.may_be_electing(now) or (not (lost or stopped) and state.silent_s(now) < REPORT_AFTER_S)
     cause = "no database member answers as the writer" if writer is None else f"the writer at {writer} "
     if writer is not None:
         cause += (
@@ -229,8 +229,8 @@ def _no_writer(found: Situation, why: str) -> Iterator[DatabaseFinding]:
             commands=("failover validate --live",),
         )
         return
-    summary, copy = f"database {found.name} has no writer", stopped or found.best_copy()
-    forked = next(iter(_forked_copies(found)), None) if copy is None else None
+    summary, copy = f"database {found.name} has no writer", stopped or found.best_standby()
+    forked = next(iter(_diverged_standbys(found)), None) if copy is None else None
     if forked is not None:
         advice = (
             f"Only the standby database at {forked} answers, and its history has diverged from "
@@ -241,7 +241,7 @@ def _no_writer(found: Situation, why: str) -> Iterator[DatabaseFinding]:
     elif stopped:
         advice = f"If {stopped} is made the writer, no further writes are lost."
     else:
-        advice = f"If {copy} is promoted, {found.may_be_lost(copy)}."
+        advice = f"If {copy} is promoted, {found.describe_data_loss(copy)}."
     if copy is not None and (obstacle := found.member(copy).look.commit_obstacle):
         advice += f" Commits would currently hang there: {obstacle}."
     waits = f" Automation waits: {why}." if why else ""
@@ -257,7 +257,7 @@ def _no_writer(found: Situation, why: str) -> Iterator[DatabaseFinding]:
     )
 
 
-def _forked_copies(found: Situation) -> list[ClusterName]:
+def _diverged_standbys(found: DatabaseSituation) -> list[ClusterName]:
     """Return the standby databases whose history has diverged from the writer's."""
     return [
         one.cluster
@@ -267,7 +267,7 @@ def _forked_copies(found: Situation) -> list[ClusterName]:
     ]
 
 
-def _others(found: Situation) -> list[ClusterName]:
+def _expected_standbys(found: DatabaseSituation) -> list[ClusterName]:
     """Return the members that should be standby databases."""
     names = found.database.clusters if not found.manual else ()
     state = found.state
@@ -276,19 +276,19 @@ def _others(found: Situation) -> list[ClusterName]:
     ]
 
 
-def _is_astray(found: Situation, name: ClusterName) -> bool:
+def _follows_wrong_source(found: DatabaseSituation, name: ClusterName) -> bool:
     source = found.member(name).look.source
     return source not in (None, found.state.writer) and found.answers_as(name, MemberRole.COPY)
 
 
-def _why_diverged(found: Situation, name: ClusterName) -> str:
-    beyond = _is_astray(found, name) and found.state.is_beyond_fork(name, found.now)
+def _why_diverged(found: DatabaseSituation, name: ClusterName) -> str:
+    beyond = _follows_wrong_source(found, name) and found.state.is_beyond_fork(name, found.now)
     old = "it may have writes from the old writer that the current writer lacks"
     return found.member(name).diverged or (old if beyond and found.writes(found.state.writer) else "")
 
 
-def _diverged(found: Situation) -> Iterator[DatabaseFinding]:
-    for name in (one for one in _others(found) if _why_diverged(found, one)):
+def _divergence_findings(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
+    for name in (one for one in _expected_standbys(found) if _why_diverged(found, one)):
         summary = f"the member of database {found.name} at {name} is not a valid standby of the writer"
         advice = (
             "This member may be the only one with writes that the writer has lost: "
@@ -300,13 +300,13 @@ def _diverged(found: Situation) -> Iterator[DatabaseFinding]:
         yield DatabaseFinding(code="copy-diverged", member=name, summary=summary, sentence=sentence)
 
 
-def _copies(found: Situation) -> Iterator[DatabaseFinding]:
+def _lag_findings(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
     state = found.state
-    for name in (one for one in _others(found) if not _why_diverged(found, one)):
+    for name in (one for one in _expected_standbys(found) if not _why_diverged(found, one)):
         source, commands = found.member(name).look.source, tuple[str, ...]()
-        if behind := _behind(found, name):
+        if behind := _describe_lag(found, name):
             summary = f"the standby database of {found.name} at {name} is behind"
-            if _is_astray(found, name) and state.writer is not None:
+            if _follows_wrong_source(found, name) and state.writer is not None:
                 behind, commands = (
                     f"{behind}: it is configured to replicate from {source}, which is not the writer",
                     (found.switch_command(state.writer),),
@@ -320,7 +320,7 @@ def _copies(found: Situation) -> Iterator[DatabaseFinding]:
             )
 
 
-def _obstacles(found: Situation) -> Iterator[DatabaseFinding]:
+def _not_ready_findings(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
     for member in map(found.member, found.database.clusters):
         if (
             member.answers(found.now)
@@ -334,9 +334,9 @@ def _obstacles(found: Situation) -> Iterator[DatabaseFinding]:
             )
 
 
-def _behind(found: Situation, name: ClusterName) -> str:
+def _describe_lag(found: DatabaseSituation, name: ClusterName) -> str:
     now, safe, lag_s = found.now, found.safe_until(name), found.state.lag_s(name, found.now)
-    is_early = found.settled_s() < PATIENCE_S or (
+    is_early = found.writer_observed_s() < REPORT_AFTER_S or (
         awaits_first_segment(found, name) and found.answers_as(name, MemberRole.COPY)
     )
     if is_early or (lag_s is not None and lag_s <= found.usual_lag_s(name)):
@@ -354,9 +354,9 @@ def _behind(found: Situation, name: ClusterName) -> str:
     )
 
 
-def _name(found: Situation, snapshot: Snapshot) -> Iterator[DatabaseFinding]:
+def _dns_findings(found: DatabaseSituation, snapshot: Snapshot) -> Iterator[DatabaseFinding]:
     writer, dns = found.state.writer, found.database.dns
-    change = name_change(found, snapshot, writer) if writer is not None else None
+    change = writer_dns_change(found, snapshot, writer) if writer is not None else None
     if (
         writer is None
         or dns is None

@@ -7,14 +7,14 @@ from failover.model.databases import part_name
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.policy import Application, WorkloadRef
 from failover.model.steps import Phase, ScaleStep, Step
-from failover.planner.databases.situation import Decision
+from failover.planner.databases.situation import WriterDecision
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import ApplicationSteps, ids
 
 
 def following_steps(
     fleet: FleetView,
-    decision: Decision,
+    decision: WriterDecision,
     parts: Mapping[ApplicationName, ApplicationSteps],
     needs: tuple[StepId, ...],
 ) -> list[Step]:
@@ -28,7 +28,7 @@ def following_steps(
         use = next(one for one in application.databases if one.database == found.database.name)
         mark = f"{found.name}-{number}" if use.restart and number else ""
         part = parts.get(application.name)
-        for cluster in _serving(fleet, decision, application, part):
+        for cluster in _serving_clusters(fleet, decision, application, part):
             own = part.steps if part is not None and use.beside else ()
             grown = ids(
                 one
@@ -57,8 +57,8 @@ def following_steps(
     return steps
 
 
-def _serving(
-    fleet: FleetView, decision: Decision, application: Application, part: ApplicationSteps | None
+def _serving_clusters(
+    fleet: FleetView, decision: WriterDecision, application: Application, part: ApplicationSteps | None
 ) -> list[ClusterName]:
     """Return the clusters that serve the application after the plan and whose API server is up."""
     region_of, beside = fleet.policy.fleet.region_of, application.beside == decision.situation.database.name
@@ -83,7 +83,7 @@ def _serving(
 
 def _restarts(
     fleet: FleetView,
-    decision: Decision,
+    decision: WriterDecision,
     application: Application,
     cluster: ClusterName,
     mark: str,

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Application
-from failover.planner.databases.situation import Decision
+from failover.planner.databases.situation import WriterDecision
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import ApplicationSteps
 
@@ -33,7 +33,7 @@ def plan_with_followers(
     return [parts[one.name] for one in concerned]
 
 
-def _left_behind(decision: Decision, sources: Collection[ClusterName]) -> frozenset[ClusterName]:
+def _left_behind(decision: WriterDecision, sources: Collection[ClusterName]) -> frozenset[ClusterName]:
     """Return the surviving clusters of `beside` applications in the region that the writer leaves."""
     found, target = decision.situation, decision.target
     if target is None or not (decision.way is not None or decision.prepares):

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from failover.model.database_steps import DatabaseMove, WaitServedStep, Way
+from failover.model.database_steps import DatabaseMove, PromotionMethod, WaitServedStep
 from failover.model.databases import part_name
 from failover.model.ids import ApplicationName, StepId
 from failover.model.plan import ApplicationPlan, RunKind
@@ -13,19 +13,19 @@ from failover.model.records import RecordChange
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleField, ScaleStep, Step, WaitReadyStep
 from failover.planner.databases.beside import unfenced_regions
 from failover.planner.databases.following import following_steps
-from failover.planner.databases.situation import Decision
-from failover.planner.databases.together import left_out_together, with_known_needs
+from failover.planner.databases.situation import WriterDecision
+from failover.planner.databases.together import propagate_refusals, with_known_needs
 from failover.planner.databases.writer_steps import (
     commit_steps,
     follow_notes,
     follow_steps,
-    name_change,
-    new_copy_steps,
+    new_standby_steps,
     role_steps,
+    writer_dns_change,
 )
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
-from failover.planner.steps.builder import ApplicationSteps, Builder, ids, with_their_needs
+from failover.planner.steps.builder import ApplicationSteps, Builder, ids, with_dependencies
 from failover.planner.together.groups import published_in
 
 Parts = dict[ApplicationName, ApplicationSteps]
@@ -38,12 +38,12 @@ def with_databases(fleet: FleetView, planned: Sequence[ApplicationSteps]) -> lis
     parts = {one.plan.application: one for one in planned}
     for decision in fleet.decisions.values():
         fleet.overrides_used.update(decision.overridden)
-        parts |= _kept_from_unfenced(fleet, decision, parts)
+        parts |= _refuse_unfenced_failback(fleet, decision, parts)
         if decision.way is not None:
-            parts |= _moved(fleet, decision, parts)
+            parts |= _parts_for_move(fleet, decision, parts)
         elif decision.refusal is not None:
-            parts |= _held(fleet, decision, decision.refusal, parts)
-    plans = left_out_together([one.plan for one in parts.values()])
+            parts |= _parts_while_blocked(fleet, decision, decision.refusal, parts)
+    plans = propagate_refusals([one.plan for one in parts.values()])
     found = [
         replace(one, plan=plan, steps=() if plan.left_out else one.steps)
         for one, plan in zip(parts.values(), plans, strict=True)
@@ -60,7 +60,7 @@ def _left_out(part: ApplicationSteps, refusal: Refusal) -> ApplicationSteps:
     return ApplicationSteps(plan=plan)
 
 
-def _kept_from_unfenced(fleet: FleetView, decision: Decision, parts: Parts) -> Parts:
+def _refuse_unfenced_failback(fleet: FleetView, decision: WriterDecision, parts: Parts) -> Parts:
     found, region_of = decision.situation, fleet.policy.fleet.region_of
     regions = unfenced_regions(found, found.state.writer) if fleet.returns else ()
     homes = {region_of[name] for name in fleet.sources}.intersection(regions)
@@ -75,7 +75,7 @@ def _kept_from_unfenced(fleet: FleetView, decision: Decision, parts: Parts) -> P
     return {one.name: _left_out(parts[one.name], refusal) for one in found.applications if one.name in parts}
 
 
-def _own_part(decision: Decision) -> ApplicationPlan:
+def _database_part(decision: WriterDecision) -> ApplicationPlan:
     found, target, way = decision.situation, decision.target, decision.way
     lossy = way.lossy if way is not None else decision.prepares and not found.writes(found.state.writer)
     move = DatabaseMove(
@@ -91,14 +91,14 @@ def _own_part(decision: Decision) -> ApplicationPlan:
     return ApplicationPlan(application=part_name(found.database.name), mode=found.mode, database=move)
 
 
-def _held(fleet: FleetView, decision: Decision, refusal: Refusal, parts: Parts) -> Parts:
+def _parts_while_blocked(fleet: FleetView, decision: WriterDecision, refusal: Refusal, parts: Parts) -> Parts:
     """Return the parts for a writer that cannot move yet. Its `beside` applications keep their DNS records, but are pre-scaled if
     a move is expected.
     """
     found: Parts = {}
     for application in (one for one in decision.situation.beside if one.name in parts):
         part = parts[application.name]
-        steps = _additions(fleet, part) if decision.prepares else ()
+        steps = _scale_up_steps(fleet, part) if decision.prepares else ()
         held = replace(refusal, application=application.name)
         plan = replace(
             part.plan,
@@ -111,12 +111,12 @@ def _held(fleet: FleetView, decision: Decision, refusal: Refusal, parts: Parts) 
             ApplicationSteps(plan=plan, steps=steps) if steps else _left_out(part, refusal)
         )
     if decision.asked:
-        own = replace(_own_part(decision), left_out=refusal)
+        own = replace(_database_part(decision), left_out=refusal)
         found[own.application] = ApplicationSteps(plan=own)
     return found
 
 
-def _additions(fleet: FleetView, part: ApplicationSteps) -> tuple[Step, ...]:
+def _scale_up_steps(fleet: FleetView, part: ApplicationSteps) -> tuple[Step, ...]:
     """The steps that add replicas, with those that they need. None waits for replicas: they may not get ready without a writer."""
     workloads = fleet.policy.application(part.plan.application).workloads
     singles = {one.ref for one in workloads if is_single_writer(fleet, one)}
@@ -124,13 +124,13 @@ def _additions(fleet: FleetView, part: ApplicationSteps) -> tuple[Step, ...]:
         one
         for one in part.steps
         if isinstance(one, ScaleStep) and one.phase is Phase.CAPACITY and one.after > one.before
-        if one.workload not in singles and not _stands(fleet, one)
+        if one.workload not in singles and not _is_already_added(fleet, one)
     )
-    kept = with_their_needs(ids(adding), part.steps)
+    kept = with_dependencies(ids(adding), part.steps)
     return tuple(one for one in part.steps if one.id in kept)
 
 
-def _stands(fleet: FleetView, step: ScaleStep) -> bool:
+def _is_already_added(fleet: FleetView, step: ScaleStep) -> bool:
     """Whether an earlier run has added these replicas already."""
     state = fleet.state(step.cluster, step.workload)
     if state is not None and step.field is ScaleField.AUTOSCALER_MIN:
@@ -138,25 +138,25 @@ def _stands(fleet: FleetView, step: ScaleStep) -> bool:
     return state is not None and state.wanted >= step.after
 
 
-def _moved(fleet: FleetView, decision: Decision, parts: Parts) -> Parts:
+def _parts_for_move(fleet: FleetView, decision: WriterDecision, parts: Parts) -> Parts:
     found, target = decision.situation, decision.target
     assert target is not None
     assert decision.way is not None
-    own, name = _own_part(decision), name_change(found, fleet.snapshot, target)
+    own, name = _database_part(decision), writer_dns_change(found, fleet.snapshot, target)
     urgent = decision.way.lossy or fleet.unplanned or not found.writes(found.state.writer)
     if isinstance(name, Refusal) and not urgent:
-        return _held(fleet, replace(decision, way=None), name, parts)
+        return _parts_while_blocked(fleet, replace(decision, way=None), name, parts)
     beside = [
         parts[one.name] for one in found.beside if one.name in parts and parts[one.name].plan.left_out is None
     ]
     for part in beside if not urgent and target != found.state.writer else ():
-        if (refusal := _stays_behind(fleet, decision, part)) is not None:
+        if (refusal := _refuse_stranded_clients(fleet, decision, part)) is not None:
             return {
                 part.plan.application: _left_out(part, refusal),
                 own.application: ApplicationSteps(plan=own),
             }
     chain = role_steps(
-        decision, () if urgent else tuple(one for part in beside for one in _readiness(fleet, part))
+        decision, () if urgent else tuple(one for part in beside for one in _readiness_steps(fleet, part))
     )
     steady, steps = chain.needs if chain.steps else (), [*chain.steps]
     steps += follow_steps(decision, steady)
@@ -178,7 +178,7 @@ def _moved(fleet: FleetView, decision: Decision, parts: Parts) -> Parts:
         steps += [*records, expired]
     following = following_steps(fleet, decision, parts, reached)
     steps += following
-    steps += () if urgent else new_copy_steps(decision, (*reached, *ids(following)))
+    steps += () if urgent else new_standby_steps(decision, (*reached, *ids(following)))
     steps += commit_steps(
         decision, steady and (*steady, *ids(one for one in steps if isinstance(one, ChangeRecordsStep)))
     )
@@ -187,11 +187,13 @@ def _moved(fleet: FleetView, decision: Decision, parts: Parts) -> Parts:
         notes=(*_notes(decision), *_cautions(decision), *follow_notes(decision)),
         held_back=(name,) if isinstance(name, Refusal) else (),
     )
-    tied = {part.plan.application: _tied(part, decision, steady, following) for part in beside}
+    tied = {part.plan.application: _wait_for_new_writer(part, decision, steady, following) for part in beside}
     return {**tied, own.application: ApplicationSteps(plan=own, steps=tuple(steps))}
 
 
-def _stays_behind(fleet: FleetView, decision: Decision, part: ApplicationSteps) -> Refusal | None:
+def _refuse_stranded_clients(
+    fleet: FleetView, decision: WriterDecision, part: ApplicationSteps
+) -> Refusal | None:
     """Refuses a planned move after which clients of this application would still go to the old writer's region."""
     application = fleet.policy.application(part.plan.application)
     changes = [(zone, change) for zone, change in part.plan.zoned_records() if zone is not None]
@@ -212,17 +214,17 @@ def _stays_behind(fleet: FleetView, decision: Decision, part: ApplicationSteps) 
     return next(iter(part.plan.held_back), None) or decision.situation.refuse("beside", sentence)
 
 
-def _readiness(fleet: FleetView, part: ApplicationSteps) -> tuple[StepId, ...]:
+def _readiness_steps(fleet: FleetView, part: ApplicationSteps) -> tuple[StepId, ...]:
     """Return the steps after which writes may pause: the application's replicas are ready or, with `traffic: first`, requested."""
     if fleet.policy.application(part.plan.application).traffic is TrafficOrder.FIRST:
-        return ids(_additions(fleet, part))
+        return ids(_scale_up_steps(fleet, part))
     later = {one.id for one in part.steps if isinstance(one, ChangeRecordsStep) or one.phase is Phase.RELEASE}
     waits = (one for one in part.steps if isinstance(one, WaitReadyStep))
-    return ids(one for one in waits if later.isdisjoint(with_their_needs([one.id], part.steps)))
+    return ids(one for one in waits if later.isdisjoint(with_dependencies([one.id], part.steps)))
 
 
-def _tied(
-    part: ApplicationSteps, decision: Decision, steady: Collection[StepId], following: Sequence[Step]
+def _wait_for_new_writer(
+    part: ApplicationSteps, decision: WriterDecision, steady: Collection[StepId], following: Sequence[Step]
 ) -> ApplicationSteps:
     """Make an application's DNS changes wait until the new writer is steady, and its scale-downs until it works with that writer."""
     served = ids(
@@ -239,40 +241,45 @@ def _tied(
     )
 
 
-def _cautions(decision: Decision) -> Iterator[str]:
+def _cautions(decision: WriterDecision) -> Iterator[str]:
     found, target = decision.situation, decision.target
     assert target is not None
     if obstacle := found.member(target).look.commit_obstacle:
         yield f"database commits will hang at {target}, so the run will end as `partial`: {obstacle}"
-    if decision.way is Way.PLANNED and (wait_s := found.state.archive_wait_s(target)):
+    if decision.way is PromotionMethod.PLANNED and (wait_s := found.state.archive_wait_s(target)):
         yield (
             f"{target} replicates from a WAL archive: the run first waits up to "
             f"{wait_s:g} s for a segment, while writes continue"
         )
 
 
-def _notes(decision: Decision) -> tuple[str, ...]:
+def _notes(decision: WriterDecision) -> tuple[str, ...]:
     found, target, way = decision.situation, decision.target, decision.way
     writer = found.state.writer
     assert target is not None
-    if way is Way.PLANNED and found.manual:
+    if way is PromotionMethod.PLANNED and found.manual:
         return (
             f"you confirm that {target} is the writer now, and {writer} is not: the manual driver cannot verify this",
         )
-    if way is Way.PLANNED:
+    if way is PromotionMethod.PLANNED:
         return (f"the writer moves to {target}: writes pause meanwhile, and none is lost",)
-    if way is Way.RESTORED and found.writes(target) and decision.pins and (homes := found.state.record.homes):
+    if (
+        way is PromotionMethod.RESTORED
+        and found.writes(target)
+        and decision.pins
+        and (homes := found.state.record.homes)
+    ):
         return (
             f"{target} stays the writer: after this command, a failback will no longer move the writer back to {homes[0]}",
         )
-    if way is Way.RESTORED:
+    if way is PromotionMethod.RESTORED:
         return (
             f"{target} is the writer"
             if found.writes(target)
             else f"{target} accepts writes again, and nothing is lost",
         )
     notes = [
-        f"{target} becomes the writer: {found.may_be_lost(target)}"
+        f"{target} becomes the writer: {found.describe_data_loss(target)}"
         if not found.writes(target)
         else f"only the writes at {target} are kept"
     ]
@@ -284,7 +291,7 @@ def _notes(decision: Decision) -> tuple[str, ...]:
             else "failover cannot stop it"
         )
         notes.append(f"the writer at {name} may still accept writes, which will be lost too; {then}")
-    if way is Way.UNFENCED and found.member(target).look.streaming:
+    if way is PromotionMethod.UNFENCED and found.member(target).look.streaming:
         notes.append(
             f"the standby database at {target} reports that it is still connected to its "
             "replication source: first check whether that source is still running"

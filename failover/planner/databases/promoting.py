@@ -2,53 +2,63 @@
 
 from collections.abc import Collection
 
-from failover.model.database_steps import Way
+from failover.model.database_steps import PromotionMethod
 from failover.model.databases import Promote
 from failover.model.ids import ClusterName, Subject
 from failover.model.reasons import Refusal
 from failover.model.replication import MemberRole
 from failover.model.verdict import VerdictKind
-from failover.planner.databases.evidence import RECEIVES_S, is_seen_without_writer
-from failover.planner.databases.situation import NO_WRITER, Decision, Situation, clock_text, stays
+from failover.planner.databases.evidence import RECENT_REPLICATION_S, is_seen_without_writer
+from failover.planner.databases.situation import (
+    NO_WRITER,
+    DatabaseSituation,
+    WriterDecision,
+    clock_text,
+    keep_writer,
+)
 from failover.planner.databases.switching import lossless_target, too_far_behind
 
 SILENT_S = 10.0
 """A writer that is silent for a shorter time is not lost."""
 
 
-def after_loss(found: Situation, sources: Collection[ClusterName]) -> Decision:
+def decide_after_loss(found: DatabaseSituation, sources: Collection[ClusterName]) -> WriterDecision:
     """Decide whether automation promotes a standby database, given that the writer is in a lost cluster and does not answer."""
-    writer, target = found.state.writer, found.best_copy(sources)
+    writer, target = found.state.writer, found.best_standby(sources)
     assert writer is not None
     if target is None:
         sentence = (
             f"{found.name} has lost its writer at {writer}, and no responding standby database can take over"
         )
-        return stays(found, found.refuse(NO_WRITER, sentence))
+        return keep_writer(found, found.refuse(NO_WRITER, sentence))
     fences = found.database.can_fence(writer) and found.member(writer).answers(found.now)
     fences = fences and writer not in found.assumed_down
-    if why := _why_not(found, writer, target) or ("" if fences else _why_not_unfenced(found, writer, target)):
+    if why := _why_not_promote(found, writer, target) or (
+        "" if fences else _why_not_unfenced(found, writer, target)
+    ):
         command = command_for_writer(found, target)
-        sentence = f"{found.name} waits for a writer: {why}. With `{command}`, {found.may_be_lost(target)}"
+        sentence = (
+            f"{found.name} waits for a writer: {why}. With `{command}`, {found.describe_data_loss(target)}"
+        )
         refusal = found.refuse(NO_WRITER, sentence, f"why={why}")
-        return Decision(situation=found, target=target, refusal=refusal, prepares=True, command=command)
-    return Decision(
+        return WriterDecision(situation=found, target=target, refusal=refusal, prepares=True, command=command)
+    return WriterDecision(
         situation=found,
         target=target,
-        way=Way.FENCED if fences else Way.UNFENCED,
+        way=PromotionMethod.FENCED if fences else PromotionMethod.UNFENCED,
         fences=(writer,) * fences,
         deposes=(writer,),
     )
 
 
-def command_for_writer(found: Situation, copy: ClusterName) -> str:
+def command_for_writer(found: DatabaseSituation, copy: ClusterName) -> str:
     """Return the command that restores a writer: a lossless switchover if possible, otherwise the promotion of `copy`."""
     if (lossless := lossless_target(found)) is not None:
         return found.switch_command(lossless)
     return found.promote_command(copy) + " --override copy-behind" * bool(too_far_behind(found, copy))
 
 
-def _why_not(found: Situation, writer: ClusterName, target: ClusterName) -> str:
+def _why_not_promote(found: DatabaseSituation, writer: ClusterName, target: ClusterName) -> str:
     state, now = found.state, found.now
     if found.database.promote is Promote.PERSON:
         return "the policy requires a person to promote a standby database (`promote: person`)"
@@ -71,7 +81,7 @@ def _why_not(found: Situation, writer: ClusterName, target: ClusterName) -> str:
     return ""
 
 
-def _failed_mono(found: Situation, writer: ClusterName) -> float | None:
+def _failed_mono(found: DatabaseSituation, writer: ClusterName) -> float | None:
     """Return the earliest time at which the failure can have begun. The controller may have lost contact with the writer long
     before.
     """
@@ -88,7 +98,7 @@ def _failed_mono(found: Situation, writer: ClusterName) -> float | None:
     return min(began) - timing.interval_s - timing.timeout_s if began and not since_start else None
 
 
-def _why_not_unfenced(found: Situation, writer: ClusterName, target: ClusterName) -> str:
+def _why_not_unfenced(found: DatabaseSituation, writer: ClusterName, target: ClusterName) -> str:
     database, now, fleet = found.database, found.now, found.policy.fleet
     if database.promote is not Promote.UNFENCED:
         return f"its writer at {writer} cannot be fenced, and may still take writes"
@@ -107,31 +117,37 @@ def _why_not_unfenced(found: Situation, writer: ClusterName, target: ClusterName
     )
     if wait_s > 0:
         return f"automation promotes {target} at {clock_text(now.wall_of(now.mono + wait_s), now)} at the earliest"
-    if receives(found, target):
+    if may_be_replicating(found, target):
         return f"the standby database at {target} may still be connected to the writer"
     return ""
 
 
-def receives(found: Situation, cluster: ClusterName) -> bool:
+def may_be_replicating(found: DatabaseSituation, cluster: ClusterName) -> bool:
     """Whether a standby database is streaming or may have received data lately, so that its writer may be alive."""
     member = found.member(cluster)
-    return member.look.streaming or member.grew_mono is None or found.now.mono - member.grew_mono < RECEIVES_S
+    return (
+        member.look.streaming
+        or member.grew_mono is None
+        or found.now.mono - member.grew_mono < RECENT_REPLICATION_S
+    )
 
 
-def by_person(found: Situation, target: ClusterName, overrides: Collection[str]) -> Decision:
+def decide_manual_promotion(
+    found: DatabaseSituation, target: ClusterName, overrides: Collection[str]
+) -> WriterDecision:
     """Decide on a manual promotion that accepts data loss. Every other member that may write is deposed, and fenced if possible."""
     state, now = found.state, found.now
     refusals = [
         one
         for one in (
-            _unfit(found, target),
-            _writer_answers(found) or _may_write(found, target),
-            _behind(found, target),
+            _refuse_unfit_target(found, target),
+            _refuse_live_writer(found) or _refuse_unconfirmed_stop(found, target),
+            _refuse_lagging_target(found, target),
         )
         if one
     ]
     if refusal := next((one for one in refusals if not one.overridable or one.code not in overrides), None):
-        return stays(found, refusal)
+        return keep_writer(found, refusal)
     rivals = [
         name
         for name in found.database.clusters
@@ -144,17 +160,19 @@ def by_person(found: Situation, target: ClusterName, overrides: Collection[str])
     running = [name for name in rivals if found.member(name).look.configured is not MemberRole.COPY]
     fences = [name for name in running if found.database.can_fence(name) and found.member(name).answers(now)]
     sure = len(fences) == len(running) and all(found.member(name).answers(now) for name in rivals)
-    return Decision(
+    return WriterDecision(
         situation=found,
         target=target,
-        way=Way.FENCED if sure and set(state.unfenced(now)) <= {target, *fences} else Way.UNFENCED,
+        way=PromotionMethod.FENCED
+        if sure and set(state.unfenced(now)) <= {target, *fences}
+        else PromotionMethod.UNFENCED,
         fences=tuple(fences),
         deposes=tuple(rivals),
         overridden=tuple(one.code for one in refusals),
     )
 
 
-def _unfit(found: Situation, target: ClusterName) -> Refusal | None:
+def _refuse_unfit_target(found: DatabaseSituation, target: ClusterName) -> Refusal | None:
     member, head = found.member(target), f"the member of database {found.name} at {target}"
     if found.manual:
         return None
@@ -172,7 +190,7 @@ def _unfit(found: Situation, target: ClusterName) -> Refusal | None:
     return None
 
 
-def _writer_answers(found: Situation) -> Refusal | None:
+def _refuse_live_writer(found: DatabaseSituation) -> Refusal | None:
     writer = found.state.writer
     if writer is None or found.state.writing(found.now) != (writer,):
         return None
@@ -183,7 +201,7 @@ def _writer_answers(found: Situation) -> Refusal | None:
     return found.refuse("writer-answers", sentence)
 
 
-def _may_write(found: Situation, target: ClusterName) -> Refusal | None:
+def _refuse_unconfirmed_stop(found: DatabaseSituation, target: ClusterName) -> Refusal | None:
     """Refuse to promote an archive-fed standby database while the writer may still run. Only the writer's own cluster can show
     that it stopped.
     """
@@ -200,7 +218,7 @@ def _may_write(found: Situation, target: ClusterName) -> Refusal | None:
     return found.refuse("writer-answers", sentence)
 
 
-def _behind(found: Situation, target: ClusterName) -> Refusal | None:
+def _refuse_lagging_target(found: DatabaseSituation, target: ClusterName) -> Refusal | None:
     if found.manual or found.writes(target):
         return None
     if found.state.record.deposal(target) is not None or found.member(target).diverged:
@@ -210,7 +228,7 @@ def _behind(found: Situation, target: ClusterName) -> Refusal | None:
         )
         return found.refuse("copy-behind", sentence)
     if (
-        (best := found.best_copy()) not in (None, target)
+        (best := found.best_standby()) not in (None, target)
         and best is not None
         and _is_further(found, best, target)
     ):
@@ -219,9 +237,9 @@ def _behind(found: Situation, target: ClusterName) -> Refusal | None:
             f"the standby database of {found.name} at {best} has more writes than the one at {target}",
         )
     if (refusal := too_far_behind(found, target)) is not None:
-        return found.refuse(refusal.code, f"{refusal.sentence}: {found.may_be_lost(target)}")
+        return found.refuse(refusal.code, f"{refusal.sentence}: {found.describe_data_loss(target)}")
     return None
 
 
-def _is_further(found: Situation, one: ClusterName, other: ClusterName) -> bool:
+def _is_further(found: DatabaseSituation, one: ClusterName, other: ClusterName) -> bool:
     return found.member(one).safe is not None and found.member(one).furthest > found.member(other).furthest

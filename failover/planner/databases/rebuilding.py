@@ -10,18 +10,24 @@ from collections.abc import Iterator
 from failover.model.databases import Driver
 from failover.model.ids import ClusterName
 from failover.model.reasons import SHELL_PROMPT
-from failover.model.replication import Deposed, MemberRole
-from failover.planner.databases.situation import Situation
+from failover.model.replication import DeposedWriter, MemberRole
+from failover.planner.databases.situation import DatabaseSituation
 
 CLUSTERS = "clusters.postgresql.cnpg.io"
 BARMAN_PLUGIN = "barman-cloud.cloudnative-pg.io"
-OLD_NOTES = ("cnpg.io/fencedInstances", "failover/fenced", "kubectl.kubernetes.io/last-applied-configuration")
-TOOLS = "The commands need kubectl and jq. If your contexts are not named like the clusters, change --context"
+STALE_ANNOTATIONS = (
+    "cnpg.io/fencedInstances",
+    "failover/fenced",
+    "kubectl.kubernetes.io/last-applied-configuration",
+)
+TOOLS_NOTE = (
+    "The commands need kubectl and jq. If your contexts are not named like the clusters, change --context"
+)
 Step = tuple[str, ...]
 """A sentence, and its commands."""
 
 
-def why_by_hand(found: Situation, cluster: ClusterName) -> str:
+def why_by_hand(found: DatabaseSituation, cluster: ClusterName) -> str:
     """Return why the driver cannot make this old writer a standby database, without a full stop; "" if it can."""
     driver, writer = found.database.driver, found.state.writer
     if driver is not Driver.PATRONI:
@@ -47,10 +53,14 @@ def why_by_hand(found: Situation, cluster: ClusterName) -> str:
     return ""
 
 
-def steps_by_hand(found: Situation, deposed: Deposed, writer: ClusterName) -> list[str]:
-    of_patroni = _of_stateful_set if found.database.member(deposed.cluster).stateful_set else _of_machines
-    steps = {Driver.AURORA_GLOBAL: _of_aurora, Driver.PATRONI: of_patroni}.get(
-        found.database.driver, _of_cloudnative_pg
+def steps_by_hand(found: DatabaseSituation, deposed: DeposedWriter, writer: ClusterName) -> list[str]:
+    of_patroni = (
+        _patroni_stateful_set_steps
+        if found.database.member(deposed.cluster).stateful_set
+        else _patroni_machine_steps
+    )
+    steps = {Driver.AURORA_GLOBAL: _aurora_steps, Driver.PATRONI: of_patroni}.get(
+        found.database.driver, _cloudnative_pg_steps
     )
     last = ("Wait until the rebuilt member replicates from the writer", found.watch_command(deposed.cluster))
     return [
@@ -60,11 +70,13 @@ def steps_by_hand(found: Situation, deposed: Deposed, writer: ClusterName) -> li
     ]
 
 
-def _of_aurora(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
+def _aurora_steps(found: DatabaseSituation, deposed: DeposedWriter, writer: ClusterName) -> Iterator[Step]:
     if found.member(writer).look.detached:
         yield (
-            f"{writer} has left the global cluster, so AWS will not rebuild the old writer. Take "
-            "a snapshot of the old writer, then delete the old writer",
+            (
+                f"{writer} has left the global cluster, so AWS will not rebuild the old writer. Take "
+                "a snapshot of the old writer, then delete the old writer"
+            ),
         )
         yield (
             f"Create a global cluster from {found.database.member(writer).name}, add a secondary in the old region, and name both in the policy",
@@ -75,7 +87,9 @@ def _of_aurora(found: Situation, deposed: Deposed, writer: ClusterName) -> Itera
         )
 
 
-def _of_machines(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
+def _patroni_machine_steps(
+    found: DatabaseSituation, deposed: DeposedWriter, writer: ClusterName
+) -> Iterator[Step]:
     """Yield the steps for Patroni on machines. The clone keeps the system identifier, so Patroni's own store needs no other
     change.
     """
@@ -89,8 +103,10 @@ def _of_machines(found: Situation, deposed: Deposed, writer: ClusterName) -> Ite
         ),
     )
     yield (
-        "On one instance, configure the old writer as a standby cluster, and pause Patroni. If "
-        "the cluster archives its WAL, configure a new archive folder now",
+        (
+            "On one instance, configure the old writer as a standby cluster, and pause Patroni. If "
+            "the cluster archives its WAL, configure a new archive folder now"
+        ),
         f"{shlex.join(('patronictl', 'edit-config', '--force', *settings))} && patronictl pause --wait",
     )
     clone = shlex.join(("pg_basebackup", f"--host={host}", f"--port={source.port}", "--checkpoint=fast"))
@@ -104,7 +120,9 @@ def _of_machines(found: Situation, deposed: Deposed, writer: ClusterName) -> Ite
     yield ("On one instance, resume Patroni so that it starts all instances", "patronictl resume --wait")
 
 
-def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
+def _patroni_stateful_set_steps(
+    found: DatabaseSituation, deposed: DeposedWriter, writer: ClusterName
+) -> Iterator[Step]:
     """Yield the steps for Patroni in a StatefulSet. With no `initialize` key and empty volumes, Patroni clones the source in its
     dynamic configuration.
     """
@@ -113,10 +131,12 @@ def _of_stateful_set(found: Situation, deposed: Deposed, writer: ClusterName) ->
     own, state = (shlex.quote(f"{name}-{deposed.at:%Y%m%d%H%M%S}-{part}.json") for part in ("set", "state"))
     jq = f"jq --slurpfile set {own}"
     lifted = {"metadata": {"annotations": {"failover/fenced-replicas": None}}, "spec": {"replicas": replicas}}
-    yield (TOOLS,)
+    yield (TOOLS_NOTE,)
     yield (
-        "Stop the old writer's instances. Snapshot their volumes if you need them. If they "
-        "archive WAL, configure a new archive folder, and keep the old one",
+        (
+            "Stop the old writer's instances. Snapshot their volumes if you need them. If they "
+            "archive WAL, configure a new archive folder, and keep the old one"
+        ),
         _kubectl(found, cluster, "scale", "statefulset", name, "--replicas=0"),
         _kubectl(
             found,
@@ -173,7 +193,9 @@ def _standby_filter(host: str, port: int) -> str:
     )
 
 
-def _of_cloudnative_pg(found: Situation, deposed: Deposed, writer: ClusterName) -> Iterator[Step]:
+def _cloudnative_pg_steps(
+    found: DatabaseSituation, deposed: DeposedWriter, writer: ClusterName
+) -> Iterator[Step]:
     """Yield the steps for CloudNativePG. The new Cluster is created as a standby. The old archive stays, because it may hold the
     lost writes.
 
@@ -189,28 +211,34 @@ def _of_cloudnative_pg(found: Situation, deposed: Deposed, writer: ClusterName) 
     entry = _entry_filter(own, server)
     file, new = (shlex.quote(f"{own}-{deposed.at:%Y%m%d%H%M%S}.{end}") for end in ("json", "new"))
     present = f"{{ {_kubectl(found, cluster, 'get', CLUSTERS, name, '--output=json')} || cat {file}; }}"
-    yield (TOOLS,)
+    yield (TOOLS_NOTE,)
     if look.from_archive:
         yield (
             f"Take a base backup of the writer at {writer}, from which the standby database will recover",
-            *_backup(found, writer, server),
+            *_backup_commands(found, writer, server),
         )
     yield (
-        f"Generate a manifest that makes the old writer a standby database of {source}. If it has an "
-        f"archive, it gets the new serverName {server}, and the old archive is kept",
-        f"{present} | jq {shlex.quote(_copy_filter(source, server, entry, look.from_archive))} >{new} && test -s {new} && mv {new} {file}",
+        (
+            f"Generate a manifest that makes the old writer a standby database of {source}. If it has an "
+            f"archive, it gets the new serverName {server}, and the old archive is kept"
+        ),
+        f"{present} | jq {shlex.quote(_standby_manifest_filter(source, server, entry, look.from_archive))} >{new} && test -s {new} && mv {new} {file}",
     )
     yield (
-        "Snapshot the old writer's volumes if you need them. If GitOps delivers this Cluster, suspend the sync, and "
-        "commit the new `bootstrap`, `replica` and serverName to Git. Then replace the Cluster",
+        (
+            "Snapshot the old writer's volumes if you need them. If GitOps delivers this Cluster, suspend the sync, and "
+            "commit the new `bootstrap`, `replica` and serverName to Git. Then replace the Cluster"
+        ),
         f"test -s {file} && {_kubectl(found, cluster, 'delete', CLUSTERS, name, '--cascade=foreground', '--ignore-not-found')}",
         _kubectl(found, cluster, "create", "--filename") + f" {file}",
     )
     others = [(one, found.database.member(one).name) for one in found.database.clusters if one != cluster]
     yield (
-        "Set the new serverName in the other database members; repeat any command that fails "
-        "with a conflict. If they stream with certificates that the operator generated for the "
-        "replaced Cluster, copy its new certificates to them",
+        (
+            "Set the new serverName in the other database members; repeat any command that fails "
+            "with a conflict. If they stream with certificates that the operator generated for the "
+            "replaced Cluster, copy its new certificates to them"
+        ),
         *(
             f"{_kubectl(found, at, 'get', CLUSTERS, its, '--output=json')} | jq {shlex.quote(entry)} | {_kubectl(found, at, 'replace', '--filename=-')}"
             for at, its in others
@@ -218,13 +246,13 @@ def _of_cloudnative_pg(found: Situation, deposed: Deposed, writer: ClusterName) 
     )
 
 
-def _kubectl(found: Situation, cluster: ClusterName, *words: str) -> str:
+def _kubectl(found: DatabaseSituation, cluster: ClusterName, *words: str) -> str:
     return shlex.join(
         ("kubectl", "--context", cluster, "--namespace", found.database.member(cluster).namespace, *words)
     )
 
 
-def _backup(found: Situation, writer: ClusterName, name: str) -> tuple[str, str]:
+def _backup_commands(found: DatabaseSituation, writer: ClusterName, name: str) -> tuple[str, str]:
     spec: dict[str, object] = {"cluster": {"name": found.database.member(writer).name}, "target": "primary"}
     if found.member(writer).look.archives_by_plugin:
         spec |= {"method": "plugin", "pluginConfiguration": {"name": BARMAN_PLUGIN}}
@@ -249,13 +277,13 @@ def _entry_filter(own: str, server: str) -> str:
     return f"({archive} | objects | .serverName) = {json.dumps(server)}"
 
 
-def _copy_filter(source: str, server: str, entry: str, from_archive: bool) -> str:
+def _standby_manifest_filter(source: str, server: str, entry: str, from_archive: bool) -> str:
     named, method = json.dumps(source), "recovery" if from_archive else "pg_basebackup"
     application = "([.[]?] | first | {database, owner, secret} | with_entries(select(.value)))"
     return " | ".join(
         (
             ".metadata |= {name, namespace, labels, annotations}",
-            f"del(.status, .spec.replica.promotionToken, .metadata.annotations[{', '.join(map(json.dumps, OLD_NOTES))}])",
+            f"del(.status, .spec.replica.promotionToken, .metadata.annotations[{', '.join(map(json.dumps, STALE_ANNOTATIONS))}])",
             f".spec.replica += {{primary: {named}, source: {named}}}",
             f".spec.bootstrap |= {{{method}: ({{source: {named}}} + {application})}}",
             f"(.spec.backup.barmanObjectStore | objects | .serverName) = {json.dumps(server)}",

@@ -1,4 +1,4 @@
-"""The input and the result of planning for one database: its current `Situation`, and the `Decision` about its writer.
+"""The input and the result of planning for one database: its current `DatabaseSituation`, and the `WriterDecision` about its writer.
 
 In the code, a "copy" is a standby database, and a "deposed" member is an old primary that was replaced without being demoted.
 """
@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
 
-from failover.model.database_steps import Way
+from failover.model.database_steps import PromotionMethod
 from failover.model.databases import Database, Driver, part_name
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Mode, Policy
@@ -22,7 +22,7 @@ OVERRIDABLE = ("copy-behind", "writer-answers")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Situation:
+class DatabaseSituation:
     """One database's policy, observed state and cluster health. `assumed_down`: clusters that a what-if plan treats as lost."""
 
     database: Database
@@ -84,7 +84,7 @@ class Situation:
             and (self.manual or (self.answers_as(name, MemberRole.COPY) and not self.member(name).diverged))
         ]
 
-    def best_copy(self, besides: Iterable[ClusterName] = ()) -> ClusterName | None:
+    def best_standby(self, besides: Iterable[ClusterName] = ()) -> ClusterName | None:
         """Return the most up-to-date standby database. Its log position counts only if it also has a known recovery point."""
 
         def rank(name: ClusterName) -> tuple[float, int]:
@@ -110,14 +110,14 @@ class Situation:
         rule = "maxLag is" if self.database.sets_max_lag else "the lag limit is"
         return f"{rule} {limit_s:g} s, with an archive_timeout of {wait_s - ARCHIVING_S:g} s"
 
-    def settled_s(self) -> float:
+    def writer_observed_s(self) -> float:
         """For how long this controller has watched the present writer."""
         began, at, now = self.state.seen.began_mono, self.state.record.at, self.now
         # The wall clock may have been set back since.
         promoted_s = abs((now.wall - at).total_seconds()) if at else float("inf")
         return min(0.0 if began is None else now.mono - began, promoted_s)
 
-    def may_be_lost(self, cluster: ClusterName) -> str:
+    def describe_data_loss(self, cluster: ClusterName) -> str:
         """Return a clause that says which writes may be lost if this standby database is promoted."""
         if (safe := self.safe_until(cluster)) is None:
             return "it is unknown which writes may be lost"
@@ -164,7 +164,7 @@ class Situation:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Decision:
+class WriterDecision:
     """Whether and how a plan moves a database's writer.
 
     `target`: the member in whose region the plan puts `beside` applications. `way`: how it becomes the writer; None if nothing
@@ -173,9 +173,9 @@ class Decision:
     keeps it there, so that no failback moves it.
     """
 
-    situation: Situation
+    situation: DatabaseSituation
     target: ClusterName | None
-    way: Way | None = None
+    way: PromotionMethod | None = None
     fences: tuple[ClusterName, ...] = ()
     deposes: tuple[ClusterName, ...] = ()
     refusal: Refusal | None = None
@@ -186,8 +186,12 @@ class Decision:
     overridden: tuple[str, ...] = ()
 
 
-def stays(situation: Situation, refusal: Refusal | None = None, command: str = "") -> Decision:
-    return Decision(situation=situation, target=situation.state.writer, refusal=refusal, command=command)
+def keep_writer(
+    situation: DatabaseSituation, refusal: Refusal | None = None, command: str = ""
+) -> WriterDecision:
+    return WriterDecision(
+        situation=situation, target=situation.state.writer, refusal=refusal, command=command
+    )
 
 
 def clock_text(at: datetime, now: Now) -> str:

@@ -4,12 +4,12 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from failover.model.database_steps import Way
+from failover.model.database_steps import PromotionMethod
 from failover.model.databases import Driver
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName
 from failover.model.policy import Mode
 from failover.model.replication import ESTIMATE_AGE_MAX_S
-from failover.planner.databases.promoting import after_loss
+from failover.planner.databases.promoting import decide_after_loss
 from failover.planner.fleet_view import FleetView
 
 
@@ -33,15 +33,15 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
         found = replace(present.situation, assumed_down=tuple(lost))
         if (writer := found.state.writer) is None or writer not in lost:
             continue
-        decision, copy = after_loss(found, lost), found.best_copy(lost)
+        decision, copy = decide_after_loss(found, lost), found.best_standby(lost)
         copy = None if copy is not None and found.member(copy).look.obstacle else copy
-        automatic = decision.way is Way.UNFENCED and found.mode is Mode.AUTO
+        automatic = decision.way is PromotionMethod.UNFENCED and found.mode is Mode.AUTO
         after = f"{found.database.after_s:g} s"
         if found.database.driver is Driver.AURORA_GLOBAL and found.database.after_s < ESTIMATE_AGE_MAX_S:
             after = f"{found.database.after_s:g} to {ESTIMATE_AGE_MAX_S:g} s, once CloudWatch shows that replication has stopped"
         who = f"automation promotes {copy} after {after}" if automatic else f"a person has to promote {copy}"
         then = (
-            f"{who}, and {found.may_be_lost(copy)}"
+            f"{who}, and {found.describe_data_loss(copy)}"
             if copy is not None
             else "no standby database could take over"
         )

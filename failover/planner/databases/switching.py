@@ -2,33 +2,41 @@
 
 from collections.abc import Collection, Sequence
 
-from failover.model.database_steps import Way
+from failover.model.database_steps import PromotionMethod
 from failover.model.databases import Driver
 from failover.model.ids import ClusterName
 from failover.model.reasons import Refusal
 from failover.model.replication import MemberRole
-from failover.planner.databases.situation import NO_WRITER, Decision, Situation, stays
+from failover.planner.databases.situation import NO_WRITER, DatabaseSituation, WriterDecision, keep_writer
 
 
-def planned_move(found: Situation, candidates: Sequence[ClusterName], overrides: Collection[str]) -> Decision:
+def decide_switchover(
+    found: DatabaseSituation, candidates: Sequence[ClusterName], overrides: Collection[str]
+) -> WriterDecision:
     """Choose the first candidate that can become the writer. If none can, the decision has the first candidate's refusal."""
     if not candidates:
         sentence = f"database {found.name} has no member in an eligible cluster that could become the writer"
-        return stays(found, found.refuse("no-copy", sentence))
-    decisions = [_to(found, name, overrides) for name in candidates]
+        return keep_writer(found, found.refuse("no-copy", sentence))
+    decisions = [_decide_for_target(found, name, overrides) for name in candidates]
     return next((one for one in decisions if one.refusal is None), decisions[0])
 
 
-def _to(found: Situation, target: ClusterName, overrides: Collection[str]) -> Decision:
+def _decide_for_target(
+    found: DatabaseSituation, target: ClusterName, overrides: Collection[str]
+) -> WriterDecision:
     state = found.state
-    if refusal := two_writers(found):
-        return stays(found, refusal)
+    if refusal := refuse_two_writers(found):
+        return keep_writer(found, refusal)
     if target == state.writer and found.writes(target):
-        return Decision(situation=found, target=target, way=Way.RESTORED)
+        return WriterDecision(situation=found, target=target, way=PromotionMethod.RESTORED)
     if not found.writes(state.writer):
-        return _without_writer(found, target)
+        return _decide_without_writer(found, target)
     assert state.writer is not None
-    refusal = _not_ready(found, state.writer) or _not_following(found, target) or _not_ready(found, target)
+    refusal = (
+        _refuse_not_ready(found, state.writer)
+        or _refuse_not_replicating(found, target)
+        or _refuse_not_ready(found, target)
+    )
     if (
         not refusal
         and (obstacle := found.member(target).look.commit_obstacle)
@@ -39,13 +47,16 @@ def _to(found: Situation, target: ClusterName, overrides: Collection[str]) -> De
         )
     behind = None if refusal or awaits_first_segment(found, target) else too_far_behind(found, target)
     if refusal := refusal or (None if "copy-behind" in overrides else behind):
-        return stays(found, refusal)
-    return Decision(
-        situation=found, target=target, way=Way.PLANNED, overridden=("copy-behind",) * bool(behind)
+        return keep_writer(found, refusal)
+    return WriterDecision(
+        situation=found,
+        target=target,
+        way=PromotionMethod.PLANNED,
+        overridden=("copy-behind",) * bool(behind),
     )
 
 
-def is_aurora_in_a_lost_region(found: Situation) -> bool:
+def is_aurora_in_a_lost_region(found: DatabaseSituation) -> bool:
     """Whether an Aurora writer is in a region whose clusters are all lost.
 
     A switchover may hang there and block a failover. RDS can report a cluster as available during a partial outage.
@@ -56,7 +67,7 @@ def is_aurora_in_a_lost_region(found: Situation) -> bool:
     return all(found.is_lost(name) for name, region in region_of.items() if region == region_of[writer])
 
 
-def two_writers(found: Situation) -> Refusal | None:
+def refuse_two_writers(found: DatabaseSituation) -> Refusal | None:
     writing = found.state.writing(found.now)
     if len(writing) < 2:
         return None
@@ -68,14 +79,14 @@ def two_writers(found: Situation) -> Refusal | None:
     return found.refuse("two-writers", sentence)
 
 
-def _not_ready(found: Situation, cluster: ClusterName) -> Refusal | None:
+def _refuse_not_ready(found: DatabaseSituation, cluster: ClusterName) -> Refusal | None:
     look = found.member(cluster).look
     why = look.obstacle or (look.unsteady and f"{look.unsteady}; try again when that is over")
     sentence = f"the member of database {found.name} at {cluster} cannot change its role now: {why}"
     return found.refuse("member-not-ready", sentence) if why else None
 
 
-def _not_following(found: Situation, target: ClusterName) -> Refusal | None:
+def _refuse_not_replicating(found: DatabaseSituation, target: ClusterName) -> Refusal | None:
     member, head = found.member(target), f"the member of database {found.name} at {target}"
     if found.state.record.deposal(target) is not None:
         sentence = f"{head} was the writer, and is not a standby database yet: rejoin it with `{found.rejoin_command(target)}`"
@@ -98,7 +109,7 @@ def _not_following(found: Situation, target: ClusterName) -> Refusal | None:
     return None
 
 
-def awaits_first_segment(found: Situation, copy: ClusterName) -> bool:
+def awaits_first_segment(found: DatabaseSituation, copy: ClusterName) -> bool:
     """Whether it is too early to expect an archived WAL segment at this standby database, because the controller or the writer has
     just started.
     """
@@ -106,11 +117,11 @@ def awaits_first_segment(found: Situation, copy: ClusterName) -> bool:
     return (
         bool(wait_s)
         and not found.member(copy).follows
-        and found.settled_s() < wait_s + found.database.max_lag_s
+        and found.writer_observed_s() < wait_s + found.database.max_lag_s
     )
 
 
-def too_far_behind(found: Situation, target: ClusterName) -> Refusal | None:
+def too_far_behind(found: DatabaseSituation, target: ClusterName) -> Refusal | None:
     lag_s, limit_s = found.state.lag_s(target, found.now), found.usual_lag_s(target)
     if found.manual or (lag_s is not None and lag_s <= limit_s):
         return None
@@ -122,7 +133,7 @@ def too_far_behind(found: Situation, target: ClusterName) -> Refusal | None:
     return found.refuse("copy-behind", f"the standby database of {found.name} at {target} {how}")
 
 
-def _without_writer(found: Situation, target: ClusterName) -> Decision:
+def _decide_without_writer(found: DatabaseSituation, target: ClusterName) -> WriterDecision:
     """Decide how to finish or revert a switchover that stopped halfway and left no writer."""
     way = _lossless_way(found, target)
     if way is None:
@@ -136,45 +147,45 @@ def _without_writer(found: Situation, target: ClusterName) -> Decision:
             f"database {found.name} cannot be switched over without risking data loss, "
             f"because {why}. See `failover database status {found.name}`"
         )
-        return stays(found, found.refuse(NO_WRITER, sentence))
+        return keep_writer(found, found.refuse(NO_WRITER, sentence))
     if obstacle := found.member(target).look.obstacle:
-        return stays(found, found.refuse("member-not-ready", f"{found.name} at {target}: {obstacle}"))
-    return Decision(situation=found, target=target, way=way)
+        return keep_writer(found, found.refuse("member-not-ready", f"{found.name} at {target}: {obstacle}"))
+    return WriterDecision(situation=found, target=target, way=way)
 
 
-def _lossless_way(found: Situation, target: ClusterName) -> Way | None:
+def _lossless_way(found: DatabaseSituation, target: ClusterName) -> PromotionMethod | None:
     record, writer, member = found.state.record, found.state.writer, found.member(target)
     if not member.answers(found.now) or record.deposal(target) is not None or writer is None:
         return None
     if record.pending and record.writer == target == writer:
         if member.look.configured is MemberRole.WRITER and not record.lossy:
-            return Way.RESTORED
+            return PromotionMethod.RESTORED
         return (
-            Way.UNFENCED
+            PromotionMethod.UNFENCED
             if record.lossy
-            else Way.PLANNED
+            else PromotionMethod.PLANNED
             if record.demoted not in (None, target)
-            else Way.RESTORED
+            else PromotionMethod.RESTORED
         )
     chosen = found.member(writer)
     unpromoted = not record.pending or (
         chosen.answers(found.now) and chosen.look.configured is MemberRole.COPY
     )
     if target == record.demoted and unpromoted and (record.pending or writer == target):
-        return Way.RESTORED
+        return PromotionMethod.RESTORED
     if target == writer:
-        return Way.RESTORED if member.look.configured is MemberRole.STOPPED else None
+        return PromotionMethod.RESTORED if member.look.configured is MemberRole.STOPPED else None
     hands_over = (
         record.demoted == writer and not record.pending and (record.handover or chosen.answers(found.now))
     )
     return (
-        Way.PLANNED
+        PromotionMethod.PLANNED
         if hands_over and found.answers_as(target, MemberRole.COPY) and not member.diverged
         else None
     )
 
 
-def lossless_target(found: Situation) -> ClusterName | None:
+def lossless_target(found: DatabaseSituation) -> ClusterName | None:
     """For a database without a writer, return a member that can become the writer without loss, or None.
 
     A standby database that has the last position comes first, then the writer that was stopped.

@@ -3,14 +3,14 @@
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
-from failover.model.database_steps import Way
+from failover.model.database_steps import PromotionMethod
 from failover.model.ids import StepId
 from failover.model.plan import ApplicationPlan
 from failover.model.reasons import Refusal
 from failover.model.steps import Step
 
 
-def left_out_together(parts: Sequence[ApplicationPlan]) -> tuple[ApplicationPlan, ...]:
+def propagate_refusals(parts: Sequence[ApplicationPlan]) -> tuple[ApplicationPlan, ...]:
     """Return the parts with refusals propagated between each database and its `beside` applications.
 
     A switchover moves all of them or none. A database without a writer waits for no application.
@@ -20,15 +20,20 @@ def left_out_together(parts: Sequence[ApplicationPlan]) -> tuple[ApplicationPlan
         if (move := own.database) is None or move.way is None:
             continue
         beside = [found[name] for name in move.beside if name in found]
-        causes = [own, *(beside if move.way is Way.PLANNED and move.source != move.target else ())]
+        causes = [
+            own,
+            *(beside if move.way is PromotionMethod.PLANNED and move.source != move.target else ()),
+        ]
         cause = next((one for one in causes if one.left_out is not None), None)
         for part in (own, *beside) if cause is not None else ():
             if part.left_out is None and cause is not None and cause.left_out is not None:
-                found[part.application] = replace(part, left_out=_because(part, cause, cause.left_out))
+                found[part.application] = replace(
+                    part, left_out=_inherited_refusal(part, cause, cause.left_out)
+                )
     return tuple(found.values())
 
 
-def _because(part: ApplicationPlan, cause: ApplicationPlan, refusal: Refusal) -> Refusal:
+def _inherited_refusal(part: ApplicationPlan, cause: ApplicationPlan, refusal: Refusal) -> Refusal:
     sentence = f"{part.application} moves only together with {cause.application}: {refusal.sentence}"
     return replace(refusal, application=part.application, sentence=sentence)
 
@@ -43,7 +48,7 @@ def with_known_needs(steps: Iterable[Step], known: Collection[StepId]) -> tuple[
     )
 
 
-def in_order(steps: Sequence[Step]) -> tuple[Step, ...]:
+def sort_by_dependencies(steps: Sequence[Step]) -> tuple[Step, ...]:
     """Sort the steps so that each follows its dependencies, and otherwise keep their order."""
     by_id, found = {step.id: step for step in steps}, dict[StepId, Step]()
 

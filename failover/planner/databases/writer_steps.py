@@ -3,7 +3,13 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from failover.model.database_steps import DatabaseAction, DatabaseStep, Until, WaitDatabaseStep, Way
+from failover.model.database_steps import (
+    AwaitedMemberState,
+    DatabaseAction,
+    DatabaseStep,
+    PromotionMethod,
+    WaitDatabaseStep,
+)
 from failover.model.databases import Database, part_name
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, StepId
@@ -12,26 +18,26 @@ from failover.model.records import RecordChange, RecordSet, RecordType
 from failover.model.replication import MemberRole
 from failover.model.snapshot import Snapshot
 from failover.model.steps import Phase, Step
-from failover.planner.databases.situation import Decision, Situation
+from failover.planner.databases.situation import DatabaseSituation, WriterDecision
 
 DEADLINES_S = {
-    Until.CAUGHT_UP: 60.0,
-    Until.STOPPED: 240.0,
-    Until.DEMOTED: 300.0,
-    Until.LAST_POSITION: 120.0,
-    Until.STEADY: 600.0,
-    Until.FOLLOWS: 600.0,
-    Until.COMMITS: 60.0,
+    AwaitedMemberState.CAUGHT_UP: 60.0,
+    AwaitedMemberState.STOPPED: 240.0,
+    AwaitedMemberState.DEMOTED: 300.0,
+    AwaitedMemberState.LAST_POSITION: 120.0,
+    AwaitedMemberState.STEADY: 600.0,
+    AwaitedMemberState.FOLLOWS: 600.0,
+    AwaitedMemberState.COMMITS: 60.0,
 }
 """A smart shutdown of CloudNativePG waits 180 s for open connections. Aurora's failover takes minutes."""
-FORESEEN_S = 5.0
+EXPECTED_FAILURE_S = 5.0
 """The short deadline of a wait that the plan already expects to fail."""
 DEMOTED_FOLLOWS_S = 120.0
 """A demoted writer has nothing to rewind, so it gets less time than one that rejoins."""
 
 
 @dataclass(slots=True)
-class Chain:
+class DatabaseStepChain:
     """Builds a sequence of steps, each depending on the previous one. `needs`: the dependencies of the next step."""
 
     database: Database
@@ -46,7 +52,7 @@ class Chain:
         reason: str,
         *,
         other: ClusterName | None = None,
-        way: Way = Way.PLANNED,
+        way: PromotionMethod = PromotionMethod.PLANNED,
         deposes: tuple[ClusterName, ...] = (),
     ) -> None:
         step = DatabaseStep(
@@ -66,14 +72,18 @@ class Chain:
 
     def wait(
         self,
-        until: Until,
+        until: AwaitedMemberState,
         cluster: ClusterName,
         reason: str,
         deadline_s: float | None = None,
         *,
         archive_s: float = 0.0,
     ) -> None:
-        lag_s = self.database.max_lag_s if until in (Until.CAUGHT_UP, Until.LAST_POSITION) else 0.0
+        lag_s = (
+            self.database.max_lag_s
+            if until in (AwaitedMemberState.CAUGHT_UP, AwaitedMemberState.LAST_POSITION)
+            else 0.0
+        )
         step = WaitDatabaseStep(
             id=StepId(f"{until}:{self.database.name}:{cluster}"),
             application=self.part,
@@ -89,28 +99,30 @@ class Chain:
 
     def fence(self, cluster: ClusterName) -> None:
         self.change(DatabaseAction.FENCE, cluster, f"stops the writer at {cluster}")
-        self.wait(Until.STOPPED, cluster, f"all database instances at {cluster} must have stopped")
+        self.wait(
+            AwaitedMemberState.STOPPED, cluster, f"all database instances at {cluster} must have stopped"
+        )
 
 
-def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
+def role_steps(decision: WriterDecision, needs: tuple[StepId, ...]) -> DatabaseStepChain:
     """Return the steps that make the target the writer. The returned chain's `needs` are met once the new writer is steady."""
     found, target, way = decision.situation, decision.target, decision.way
     assert target is not None
     assert way is not None
     database, record, writer = found.database, found.state.record, found.state.writer
-    chain = Chain(database, part_name(database.name), needs)
+    chain = DatabaseStepChain(database, part_name(database.name), needs)
     if (
-        way is Way.RESTORED
+        way is PromotionMethod.RESTORED
         and found.writes(target)
         and not ((record.homes and decision.pins) or record.pending or record.demoted)
     ):
         return chain
-    former = record.demoted if writer == target and way is Way.PLANNED else writer
-    if way is Way.PLANNED and database.driver.demotes_first and former is not None:
+    former = record.demoted if writer == target and way is PromotionMethod.PLANNED else writer
+    if way is PromotionMethod.PLANNED and database.driver.demotes_first and former is not None:
         archive_s = found.state.archive_wait_s(target, former)
         if found.writes(former):
             chain.wait(
-                Until.CAUGHT_UP,
+                AwaitedMemberState.CAUGHT_UP,
                 target,
                 f"the standby database at {target} must still be replicating before writes are paused",
                 archive_s=archive_s,
@@ -122,9 +134,13 @@ def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
                 f"{former} stops accepting writes, and becomes a standby database",
                 other=target,
             )
-            chain.wait(Until.DEMOTED, former, f"the old writer at {former} must report its last WAL position")
+            chain.wait(
+                AwaitedMemberState.DEMOTED,
+                former,
+                f"the old writer at {former} must report its last WAL position",
+            )
         chain.wait(
-            Until.LAST_POSITION,
+            AwaitedMemberState.LAST_POSITION,
             target,
             f"the standby database at {target} must have every write",
             archive_s=archive_s,
@@ -134,11 +150,13 @@ def role_steps(decision: Decision, needs: tuple[StepId, ...]) -> Chain:
     reason = f"{target} {'stays' if found.writes(target) else 'becomes'} the writer"
     other = None if record.pending and writer == target else former
     chain.change(DatabaseAction.PROMOTE, target, reason, other=other, way=way, deposes=decision.deposes)
-    chain.wait(Until.STEADY, target, f"the database at {target} must be stable and answer as the writer")
+    chain.wait(
+        AwaitedMemberState.STEADY, target, f"the database at {target} must be stable and answer as the writer"
+    )
     return chain
 
 
-def _copies_to_redirect(decision: Decision) -> Iterator[tuple[ClusterName, ClusterName]]:
+def _standbys_to_redirect(decision: WriterDecision) -> Iterator[tuple[ClusterName, ClusterName]]:
     """Yield the other standby databases that must replicate from the new writer, each with its current source."""
     found, target = decision.situation, decision.target
     for name in found.database.clusters if found.database.driver.demotes_first else ():
@@ -149,11 +167,11 @@ def _copies_to_redirect(decision: Decision) -> Iterator[tuple[ClusterName, Clust
             yield name, source
 
 
-def follow_steps(decision: Decision, needs: tuple[StepId, ...]) -> list[Step]:
+def follow_steps(decision: WriterDecision, needs: tuple[StepId, ...]) -> list[Step]:
     """Return the steps that point the other standby databases at the new writer."""
     database, target, steps = decision.situation.database, decision.target, list[Step]()
-    for name, _ in _copies_to_redirect(decision):
-        chain = Chain(database, part_name(database.name), needs)
+    for name, _ in _standbys_to_redirect(decision):
+        chain = DatabaseStepChain(database, part_name(database.name), needs)
         chain.change(
             DatabaseAction.FOLLOW,
             name,
@@ -164,14 +182,14 @@ def follow_steps(decision: Decision, needs: tuple[StepId, ...]) -> list[Step]:
     return steps
 
 
-def follow_notes(decision: Decision) -> Iterator[str]:
+def follow_notes(decision: WriterDecision) -> Iterator[str]:
     """Yield warnings about writes that a standby database may lose if its source is an unfenced old writer (I52).
 
     No database makes a change of source conditional on the standby's position, so a write can arrive between the last check and
     the change.
     """
     found = decision.situation
-    for name, source in _copies_to_redirect(decision):
+    for name, source in _standbys_to_redirect(decision):
         deposed = source in decision.deposes or found.state.record.deposal(source) is not None
         if deposed and source not in decision.fences and not found.member(source).is_fenced:
             yield (
@@ -180,16 +198,16 @@ def follow_notes(decision: Decision) -> Iterator[str]:
             )
 
 
-def new_copy_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step, ...]:
+def new_standby_steps(decision: WriterDecision, needs: tuple[StepId, ...]) -> tuple[Step, ...]:
     """Return a switchover's final wait, until the old writer replicates from the new one. Before that, the database may have no
     standby.
     """
     found, former = decision.situation, decision.situation.state.writer
-    database, chain = found.database, Chain(found.database, part_name(found.database.name), needs)
-    if decision.way is Way.PLANNED and database.driver.demotes_first and former is not None:
+    database, chain = found.database, DatabaseStepChain(found.database, part_name(found.database.name), needs)
+    if decision.way is PromotionMethod.PLANNED and database.driver.demotes_first and former is not None:
         reason = f"{former} must replicate from {decision.target} as a standby database"
         chain.wait(
-            Until.FOLLOWS,
+            AwaitedMemberState.FOLLOWS,
             former,
             reason,
             DEMOTED_FOLLOWS_S + database.max_lag_s,
@@ -198,24 +216,26 @@ def new_copy_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step,
     return chain.steps
 
 
-def commit_steps(decision: Decision, needs: tuple[StepId, ...]) -> tuple[Step, ...]:
+def commit_steps(decision: WriterDecision, needs: tuple[StepId, ...]) -> tuple[Step, ...]:
     """Return the wait for synchronous commits to succeed, which a run needs to end `done`.
 
     No step depends on this wait, so that clients are already in place when the cause is fixed.
     """
     found, target = decision.situation, decision.target
-    chain = Chain(found.database, part_name(found.database.name), needs)
+    chain = DatabaseStepChain(found.database, part_name(found.database.name), needs)
     if target is not None and needs and (look := found.member(target).look).synchronous:
         chain.wait(
-            Until.COMMITS,
+            AwaitedMemberState.COMMITS,
             target,
             f"database commits must succeed at {target}",
-            FORESEEN_S if look.commit_obstacle else None,
+            EXPECTED_FAILURE_S if look.commit_obstacle else None,
         )
     return chain.steps
 
 
-def name_change(found: Situation, snapshot: Snapshot, writer: ClusterName) -> RecordChange | Refusal | None:
+def writer_dns_change(
+    found: DatabaseSituation, snapshot: Snapshot, writer: ClusterName
+) -> RecordChange | Refusal | None:
     """Return the change that points the database's DNS name at `writer`; None if there is no name or it is already right.
 
     Return a refusal if the zone is unreadable, or if the existing CNAME does not point to a member's host.

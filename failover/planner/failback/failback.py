@@ -12,30 +12,37 @@ from failover.model.ids import ClusterName
 from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.service import service, while_draining
+from failover.planner.clients.service import need_during_drain, service
+from failover.planner.desired.names import AfterPlan, duties_of, serving_workloads
+from failover.planner.desired.versions import VersionUpdate, plan_version_update
 from failover.planner.failback.rows import (
     capacity_of,
     missing_workload_refusals,
     notes_of,
-    overloaded_home,
     placement_rows,
+    refuse_lowered_baseline,
 )
 from failover.planner.failback.steps import failback_steps
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.names import AfterPlan, carriers_of, duties_of
-from failover.planner.intended.versions import Renewal, plan_renewal
-from failover.planner.moves.volumes import has_local_data, warning_of
+from failover.planner.moves.volumes import empty_volume_warning, has_local_data
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.records.ramp import Ramp, plan_ramp
 from failover.planner.steps.builder import ApplicationSteps
-from failover.planner.target.aim import GrownTargets, duties_after, grown, reached_by, shrunk, too_small
 from failover.planner.target.changes import TargetChange, changes_of, replicas_after
-from failover.planner.target.room import Room
-from failover.planner.target.shares import hold_autoscalers
+from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.target.replica_targets import (
+    GrownTargets,
+    clusters_with_clients,
+    duties_after,
+    grow_targets,
+    shrink_targets,
+    undersized_clusters,
+)
+from failover.planner.target.shares import prescale_autoscaled
 from failover.planner.target.target import Target, Targets
-from failover.planner.target.writers import runs_elsewhere, writer_homes
+from failover.planner.target.writers import other_writer_clusters, writer_failback_clusters
 from failover.planner.together.groups import published_in
 
 OVERLOAD_MAX = Fraction(5, 100)
@@ -43,7 +50,7 @@ OVERLOAD_MAX = Fraction(5, 100)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Return:
+class ApplicationFailback:
     """One application's part of the plan, and the targets that it reaches."""
 
     application: Application
@@ -54,19 +61,24 @@ class Return:
 
 
 def plan_failback(
-    fleet: FleetView, application: Application, room: Room, making_room: Collection[ClusterName] = ()
-) -> Return:
-    """Plans one application, or leaves it out with a reason. `making_room`: see `give_back`."""
-    savepoint = room.savepoint()
-    growth = grown(fleet, application, room)
+    fleet: FleetView,
+    application: Application,
+    free_capacity: FleetCapacity,
+    making_capacity: Collection[ClusterName] = (),
+) -> ApplicationFailback:
+    """Plans one application, or leaves it out with a reason. `making_capacity`: see `give_back`."""
+    savepoint = free_capacity.savepoint()
+    growth = grow_targets(fleet, application, free_capacity)
     if not fleet.sources:
-        reached = reached_by(fleet, application, duties_after(fleet, application, growth.targets))
-        hold_autoscalers(fleet, application, growth.targets, reached, room)
+        reached = clusters_with_clients(fleet, application, duties_after(fleet, application, growth.targets))
+        prescale_autoscaled(fleet, application, growth.targets, reached, free_capacity)
     growing = {one.cluster for one in _changes(fleet, growth.targets) if one.added > 0}
-    renewal = plan_renewal(fleet, application, fleet.sources or _to_sync(fleet, application), growing)
-    targets, ramp = _with_clients(fleet, application, growth, renewal, making_room)
-    refusal = growth.refusal or _too_small(fleet, application, targets)
-    refusal = refusal or overloaded_home(fleet, application, targets)
+    renewal = plan_version_update(
+        fleet, application, fleet.sources or _clusters_to_sync(fleet, application), growing
+    )
+    targets, ramp = _plan_traffic(fleet, application, growth, renewal, making_capacity)
+    refusal = growth.refusal or _refuse_too_small(fleet, application, targets)
+    refusal = refusal or refuse_lowered_baseline(fleet, application, targets)
     refusal = refusal or next(iter(renewal.refusals if fleet.sources else ()), None) or ramp.refusal
     held_back = (
         ()
@@ -77,7 +89,7 @@ def plan_failback(
     unplaced = sum(one.unplaced for one in targets.values())
     unplaced += sum(one.no_room.get(name, 0) for one in targets.values() for name in fleet.sources)
     demand, capacity = capacity_of(fleet, application, targets)
-    new_nodes = room.on_new_nodes(savepoint)
+    new_nodes = free_capacity.on_new_nodes(savepoint)
     part = ApplicationPlan(
         application=application.name,
         mode=application.mode,
@@ -85,12 +97,12 @@ def plan_failback(
         notes=(
             *(note for target in targets.values() for note in notes_of(fleet, application, target)),
             *(
-                warning_of(target.workload, home)
+                empty_volume_warning(target.workload, home)
                 for target in targets.values()
                 if target.single
                 and has_local_data(fleet, target.workload)
-                and any(runs_elsewhere(fleet, target))
-                for home in writer_homes(fleet, target)
+                and any(other_writer_clusters(fleet, target))
+                for home in writer_failback_clusters(fleet, target)
             ),
             *renewal.notes,
             *ramp.notes,
@@ -111,10 +123,10 @@ def plan_failback(
         on_new_nodes=0 if refusal else new_nodes.total(),
     )
     if refusal is not None:
-        room.rollback(savepoint)
+        free_capacity.rollback(savepoint)
     steps = () if refusal else failback_steps(fleet, application, targets, renewal, ramp)
     listed = fleet.sources.intersection(name for one in application.dns for name in one.clusters)
-    return Return(
+    return ApplicationFailback(
         application=application,
         part=ApplicationSteps(plan=part, steps=steps),
         targets=targets,
@@ -122,12 +134,12 @@ def plan_failback(
     )
 
 
-def _too_small(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
+def _refuse_too_small(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
     """Refuse a failback to a cluster whose full baseline replicas cannot also carry the clients of other lost clusters."""
-    if not fleet.sources or not any(one.others_away for one in targets.values()):
+    if not fleet.sources or not any(one.has_absent_baseline for one in targets.values()):
         return None
     outlook = AfterPlan(replicas=replicas_after(fleet, targets), returning=fleet.sources)
-    for name, sentence in too_small(
+    for name, sentence in undersized_clusters(
         fleet, application, targets, duties_of(fleet, application, outlook)
     ).items():
         if name in fleet.sources and not any(name in one.no_room for one in targets.values()):
@@ -142,11 +154,11 @@ def _changes(fleet: FleetView, targets: Targets) -> Iterator[TargetChange]:
     return (one for target in targets.values() for one in changes_of(fleet, target))
 
 
-def _to_sync(fleet: FleetView, application: Application) -> list[ClusterName]:
+def _clusters_to_sync(fleet: FleetView, application: Application) -> list[ClusterName]:
     """Return the clusters whose version `sync` may change. Only a deploy may change a version whose rollout has not succeeded."""
     return [
         name
-        for name in placed_in(application)
+        for name in placement_clusters(application)
         if (name, application.name) not in fleet.snapshot.away
         and fleet.carries(name)
         and fleet.control_is_up(name)
@@ -154,37 +166,39 @@ def _to_sync(fleet: FleetView, application: Application) -> list[ClusterName]:
     ]
 
 
-def placed_in(application: Application) -> list[ClusterName]:
+def placement_clusters(application: Application) -> list[ClusterName]:
     """The clusters that should hold the application's objects."""
     return sorted({*application.clusters, *(rule.cluster for rule in application.placement)})
 
 
-def _with_clients(
+def _plan_traffic(
     fleet: FleetView,
     application: Application,
     growth: GrownTargets,
-    renewal: Renewal,
-    making_room: Collection[ClusterName],
+    renewal: VersionUpdate,
+    making_capacity: Collection[ClusterName],
 ) -> tuple[Targets, Ramp]:
     """Plan the DNS changes for the targets. Replacement replicas are then removed only as far as DNS sends clients to the other
     replicas.
     """
-    reached = reached_by(
+    reached = clusters_with_clients(
         fleet, application, duties_after(fleet, application, growth.targets, renewal.clusters)
     )
-    targets = shrunk(fleet, application, growth, reached, making_room=making_room)
+    targets = shrink_targets(fleet, application, growth, reached, making_room=making_capacity)
     duties = duties_after(fleet, application, targets, renewal.clusters)
     ramp = plan_ramp(
-        fleet, application, duties, emptied(fleet, application, targets) if fleet.sources else None
+        fleet, application, duties, emptied_clusters(fleet, application, targets) if fleet.sources else None
     )
-    if not fleet.sources and (refusal := _below_floor(fleet, application, targets, ramp)) is not None:
+    if not fleet.sources and (refusal := _refuse_below_floor(fleet, application, targets, ramp)) is not None:
         ramp = plan_ramp(fleet, application, duties, [name for name, duty in duties.items() if duty.leaves])
         ramp = replace(ramp, held_back=(*ramp.held_back, refusal))
     published = published_in(fleet, application, ramp.net)
-    return shrunk(fleet, application, growth, published, published, making_room), ramp
+    return shrink_targets(fleet, application, growth, published, published, making_capacity), ramp
 
 
-def _below_floor(fleet: FleetView, application: Application, targets: Targets, ramp: Ramp) -> Refusal | None:
+def _refuse_below_floor(
+    fleet: FleetView, application: Application, targets: Targets, ramp: Ramp
+) -> Refusal | None:
     """Refuse to remove a serving cluster from DNS while the other clusters cannot carry its clients."""
     leaving = published_in(fleet, application) - published_in(fleet, application, ramp.net)
     serving = sorted(
@@ -193,10 +207,10 @@ def _below_floor(fleet: FleetView, application: Application, targets: Targets, r
         if fleet.credited(name) and all(name not in one.clusters for one in application.dns)
     )
     for target in (one for one in targets.values() if serving and not one.single):
-        if why := _not_carried(fleet, application, target, ramp, serving):
+        if why := _describe_shortfall(fleet, application, target, ramp, serving):
             refusal = Refusal(
                 code="capacity-floor",
-                sentence=f"cannot remove {some(serving)} from DNS: after the removal, {why}",
+                sentence=f"cannot remove {join_abbreviated(serving)} from DNS: after the removal, {why}",
                 application=application.name,
                 overridable=True,
             )
@@ -204,7 +218,7 @@ def _below_floor(fleet: FleetView, application: Application, targets: Targets, r
     return None
 
 
-def _not_carried(
+def _describe_shortfall(
     fleet: FleetView, application: Application, target: Target, ramp: Ramp, leaving: Collection[ClusterName]
 ) -> str:
     """Return why the other clusters cannot carry the clients of the clusters `leaving` DNS; "" if they can."""
@@ -215,7 +229,7 @@ def _not_carried(
     if not found.keeps(floor):
         return f"clients would reach {found.capacity} of {found.demand} replicas of {target.ref}, below the floor of {floor} %"
     # The floor asks for no more replicas than the others ever ran, but they get all the clients.
-    need = while_draining(now, need, leaving)
+    need = need_during_drain(now, need, leaving)
     ready = {
         name: state.ready for name in target.goal if (state := fleet.state(name, target.ref)) is not None
     }
@@ -228,12 +242,12 @@ def _not_carried(
     )
 
 
-def emptied(fleet: FleetView, application: Application, targets: Targets) -> frozenset[ClusterName]:
+def emptied_clusters(fleet: FleetView, application: Application, targets: Targets) -> frozenset[ClusterName]:
     """Clusters that keep no replica that answers clients, and so leave the application's record sets."""
     after = replicas_after(fleet, targets)
 
     def keeps(cluster: ClusterName) -> bool:
-        states = (fleet.state(cluster, workload.ref) for workload in carriers_of(fleet, application))
+        states = (fleet.state(cluster, workload.ref) for workload in serving_workloads(fleet, application))
         return any(after.get((cluster, state.ref), state.wanted) for state in states if state is not None)
 
     return frozenset(cluster for cluster, _ in after if not keeps(cluster))

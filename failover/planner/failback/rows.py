@@ -6,11 +6,11 @@ from failover.model.ids import ClusterName
 from failover.model.plan import Placement
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.changes import changes_of
-from failover.planner.target.target import Target, Targets, homes_of, may_change
-from failover.planner.target.writers import runs_elsewhere, writer_homes
+from failover.planner.target.target import Target, Targets, failback_clusters, may_change
+from failover.planner.target.writers import other_writer_clusters, writer_failback_clusters
 
 
 def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
@@ -19,13 +19,13 @@ def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
     A single writer keeps no baseline in a cluster where its failback stops it. Otherwise `status` would offer to move it back there.
     """
     changes = {one.cluster: one for one in changes_of(fleet, target)}
-    stopped = runs_elsewhere(fleet, target)[0] if target.single else ()
+    stopped = other_writer_clusters(fleet, target)[0] if target.single else ()
     for cluster in sorted(rule.cluster for rule in target.workload.placement):
-        state, resting = fleet.state(cluster, target.ref), target.replicas.at(cluster).resting
+        state, baseline = fleet.state(cluster, target.ref), target.replicas.at(cluster).resting
         if state is None:
             continue
         after = changes[cluster].after if cluster in changes else state.wanted
-        if cluster in homes_of(fleet) and after:
+        if cluster in failback_clusters(fleet) and after:
             reason = f"original cluster: {'already runs' if after == state.wanted else 'back to'} {after}"
         elif after > state.wanted:
             reason = f"adds missing replicas: {after - state.wanted}"
@@ -42,7 +42,7 @@ def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
             after=after,
             ready=min(state.ready, state.wanted),
             reason=reason,
-            own=(0 if cluster in stopped else resting) if known else None,
+            own=(0 if cluster in stopped else baseline) if known else None,
         )
 
 
@@ -53,36 +53,38 @@ def notes_of(fleet: FleetView, application: Application, target: Target) -> Iter
         state, row = fleet.state(cluster, ref), target.replicas.at(cluster)
         if state is None:
             continue
-        if cluster in homes_of(fleet) and state.wanted and row.resting:
+        if cluster in failback_clusters(fleet) and state.wanted and row.resting:
             yield (
                 f"{cluster} runs {state.wanted} replicas of {ref} again: these are duplicates until "
                 "the replacement replicas in other clusters are removed"
             )
-        if cluster in homes_of(fleet) and not (target.single or state.autoscaler or application.beside):
-            yield from _lowered_baseline(fleet, application, target, cluster)
+        if cluster in failback_clusters(fleet) and not (
+            target.single or state.autoscaler or application.beside
+        ):
+            yield from _warn_lowered_baseline(fleet, application, target, cluster)
         if lacking := target.no_room.get(cluster):
             yield f"{cluster} has no free capacity yet for {lacking} of its {goal + lacking} replicas of {ref}"
         if goal > row.resting and row.added > 0 and not target.single:
             if not may_change(fleet, cluster):
                 yield f"{cluster} is unreachable and keeps its {state.wanted} replicas of {ref}"
-            elif target.others_away:
+            elif target.has_absent_baseline:
                 yield f"{cluster} keeps {goal - row.resting} more replicas of {ref} for another lost cluster"
         if goal and cluster in changes and changes[cluster].added <= 0 and state.autoscaler is not None:
             yield f"{cluster} is scaled down by its autoscaler {state.autoscaler.name}"
-    for cluster in runs_elsewhere(fleet, target)[0] if target.single else ():
+    for cluster in other_writer_clusters(fleet, target)[0] if target.single else ():
         if target.replicas.at(cluster).added <= 0:
             yield f"{cluster} also runs {ref}, although failover did not start it there; that instance is stopped first"
-        home = writer_homes(fleet, target)[0]
+        home = writer_failback_clusters(fleet, target)[0]
         yield f"{ref} stops in {cluster} and starts in {home} with the data that is already there: failover does not copy data"
 
 
-def _lowered_baseline(
+def _warn_lowered_baseline(
     fleet: FleetView, application: Application, target: Target, home: ClusterName
 ) -> Iterator[str]:
     """Warns if a cluster returns with far fewer replicas than served its clients, as after `kubectl scale` for a smoke test."""
     row = target.replicas.at(home)
     usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(home, 0)
-    if max(row.resting, target.goal[home]) >= LEAST_READY * usual:
+    if max(row.resting, target.goal[home]) >= MIN_READY_SHARE * usual:
         return
     outcome = "traffic may overload that cluster" if target.goal[home] else "that cluster gets no traffic"
     yield (
@@ -91,7 +93,7 @@ def _lowered_baseline(
     )
 
 
-def overloaded_home(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
+def refuse_lowered_baseline(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
     """Refuse to return a cluster's usual share of clients if its baseline was sharply lowered compared with the other clusters."""
     for target in (
         one for one in targets.values() if application.dns and not (one.single or application.beside)
@@ -101,8 +103,8 @@ def overloaded_home(fleet: FleetView, application: Application, targets: Targets
             goal, state = target.goal.get(home, 0), fleet.state(home, target.ref)
             if not goal or state is None or state.autoscaler:
                 continue
-            too_few = goal * sum(usual.values()) < LEAST_READY * usual[home] * sum(target.goal.values())
-            if too_few and any(_lowered_baseline(fleet, application, target, home)):
+            too_few = goal * sum(usual.values()) < MIN_READY_SHARE * usual[home] * sum(target.goal.values())
+            if too_few and any(_warn_lowered_baseline(fleet, application, target, home)):
                 refusal = Refusal(
                     code="capacity-floor",
                     sentence=f"{home} would get its clients back with {goal} of its usual {usual[home]} replicas of {target.ref}; "
@@ -123,11 +125,11 @@ def missing_workload_refusals(
     """
     for ref, target in targets.items():
         stands = any(fleet.state(name, ref) is not None for name in target.goal)
-        for cluster in sorted(homes_of(fleet).intersection(target.goal)) if stands else ():
-            if fleet.state(cluster, ref) is None and (resting := target.replicas.at(cluster).resting):
+        for cluster in sorted(failback_clusters(fleet).intersection(target.goal)) if stands else ():
+            if fleet.state(cluster, ref) is None and (baseline := target.replicas.at(cluster).resting):
                 yield Refusal(
                     code="workload-deleted",
-                    sentence=f"{ref} does not exist in {cluster} any more; it ran {resting} replicas there",
+                    sentence=f"{ref} does not exist in {cluster} any more; it ran {baseline} replicas there",
                     application=application.name,
                     overridable=False,
                 )
@@ -138,7 +140,7 @@ def capacity_of(fleet: FleetView, application: Application, targets: Targets) ->
     demand, capacity = 0, 0
     for target in targets.values():
         total = sum(
-            row.after if row.after != row.before or row.cluster in homes_of(fleet) else row.ready
+            row.after if row.after != row.before or row.cluster in failback_clusters(fleet) else row.ready
             for row in placement_rows(fleet, target)
             if row.cluster in target.goal and (row.cluster in fleet.sources or fleet.credited(row.cluster))
         )

@@ -5,18 +5,18 @@ from collections.abc import Collection, Iterable
 from failover.model.ids import StepId
 from failover.model.policy import Application
 from failover.model.steps import Step
+from failover.planner.desired.versions import VersionUpdate, version_update_steps
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.versions import Renewal, renewal_steps
 from failover.planner.records.ramp import Ramp, ramp_steps
 from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
 from failover.planner.target.changes import changes_of, replicas_after, shrink_steps
 from failover.planner.target.target import Target, Targets
-from failover.planner.target.writers import runs_elsewhere
+from failover.planner.target.writers import other_writer_clusters
 from failover.planner.together.groups import groups_of, published_in, wanted
 
 
 def failback_steps(
-    fleet: FleetView, application: Application, targets: Targets, renewal: Renewal, ramp: Ramp
+    fleet: FleetView, application: Application, targets: Targets, renewal: VersionUpdate, ramp: Ramp
 ) -> tuple[Step, ...]:
     """Return one application's steps. Replacement replicas are removed after the last old TTL.
 
@@ -28,7 +28,7 @@ def failback_steps(
     )
     grow = build.grow(row for target in replicated for row in _additions(fleet, target))
     beside = published_in(fleet, application) - fleet.sources if fleet.sources else frozenset()
-    awaited = _awaited(fleet, application, replicated)
+    awaited = _replicas_to_await(fleet, application, replicated)
     ready = _wait_for_originals(
         build, "many-home", (row for row in awaited if row[0] not in beside), ids(grow)
     )
@@ -38,12 +38,12 @@ def failback_steps(
     writers = [
         step
         for target in singles
-        for step in build.move_writer(_stops(fleet, target), _additions(fleet, target), needs)
+        for step in build.move_writer(_writer_scale_downs(fleet, target), _additions(fleet, target), needs)
     ]
     writing = _wait_for_originals(
-        build, "single-home", _awaited(fleet, application, singles), ids(writers) or needs
+        build, "single-home", _replicas_to_await(fleet, application, singles), ids(writers) or needs
     )
-    first, rolled_out = renewal_steps(fleet, application, renewal, after, (*grow, *ready, *writers))
+    first, rolled_out = version_update_steps(fleet, application, renewal, after, (*grow, *ready, *writers))
     needs = (*ids(ready), *ids(writing), *ids(rolled_out))
     shrinking = [change for target in replicated for change in changes_of(fleet, target) if change.shrinks]
     records = ramp_steps(fleet, build, ramp, needs, then_shrinks=bool(fleet.sources or shrinking))
@@ -75,7 +75,7 @@ def _additions(fleet: FleetView, target: Target) -> list[Resize]:
     ]
 
 
-def _stops(fleet: FleetView, writer: Target) -> list[Resize]:
+def _writer_scale_downs(fleet: FleetView, writer: Target) -> list[Resize]:
     """Return the scale-downs that stop a single writer wherever it runs outside its target."""
     reason = "a single writer stops before it starts in its original cluster"
     return [
@@ -86,11 +86,13 @@ def _stops(fleet: FleetView, writer: Target) -> list[Resize]:
             after=0,
             reason=reason,
         )
-        for cluster in runs_elsewhere(fleet, writer)[0]
+        for cluster in other_writer_clusters(fleet, writer)[0]
     ]
 
 
-def _awaited(fleet: FleetView, application: Application, targets: Collection[Target]) -> list[ReadyTarget]:
+def _replicas_to_await(
+    fleet: FleetView, application: Application, targets: Collection[Target]
+) -> list[ReadyTarget]:
     """The replicas of the clusters that return or grow."""
     found = []
     for target in targets:

@@ -10,7 +10,7 @@ from dataclasses import replace
 from failover.model.ids import ApplicationName, StepId
 from failover.model.plan import Plan, RunKind, releases_stuck
 from failover.model.steps import Phase, ScaleField, ScaleStep, WaitStep
-from failover.model.text import exact_duration, some
+from failover.model.text import exact_duration, join_abbreviated
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.steps.builder import ApplicationSteps, ids
@@ -50,7 +50,7 @@ def with_connection_drain(fleet: FleetView, part: ApplicationSteps) -> Applicati
         phase=Phase.RELEASE,
         seconds=seconds,
         needs=part.steps[first].needs,
-        reason=f"open connections to {some(clusters)} get {exact_duration(seconds)} to close before the replicas there stop",
+        reason=f"open connections to {join_abbreviated(clusters)} get {exact_duration(seconds)} to close before the replicas there stop",
         for_connections=True,
     )
     steps = [replace(one, needs=(*one.needs, wait.id)) if one.id in delayed else one for one in part.steps]
@@ -61,7 +61,7 @@ def connection_sentences(plan: Plan) -> list[str]:
     """Says what happens to open connections wherever the plan stops the last replica of a workload."""
     if plan.keep_running:
         sentence = (
-            f"open connections: nothing stops in {some(plan.sources)}, so existing connections "
+            f"open connections: nothing stops in {join_abbreviated(plan.sources)}, so existing connections "
             "keep working. Their clients move when they reconnect. Replicas, single writers and "
             "the writers of databases stay where they are"
         )
@@ -70,7 +70,7 @@ def connection_sentences(plan: Plan) -> list[str]:
         )
         if standbys := sorted({one.cluster for one in starts}):
             sentence += (
-                f". The failback stops the replicas that start in {some(standbys)}. That breaks the connections opened there "
+                f". The failback stops the replicas that start in {join_abbreviated(standbys)}. That breaks the connections opened there "
                 "meanwhile, unless the ingress closes them within `connectionDrain` (docs/guides/connections.md)"
             )
         return [sentence] if plan.steps else []
@@ -80,18 +80,18 @@ def connection_sentences(plan: Plan) -> list[str]:
             continue  # these replicas never started
         wait_s = None if step.phase is Phase.CAPACITY else waits.get(step.application, 0.0)
         groups.setdefault(wait_s, []).append(step)
-    return [_sentence(plan, steps, wait_s) for wait_s, steps in groups.items()]
+    return [_describe_stops(plan, steps, wait_s) for wait_s, steps in groups.items()]
 
 
-def _sentence(plan: Plan, stops: Sequence[ScaleStep], wait_s: float | None) -> str:
+def _describe_stops(plan: Plan, stops: Sequence[ScaleStep], wait_s: float | None) -> str:
     """Describe what these stops do to open connections. `wait_s`: None for single writers."""
-    clusters = some(sorted({one.cluster for one in stops}))
+    clusters = join_abbreviated(sorted({one.cluster for one in stops}))
     if wait_s is None:
         return (
-            f"open connections: the single writer {some(dict.fromkeys(str(one.workload) for one in stops))} stops in {clusters} "
+            f"open connections: the single writer {join_abbreviated(dict.fromkeys(str(one.workload) for one in stops))} stops in {clusters} "
             "before it starts elsewhere. Its connections break then, and `connectionDrain` does not delay that"
         )
-    stop = f"open connections: the last replicas of {some(dict.fromkeys(one.application for one in stops))} in {clusters} stop"
+    stop = f"open connections: the last replicas of {join_abbreviated(dict.fromkeys(one.application for one in stops))} in {clusters} stop"
     if wait_s:
         return (
             f"{stop} after a wait of {exact_duration(wait_s)} for connections to close. Requests on a connection that is still "

@@ -8,7 +8,7 @@ from failover.model.policy import Policy
 from failover.model.snapshot import Snapshot
 from failover.planner.clients.latest_probes import LatestProbes
 
-COMPARED_APART = frozenset(
+COMPARED_SEPARATELY = frozenset(
     {"now", "judgement", "zones", "inventories", "resting", "databases", "usual", "failing_checks"}
 )
 """All other snapshot fields, including any added later, must be equal. Plans that respond to a loss never read `usual`."""
@@ -25,7 +25,7 @@ class EarlyPlan:
     def changed_input(self, snapshot: Snapshot, policy: Policy) -> str:
         """Return the first reason to plan again, or "". Newly ready replicas are no reason, because the run waits for them anyway."""
         before = self.snapshot
-        if not _is_plain(self.plan) or any(
+        if not _is_complete_plan(self.plan) or any(
             state.writer in self.plan.sources for state in snapshot.databases.values()
         ):
             return "the plan depends on the latest capacity or on a database"
@@ -41,12 +41,12 @@ class EarlyPlan:
         if _records(before) != _records(snapshot):
             return "a DNS record has changed, or its zone could not be read"
         if _fresh_clusters(before, policy) != _fresh_clusters(snapshot, policy) or not all(
-            map(_inventory_holds, before.inventories, snapshot.inventories)
+            map(_inventory_still_valid, before.inventories, snapshot.inventories)
         ):
             return "a cluster's inventory has changed"
-        if _journaled(before) != _journaled(snapshot):
+        if _baselines_and_writers(before) != _baselines_and_writers(snapshot):
             return "baseline replicas or a database's writer have changed"
-        others = (field.name for field in fields(Snapshot) if field.name not in COMPARED_APART)
+        others = (field.name for field in fields(Snapshot) if field.name not in COMPARED_SEPARATELY)
         return next(
             (
                 f"the planning input `{name}` has changed"
@@ -57,7 +57,7 @@ class EarlyPlan:
         )
 
 
-def _is_plain(plan: Plan) -> bool:
+def _is_complete_plan(plan: Plan) -> bool:
     """Whether the plan moves everything, at no cost to others. Any other plan might turn out better a second later."""
     return not plan.refusals and not any(
         part.left_out or part.held_back or part.unplaced or part.sheds or part.database
@@ -89,7 +89,7 @@ def _fresh_clusters(snapshot: Snapshot, policy: Policy) -> object:
     return [(inventory.cluster, inventory.taken_mono >= oldest) for inventory in snapshot.inventories]
 
 
-def _journaled(snapshot: Snapshot) -> object:
+def _baselines_and_writers(snapshot: Snapshot) -> object:
     """Baseline replicas and database writers, without the times at which they were read or written."""
     baselines = [
         (record.resting, record.set_to, record.limits)
@@ -99,7 +99,7 @@ def _journaled(snapshot: Snapshot) -> object:
     return baselines, [(state.writer, state.record) for state in snapshot.databases.values()]
 
 
-def _inventory_holds(before: ClusterInventory, after: ClusterInventory) -> bool:
+def _inventory_still_valid(before: ClusterInventory, after: ClusterInventory) -> bool:
     """Whether the plan is still valid for the new inventory.
 
     Free capacity is not compared: it changes all the time, and replicas that find none are placed again.
@@ -108,11 +108,11 @@ def _inventory_holds(before: ClusterInventory, after: ClusterInventory) -> bool:
         (before.uid, before.unread, before.cron_jobs, len(before.workloads))
         == (after.uid, after.unread, after.cron_jobs, len(after.workloads))
         and after.nodes_ready >= before.nodes_ready
-        and all(map(_workload_holds, before.workloads, after.workloads))
+        and all(map(_workload_still_valid, before.workloads, after.workloads))
     )
 
 
-def _workload_holds(before: WorkloadState, after: WorkloadState) -> bool:
+def _workload_still_valid(before: WorkloadState, after: WorkloadState) -> bool:
     def specified(state: WorkloadState) -> object:
         limits = state.autoscaler and (
             state.autoscaler.name,

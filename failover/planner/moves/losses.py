@@ -13,11 +13,16 @@ from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.resources import Resources
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.fleet_view import FleetView
-from failover.planner.moves.stuck import Stuck, replicas_in, sentences, stuck_in
+from failover.planner.moves.stuck import Stuck, describe_stuck, replicas_in, stuck_in
 from failover.planner.moves.volumes import stays_with_its_data
-from failover.planner.placement.eligibility import broken_there, failing_clusters, last_resorts, preference
+from failover.planner.placement.eligibility import (
+    application_down_refusal,
+    failing_clusters,
+    health_rank,
+    last_resorts,
+)
 from failover.planner.presence import Presence, presence_in
-from failover.planner.records.switching import standby_turns
+from failover.planner.records.record_weights import standby_order
 
 Eligibility = dict[ClusterName, Refusal | None]
 
@@ -101,7 +106,7 @@ def request_of(workload: Workload, states: list[WorkloadState]) -> tuple[Resourc
     """See `PlacementRequest.request`."""
     most: dict[str, int] = {}
     for state in states:
-        for name, amount in asked_by(workload, state).amounts():
+        for name, amount in replica_requests(workload, state).amounts():
             most[name] = max(most.get(name, 0), amount)
     found = Resources.of({**most, "pods": max(1, most.get("pods", 1))})
     if not states or not found.asks_for_nothing:
@@ -112,7 +117,7 @@ def request_of(workload: Workload, states: list[WorkloadState]) -> tuple[Resourc
     )
 
 
-def asked_by(workload: Workload, state: WorkloadState) -> Resources:
+def replica_requests(workload: Workload, state: WorkloadState) -> Resources:
     """Resources that a replica requests in one cluster; the policy's figure where the object requests nothing."""
     if state.requests.asks_for_nothing and workload.requests is not None:
         return workload.requests
@@ -123,13 +128,14 @@ def placement_requests(
     fleet: FleetView, application: Application, targets: Eligibility
 ) -> tuple[PlacementRequest, ...]:
     """One case for each workload of an application."""
-    without_traffic = _left_for_good(fleet, application, targets)
+    without_traffic = _clusters_without_traffic(fleet, application, targets)
     return tuple(
-        _case(fleet, application, workload, targets, without_traffic) for workload in application.workloads
+        _placement_request(fleet, application, workload, targets, without_traffic)
+        for workload in application.workloads
     )
 
 
-def _left_for_good(
+def _clusters_without_traffic(
     fleet: FleetView, application: Application, targets: Eligibility
 ) -> frozenset[ClusterName]:
     """Return the clusters that await failback, have no clients, and either cannot get any or fail the application's check."""
@@ -142,10 +148,10 @@ def _left_for_good(
         and (targets.get(cluster) is not None or cluster in failing)
     }
     clients = clients_in(fleet, application) if moved else None
-    return (clients.expecting & moved).difference(clients.shares({})) if clients else frozenset()
+    return (clients.normally_published & moved).difference(clients.shares({})) if clients else frozenset()
 
 
-def _case(
+def _placement_request(
     fleet: FleetView,
     application: Application,
     workload: Workload,
@@ -159,7 +165,7 @@ def _case(
     waiting = stuck_in(fleet, application, workload)
     for cluster in without_traffic.union(waiting) & found.keys():
         del found[cluster]
-    notes.update(dict.fromkeys(sentences(workload.ref, waiting)))
+    notes.update(dict.fromkeys(describe_stuck(workload.ref, waiting)))
     if loss.unknown:
         notes[
             f"no inventory shows how many replicas of {workload.ref} ran in a source cluster; the number "
@@ -216,15 +222,18 @@ def measure_loss(
     demand = fleet.demands.get((application.name, workload.ref))
     if demand is None:
         return Loss(replicas=ready, demand=kept + ready, kept=kept, unknown=unknown)
-    room = max(0, demand.replicas - kept - others)
+    capacity = max(0, demand.replicas - kept - others)
     if not unknown and any(
         fleet.unread(rule.cluster, workload.ref) for rule in workload.placement if fleet.carries(rule.cluster)
     ):
-        room = min(
-            room, _not_replaced(fleet, application, workload) + sum(map(replicas_in, waiting.values()))
+        capacity = min(
+            capacity, _not_replaced(fleet, application, workload) + sum(map(replicas_in, waiting.values()))
         )
     return Loss(
-        replicas=room if unknown else min(wanted, room), demand=demand.replicas, kept=kept, unknown=unknown
+        replicas=capacity if unknown else min(wanted, capacity),
+        demand=demand.replicas,
+        kept=kept,
+        unknown=unknown,
     )
 
 
@@ -270,12 +279,12 @@ def candidates(
     """Clusters of the workload's placement that may take replicas. Adds a note for each that may not."""
     found: dict[ClusterName, tuple[PlacementRule, WorkloadState]] = {}
     moves_away = fleet.unplanned or fleet.request.run_kind is RunKind.DRAIN
-    further = _further_from_clients(fleet, application, workload, targets) if moves_away else {}
-    last = _last_in_turn(fleet, application) if moves_away else frozenset()
+    further = _rank_by_traffic(fleet, application, workload, targets) if moves_away else {}
+    last = _last_resort_clusters(fleet, application) if moves_away else frozenset()
     for rule in sorted(workload.placement, key=lambda rule: rule.cluster):
         if rule.cluster in fleet.sources:
             continue
-        refusal = targets.get(rule.cluster) or broken_there(fleet, application, rule.cluster)
+        refusal = targets.get(rule.cluster) or application_down_refusal(fleet, application, rule.cluster)
         if refusal is not None:
             notes[f"{rule.cluster} takes no replicas: {refusal.sentence}"] = None
             continue
@@ -290,7 +299,7 @@ def candidates(
         if state.unscalable:
             notes[f"{rule.cluster} cannot take {workload.ref}: {state.unscalable}"] = None
             continue
-        turn = preference(fleet, rule.cluster) + further.get(rule.cluster, 0)
+        turn = health_rank(fleet, rule.cluster) + further.get(rule.cluster, 0)
         if moves_away and _was_emptied(fleet, application, rule.cluster, state):
             turn += len(workload.placement) + 3  # beyond any reserve's turn plus the worst `preference`
         if rule.cluster in last:
@@ -300,7 +309,7 @@ def candidates(
     return found
 
 
-def _last_in_turn(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
+def _last_resort_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
     """The clusters that fail the application's check. Those that no DNS name lists stay behind them: no client would go there.
 
     If a person overrides `failing-check`, a cluster that has clients gets its usual share of the replicas.
@@ -322,7 +331,7 @@ def _was_emptied(
     return state.wanted <= kept and presence_in(fleet, application, cluster) is Presence.AWAY
 
 
-def _further_from_clients(
+def _rank_by_traffic(
     fleet: FleetView, application: Application, workload: Workload, targets: Eligibility
 ) -> dict[ClusterName, int]:
     """Rank clusters so that replacement replicas go where the clients go. A higher number comes later.
@@ -330,10 +339,10 @@ def _further_from_clients(
     Clusters with clients come first, then standby clusters and each reserve in turn, and last those that no DNS name lists. A
     reserve that runs the workload comes before an empty one.
     """
-    found = standby_turns(fleet, application)
+    found = standby_order(fleet, application)
     if not application.dns or not (clients := clients_in(fleet, application)).known:
         return found
-    reached = clients.shares({}).keys() - fleet.sources | clients.expecting
+    reached = clients.shares({}).keys() - fleet.sources | clients.normally_published
     others = [
         rule.cluster
         for rule in workload.placement

@@ -7,11 +7,11 @@ from fractions import Fraction
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, OnShortage
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.served_shares import CLEARLY_WORSE
 from failover.planner.clients.service import service, service_at
-from failover.planner.clients.worse_off import CLEARLY_WORSE
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, PlacementRequest
-from failover.planner.placement.eligibility import broken_there, only_unasked
+from failover.planner.placement.eligibility import application_down_refusal, is_only_api_unreachable
 from failover.planner.placement.result import Move
 from failover.planner.records.record_changes import Traffic, plan_traffic
 from failover.planner.together.groups import published_in
@@ -34,19 +34,19 @@ def moved_traffic(
         for placement in move.placements:
             carried.setdefault(placement.cluster, []).append(placement.after > 0)
 
-    torn = {row.cluster for move in moves if move.least for row in move.placements if not row.after}
-    torn.update(cluster for case in cases if case.least for cluster in case.without_traffic)
+    incomplete = {row.cluster for move in moves if move.least for row in move.placements if not row.after}
+    incomplete.update(cluster for case in cases if case.least for cluster in case.without_traffic)
 
     def takes_traffic(cluster: ClusterName) -> bool:
         refusal = targets.get(cluster)
-        if cluster in torn or broken_there(fleet, application, cluster):
+        if cluster in incomplete or application_down_refusal(fleet, application, cluster):
             return False
         if not any(carried.get(cluster, ())) and _holds_no_replica(fleet, application, cluster):
             return False  # whatever answers there, it is not the application
         if refusal is not None:
             # An address needs no API server: the application itself shows that it runs there.
             answers = fleet.serves(cluster) and fleet.application_serves(application.name, cluster)
-            return fleet.unplanned and only_unasked(refusal) and answers
+            return fleet.unplanned and is_only_api_unreachable(refusal) and answers
         if not application.workloads or fleet.application_serves(application.name, cluster):
             return True
         rows = carried.get(cluster, [])
@@ -56,11 +56,11 @@ def moved_traffic(
 
     def carry(clusters: Collection[ClusterName]) -> bool:
         return bool(clusters) and all(
-            _carry(fleet, application, move, clusters) for move in moves if not move.single
+            _meet_floor(fleet, application, move, clusters) for move in moves if not move.single
         )
 
     traffic = plan_traffic(fleet, application, added, takes_traffic, carry)
-    if not (returning := _returning(fleet, application, traffic) - added):
+    if not (returning := _republished_clusters(fleet, application, traffic) - added):
         return traffic
     without = plan_traffic(
         fleet, application, added, lambda cluster: cluster not in returning and takes_traffic(cluster), carry
@@ -68,7 +68,9 @@ def moved_traffic(
     return without if _serves_more(fleet, application, moves, without, traffic) else traffic
 
 
-def _returning(fleet: FleetView, application: Application, traffic: Traffic) -> frozenset[ClusterName]:
+def _republished_clusters(
+    fleet: FleetView, application: Application, traffic: Traffic
+) -> frozenset[ClusterName]:
     """Return the clusters that await failback, but that the response to another loss would put back into DNS."""
     away = {name for name, of in fleet.snapshot.away if of == application.name} - fleet.sources
     if not (away and fleet.unplanned and traffic.changes):
@@ -99,7 +101,9 @@ def _serves_more(
     return bool(gains) and min(gains) >= 0 and max(gains) >= CLEARLY_WORSE
 
 
-def _carry(fleet: FleetView, application: Application, move: Move, clusters: Collection[ClusterName]) -> bool:
+def _meet_floor(
+    fleet: FleetView, application: Application, move: Move, clusters: Collection[ClusterName]
+) -> bool:
     """Whether these clusters alone have enough replicas after the move to meet the floor."""
     need = replace(need_of(fleet, application, move.workload, move.loss.demand), follows_names=True)
     after = {row.cluster: row.after for row in move.placements if row.cluster in clusters}

@@ -7,19 +7,19 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
 from failover.model.ids import ClusterName
-from failover.model.owned_names import moved_by_others
+from failover.model.owned_names import no_dns_warning
 from failover.model.plan import ApplicationPlan, Placement, RunKind
 from failover.model.policy import Application, OnShortage, WorkloadRef, Writers
 from failover.model.reasons import KEEPS_WRITER, STARTS_EMPTY, Refusal
 from failover.model.steps import ScaleStep, Step
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.service import service, while_draining
+from failover.planner.clients.service import need_during_drain, service
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.intermittent import with_floor_for_partial_outage
 from failover.planner.moves.losses import Eligibility, PlacementRequest
 from failover.planner.moves.moved_traffic import moved_traffic
 from failover.planner.moves.step_order import StepOrder, running_sources
-from failover.planner.moves.volumes import has_local_data, refusal_for_data, warning_of
+from failover.planner.moves.volumes import empty_volume_warning, has_local_data, refusal_for_data
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import Move, move_of
@@ -45,7 +45,7 @@ def plan_relocation(
     moves = tuple(move_of(fleet, case, placed, targets) for case in cases)
     writers = _single_writer_refusal(fleet, application, moves)
     for_data = writers is not None and writers.code == STARTS_EMPTY
-    moving = _moving(fleet, moves, writers)
+    moving = _movable_workloads(fleet, moves, writers)
     application = with_floor_for_partial_outage(
         application,
         lost=sum(move.loss.replicas for move in moving),
@@ -57,12 +57,12 @@ def plan_relocation(
     without_traffic = frozenset[ClusterName]().union(*(case.without_traffic for case in cases))
     if without_traffic and (traffic.changes or not application.dns):
         moving = tuple(move.without(without_traffic) for move in moving)
-    moving, starved = _as_served(fleet, application, moving, traffic)
+    moving, starved = _count_reached_replicas(fleet, application, moving, traffic)
     shortage = (
         None
         if _is_settled(moving, traffic)
         else _shortage_refusal(fleet, application, moving, targets, without_traffic)
-        or _unless_overridden(fleet, _starving(fleet, application, moving, starved))
+        or _unless_overridden(fleet, _refuse_overload(fleet, application, moving, starved))
     )
     if shortage is not None and fleet.unplanned and application.on_shortage is not OnShortage.HOLD:
         traffic = Traffic(notes=traffic.notes, refusal=shortage, held_back=traffic.held_back)
@@ -85,7 +85,7 @@ def plan_relocation(
     notes = [*(note for move in moves for note in move.notes), *traffic.notes]
     if left_out is None:
         notes += (*_warnings(fleet, application, moving), *order.notes(), *new_nodes_note(new_nodes))
-        notes += (*_unnamed(fleet, application, steps), *_writers_kept(fleet, moves))
+        notes += (*_warn_without_dns(fleet, application, steps), *_writers_kept(fleet, moves))
     placements = tuple(placement for move in moves for placement in move.placements)
     part = ApplicationPlan(
         application=application.name,
@@ -108,7 +108,9 @@ def plan_relocation(
     return ApplicationSteps(plan=part, steps=steps, starved=starved)
 
 
-def _moving(fleet: FleetView, moves: tuple[Move, ...], writers: Refusal | None) -> tuple[Move, ...]:
+def _movable_workloads(
+    fleet: FleetView, moves: tuple[Move, ...], writers: Refusal | None
+) -> tuple[Move, ...]:
     """Returns `moves` without the single writers that stay and the workloads bound to them."""
     if writers is None and fleet.request.keep_running:
         return tuple(move for move in moves if not move.single)
@@ -124,7 +126,7 @@ def _moving(fleet: FleetView, moves: tuple[Move, ...], writers: Refusal | None) 
     )
 
 
-def _as_served(
+def _count_reached_replicas(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic
 ) -> tuple[tuple[Move, ...], LeastReplicas]:
     """Returns the moves, counting only replicas that clients reach after the DNS changes, and the clusters left with too few
@@ -143,7 +145,7 @@ def _as_served(
         before = service(
             clients, need, {row.cluster: row.ready for row in move.placements}, floor=application.floor
         )
-        whole = need if fleet.unplanned else while_draining(clients, need, fleet.sources)
+        whole = need if fleet.unplanned else need_during_drain(clients, need, fleet.sources)
         reached = service(changed, whole, dict(move.credited), floor=application.floor)
         lacking = reached.starved(None if to_standby else before)
         if short := {name: least for name, least in lacking.items() if fleet.credited(name)}:
@@ -152,7 +154,7 @@ def _as_served(
     return tuple(found), starved
 
 
-def _starving(
+def _refuse_overload(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], starved: LeastReplicas
 ) -> Refusal | None:
     """Refuse a drain that leaves a cluster with less than two thirds of the replicas that its share of the clients needs."""
@@ -173,17 +175,19 @@ def _starving(
     return None
 
 
-def _unnamed(fleet: FleetView, application: Application, steps: tuple[Step, ...]) -> tuple[str, ...]:
+def _warn_without_dns(fleet: FleetView, application: Application, steps: tuple[Step, ...]) -> tuple[str, ...]:
     """The warning for a move that changes no DNS name."""
     moves = bool(steps) and fleet.request.run_kind is not RunKind.PREPARATION
     if not moves or application.dns:
         return ()
     if fleet.request.run_kind is not RunKind.DRAIN:
-        return (moved_by_others(application.name),)
+        return (no_dns_warning(application.name),)
     first = f"take {', '.join(sorted(fleet.sources))} out of its load balancer"
     return (
-        f"this drain moves no clients of {application.name}, which has no `dns` in the "
-        f"policy. If the application has clients, first {first}",
+        (
+            f"this drain moves no clients of {application.name}, which has no `dns` in the "
+            f"policy. If the application has clients, first {first}"
+        ),
     )
 
 
@@ -310,13 +314,15 @@ def _shortage_refusal(
     """Refuses the move if the remaining clusters cannot carry the demand (I9, I11)."""
     uncounted = _uncounted_clusters(without_traffic, targets)
     return (
-        _unless_overridden(fleet, _unknown_demand(fleet, application, moves))
-        or _unless_overridden(fleet, _stranded(fleet, application, moves, targets, uncounted))
-        or _unless_overridden(fleet, _below_floor(fleet, application, moves, targets, uncounted))
+        _unless_overridden(fleet, _refuse_unknown_demand(fleet, application, moves))
+        or _unless_overridden(fleet, _refuse_no_target(fleet, application, moves, targets, uncounted))
+        or _unless_overridden(fleet, _refuse_below_floor(fleet, application, moves, targets, uncounted))
     )
 
 
-def _unknown_demand(fleet: FleetView, application: Application, moves: tuple[Move, ...]) -> Refusal | None:
+def _refuse_unknown_demand(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...]
+) -> Refusal | None:
     """Refuses a planned move, or a move with `onShortage: hold`, if a workload's demand is unknown."""
     holds = not fleet.unplanned or application.on_shortage is OnShortage.HOLD
     unseen = [move for move in moves if move.loss.unknown and not move.loss.demand]
@@ -334,11 +340,15 @@ def _unknown_demand(fleet: FleetView, application: Application, moves: tuple[Mov
     return None
 
 
-def _stranded(
+def _refuse_no_target(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], targets: Eligibility, uncounted: str
 ) -> Refusal | None:
     """Refuses the move if no cluster can take any replica of some workload."""
-    stranded = [move for move in moves if move.loss.replicas and not move.capacity and _is_known(fleet, move)]
+    stranded = [
+        move
+        for move in moves
+        if move.loss.replicas and not move.capacity and _all_targets_inspected(fleet, move)
+    ]
     if stranded:
         return Refusal(
             code="no-target",
@@ -360,7 +370,7 @@ def _overridable_target_rules(moves: Iterable[Move], targets: Eligibility) -> tu
     return tuple(sorted({item.code for item in refusals if item is not None and item.overridable}))
 
 
-def _below_floor(
+def _refuse_below_floor(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], targets: Eligibility, uncounted: str
 ) -> Refusal | None:
     short = [move for move in moves if move.below_floor(application.floor)]
@@ -390,7 +400,7 @@ def _below_floor(
     )
 
 
-def _is_known(fleet: FleetView, move: Move) -> bool:
+def _all_targets_inspected(fleet: FleetView, move: Move) -> bool:
     """Every cluster that serves and may run the workload was inspected since the controller started."""
     return all(
         fleet.was_inspected(rule.cluster, move.workload.ref)
@@ -412,7 +422,7 @@ def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...
                 f"of {application.floor} %; its traffic moves anyway"
             )
         if move.single and has_local_data(fleet, move.workload):
-            notes += (warning_of(move.workload, one.cluster) for one in move.additions)
+            notes += (empty_volume_warning(move.workload, one.cluster) for one in move.additions)
         if move.single and move.loss.replicas:
             for source in running_sources(fleet, move):
                 if not fleet.control_is_up(source):

@@ -15,12 +15,12 @@ from failover.model.policy import Application, OnShortage, TrafficOrder, Workloa
 from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import Phase, ScaleStep, Step
 from failover.planner.clients.floor import keeps_floor
-from failover.planner.clients.harm import LEAST_READY, patience_s, ready_before_clients_move
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE, patience_s, ready_before_clients_move
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest
 from failover.planner.placement.result import Move
 from failover.planner.records.record_changes import Traffic
-from failover.planner.records.switching import with_weights, without
+from failover.planner.records.record_weights import with_weights, without
 from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
 
 ZonedChanges = tuple[tuple[ZoneName, RecordChange], ...]
@@ -54,13 +54,13 @@ class StepOrder:
         TTL and releases.
         """
         if self._is_idle():
-            return self._carried_elsewhere()
+            return self._verify_remaining_ready()
         shed = self._shed()
         grow = self.build.grow(row for move in self.moves if not move.single for row in self._additions(move))
         waits = self._waits(tuple(ids(grow)), single=False)
         bound = any(move.bound and move.single and move.additions for move in self.moves)
         # Workloads that need their writer get ready only once it runs beside them.
-        singles = self._singles(ids(grow) if bound else ids(waits[:1]) or ids(grow))
+        singles = self._single_writer_steps(ids(grow) if bound else ids(waits[:1]) or ids(grow))
         waits_single = self._waits(ids(singles), single=True) if singles else []
         writers = () if self.fleet.unplanned and waits and not bound else ids(waits_single[:1])
         before_traffic = () if self.traffic_first else (*ids(waits[:1]), *writers)
@@ -73,7 +73,7 @@ class StepOrder:
                 for row in move.stuck_released
             )
             release += self.build.release(stuck, (*ids(waits), *ids(records)))
-        first = self.traffic_first and not self._essential()
+        first = self.traffic_first and not self._required_first_replicas()
         ordered: list[Step] = [*records] if first else []
         ordered += [*shed, *grow, *waits[:1], *singles, *waits_single[:1]]
         ordered += [] if first else records
@@ -101,7 +101,7 @@ class StepOrder:
             if other is move or (move.least and other.least and self.application.together)
         )
 
-    def _carried_elsewhere(self) -> tuple[Step, ...]:
+    def _verify_remaining_ready(self) -> tuple[Step, ...]:
         """Returns a step that only verifies that the remaining clusters are ready, so that a run without changes still records its
         move.
         """
@@ -114,7 +114,9 @@ class StepOrder:
         rows = [(name, move.workload.ref, ready) for move in self.moves for name, ready in move.credited]
         reason = "the remaining clusters serve the application with their existing replicas"
         return (
-            (self.build.wait_ready("many-floor", rows, enough=_most_of(rows), reason=reason),) if rows else ()
+            (self.build.wait_ready("many-floor", rows, enough=_min_ready_count(rows), reason=reason),)
+            if rows
+            else ()
         )
 
     def _is_idle(self) -> bool:
@@ -132,7 +134,7 @@ class StepOrder:
                 row,
                 reason=f"scales {row.owner} down by {row.before - row.after} to free capacity for {row.made_room_for}",
             )
-            for row in _one_each(self.sheds)
+            for row in _merge_sheds(self.sheds)
         ]
         for case, cluster, total in self.placed_elsewhere:
             state = case.candidates[cluster][1]
@@ -144,7 +146,7 @@ class StepOrder:
             steps.append(replace(step, owner=case.application.name))
         return steps
 
-    def _room_made(self, cluster: ClusterName) -> tuple[StepId, ...]:
+    def _shed_step_ids(self, cluster: ClusterName) -> tuple[StepId, ...]:
         return tuple(self.build.shed(row, reason="").id for row in self.sheds if row.cluster == cluster)
 
     def _additions(self, move: Move) -> list[Resize]:
@@ -154,7 +156,7 @@ class StepOrder:
                 addition.state,
                 addition.after,
                 f"replaces {addition.added} of {move.loss.replicas} lost replicas",
-                needs=dict.fromkeys(self._room_made(addition.cluster)),
+                needs=dict.fromkeys(self._shed_step_ids(addition.cluster)),
             )
             for addition in move.additions
         ]
@@ -228,7 +230,7 @@ class StepOrder:
         )
         return [enough] if all_of_them else [enough, *steps]
 
-    def _singles(self, needs: tuple[StepId, ...]) -> list[Step]:
+    def _single_writer_steps(self, needs: tuple[StepId, ...]) -> list[Step]:
         """Stop the writer if its cluster can be reached, prove it gone, then start it elsewhere (I10)."""
         steps: list[Step] = []
         for move in self.moves:
@@ -249,7 +251,9 @@ class StepOrder:
         names = ", ".join(sorted(self.fleet.sources))
         moves = f"moves clients from {names} to the remaining clusters"
         holds = self.application.on_shortage is OnShortage.HOLD and not self._floor_is_ready()
-        apart = self.fleet.unplanned and (bool(self._essential()) if self.traffic_first else not holds)
+        apart = self.fleet.unplanned and (
+            bool(self._required_first_replicas()) if self.traffic_first else not holds
+        )
         unready = self._unready() if apart else []
         now, later = split_by_readiness(
             self.traffic.changes,
@@ -262,37 +266,40 @@ class StepOrder:
             },
             self.traffic.served,
         )
-        whole = self._wait_until_whole(needs) if self.fleet.unplanned and not self.traffic_first else []
+        whole = self._wait_for_each_cluster(needs) if self.fleet.unplanned and not self.traffic_first else []
         if not apart:
             return [*whole, *self.build.change_zones(self.fleet, now, (*needs, *ids(whole)), moves)]
         steps = self.build.change_zones(self.fleet, now, needs, moves)
         if not later:
             return steps
         if self.traffic_first:  # clients wait for no replica, but each workload is started before they come
-            opened = {cluster for cluster, _, _ in self._essential()}
+            opened = {cluster for cluster, _, _ in self._required_first_replicas()}
             started = [step for step in grow if isinstance(step, ScaleStep) and step.cluster in opened]
             return [*steps, *self.build.change_zones(self.fleet, later, (*ids(steps), *ids(started)), moves)]
         wait = self.build.wait_ready(
             "published",
             unready,
-            enough=_most_of(unready),
+            enough=_min_ready_count(unready),
             needs=needs,
             reason="a cluster gets clients once its replicas are ready",
         )
         steps = [*steps, *whole, wait]
         return [*steps, *self.build.change_zones(self.fleet, later, (*needs, *ids(steps)), moves)]
 
-    def _wait_until_whole(self, needs: tuple[StepId, ...]) -> list[Step]:
+    def _wait_for_each_cluster(self, needs: tuple[StepId, ...]) -> list[Step]:
         """Waits for a ready replica in each cluster added to a DNS name, because one cluster alone could satisfy the wait for the
         total.
         """
-        rows, reason = self._essential(), "a cluster gets clients once each workload has a ready replica"
+        rows, reason = (
+            self._required_first_replicas(),
+            "a cluster gets clients once each workload has a ready replica",
+        )
         if not rows:
             first = self._first_replicas()
             rows = first if len({name for name, _, _ in first}) > 1 else []
         return [self.build.wait_ready("whole", rows, needs=needs, reason=reason)] if rows else []
 
-    def _essential(self) -> list[ReadyTarget]:
+    def _required_first_replicas(self) -> list[ReadyTarget]:
         """One replica of each workload that stays together, in the clusters that get new clients and are not ready yet."""
         needed = {move.workload.ref for move in self.moves if move.least or (move.single and move.bound)}
         return [row for row in self._first_replicas() if row[1] in needed] if needed else []
@@ -365,7 +372,7 @@ class StepOrder:
         return [*waits, *self.build.release(drained, ids(waits) or ready)]
 
 
-def _one_each(sheds: tuple[Shed, ...]) -> list[Shed]:
+def _merge_sheds(sheds: tuple[Shed, ...]) -> list[Shed]:
     """Merges the sheds into one per cluster and workload, even if several workloads need the freed capacity."""
     found: dict[tuple[ClusterName, WorkloadRef], Shed] = {}
     for row in sheds:
@@ -385,9 +392,9 @@ def running_sources(fleet: FleetView, move: Move) -> list[ClusterName]:
     )
 
 
-def _most_of(rows: Sequence[ReadyTarget]) -> int:
+def _min_ready_count(rows: Sequence[ReadyTarget]) -> int:
     """Returns how many of these replicas must be ready for the clusters to serve their clients."""
-    return ceil(LEAST_READY * sum(row[2] for row in rows))
+    return ceil(MIN_READY_SHARE * sum(row[2] for row in rows))
 
 
 def split_by_readiness(
@@ -406,7 +413,7 @@ def split_by_readiness(
         waiting = {
             value for value in change.after.answered if _canonical(change.after, value) in set(unready) - held
         }
-        first = _without(change, waiting)
+        first = _without_values(change, waiting)
         if not waiting:
             now.append((zone, change))
         elif (
@@ -429,7 +436,7 @@ def _values(item: RecordSet | None) -> frozenset[str]:
     return frozenset(_canonical(item, value) for value in item.answered) if item else frozenset()
 
 
-def _without(change: RecordChange, values: Collection[str]) -> RecordSet:
+def _without_values(change: RecordChange, values: Collection[str]) -> RecordSet:
     """The new record set without these values. Those that are switched by their weight keep the old one."""
     old = change.before.values if change.before is not None else ()
     first = without(change.after, [value for value in values if value not in old])

@@ -79,7 +79,7 @@ def stuck_replicas(
                 item
                 for item in state.waiting or ()
                 if at_mono - item.since_mono
-                >= patience_s(item.cause, entries[name], application, state, longest)
+                >= stuck_after_s(item.cause, entries[name], application, state, longest)
             ],
         )
         for name, (state, at_mono) in waiting.items()
@@ -88,7 +88,7 @@ def stuck_replicas(
     return {name: rows for name, rows in stuck.items() if rows}
 
 
-def patience_s(
+def stuck_after_s(
     cause: WaitCause,
     entry: ClusterEntry,
     application: Application,
@@ -125,12 +125,12 @@ def replicas_in(rows: Iterable[WaitingReplicas]) -> int:
     return sum(row.replicas for row in rows)
 
 
-def quoted(row: WaitingReplicas) -> str:
+def waiting_reason(row: WaitingReplicas) -> str:
     """Returns the reason as Kubernetes reported it, for example `ImagePullBackOff: Back-off pulling image "shop:7"`."""
     return ": ".join(part for part in (row.reason, row.message) if part) or "still starting"
 
 
-def sentences(ref: WorkloadRef, stuck: Stuck) -> Iterable[str]:
+def describe_stuck(ref: WorkloadRef, stuck: Stuck) -> Iterable[str]:
     """Yields one message for each cluster with stuck replicas."""
     for cluster, rows in sorted(stuck.items()):
-        yield f"{replicas_in(rows)} replicas of {ref} cannot start in {cluster}, so no more are placed there: {quoted(rows[0])}"
+        yield f"{replicas_in(rows)} replicas of {ref} cannot start in {cluster}, so no more are placed there: {waiting_reason(rows[0])}"

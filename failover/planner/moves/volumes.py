@@ -66,7 +66,7 @@ def clusters_with_its_data(
     return [name for name in found if (name, application.name) not in fleet.snapshot.away] or found
 
 
-def warning_of(workload: Workload, cluster: str) -> str:
+def empty_volume_warning(workload: Workload, cluster: str) -> str:
     return (
         f"{workload.ref} starts with empty volumes or old data in {cluster}: its volumes do not move with it"
     )

@@ -8,8 +8,8 @@ from failover.model.objects import (
     REGISTRATION_KINDS,
     ClusterObjects,
     JobScope,
-    ObjectStanding,
     ObjectState,
+    ObjectSyncStatus,
     OwnedObject,
     Progress,
     Readiness,
@@ -19,8 +19,9 @@ from failover.model.objects import (
 from failover.model.plan import ObjectRow
 from failover.model.policy import Application
 from failover.model.steps import WaitReadyStep
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.planner.fleet_view import FleetView
+from failover.planner.objects.comparison import rows_of
 from failover.planner.objects.creation import ADOPT
 from failover.planner.objects.holds import FORCE, may_replace
 from failover.planner.objects.jobs import OnceJobs, is_due, job_work
@@ -29,18 +30,24 @@ from failover.planner.objects.object_steps import (
     object_step,
     wait_step,
 )
-from failover.planner.objects.residents import servers_of, wait_for_servers
-from failover.planner.objects.standing import rows_of
+from failover.planner.objects.webhook_workloads import wait_for_servers, webhook_servers
 
-OF_OUR_JOBS = (ObjectStanding.MISSING, ObjectStanding.SAME, ObjectStanding.DIFFERS, ObjectStanding.FAILED)
-UNSEEN_END = Readiness(progress=Progress.UNKNOWN, detail="the Job was cleaned up before its result was seen")
+MANAGED_JOB_STANDINGS = (
+    ObjectSyncStatus.MISSING,
+    ObjectSyncStatus.SAME,
+    ObjectSyncStatus.DIFFERS,
+    ObjectSyncStatus.FAILED,
+)
+UNKNOWN_JOB_RESULT = Readiness(
+    progress=Progress.UNKNOWN, detail="the Job was cleaned up before its result was seen"
+)
 
 
-def wait_until_served(
+def webhook_wait_step(
     fleet: FleetView, release: Release, cluster: ClusterName, work: Sequence[ObjectWork]
 ) -> WaitReadyStep | None:
     """The wait for the servers of a cluster's webhooks; None if they run, and neither they nor their registrations change."""
-    if not (servers := servers_of(release.clusters[cluster])):
+    if not (servers := webhook_servers(release.clusters[cluster])):
         return None
     changed = [one.change for one in work if one.change is not None and one.wanted.traits.serves]
     registers = any(one.wanted.ref.kind in REGISTRATION_KINDS for one in work)
@@ -75,7 +82,7 @@ def work_in_cluster(
     states = {state.ref: state for state in reading.states}
     owned = {row.ref: row for row in reading.owned}
     upgrades = any(
-        row.standing is ObjectStanding.DIFFERS and item.traits.hook is None and item.ref.kind != "Namespace"
+        row.standing is ObjectSyncStatus.DIFFERS and item.traits.hook is None and item.ref.kind != "Namespace"
         for row, item in zip(found, wanted, strict=False)
     )
     rows, work = list[ObjectRow](), list[ObjectWork]()
@@ -86,16 +93,16 @@ def work_in_cluster(
                 wanted=item,
                 wait=replace(wait_step(application.name, reading.cluster, item.ref), assumed=True),
             )
-        elif row.standing is not ObjectStanding.FAILED and not is_due(
+        elif row.standing is not ObjectSyncStatus.FAILED and not is_due(
             item, installed=item.ref in owned, upgrades=upgrades
         ):
             if state is None or not state.exists:
                 continue
-            row = replace(row, standing=ObjectStanding.SAME, detail="")
-        elif state is not None and item.ref.is_job and row.standing in OF_OUR_JOBS:
+            row = replace(row, standing=ObjectSyncStatus.SAME, detail="")
+        elif state is not None and item.ref.is_job and row.standing in MANAGED_JOB_STANDINGS:
             one = job_work(fleet, application.name, row, item, state, owned.get(item.ref))
         elif state is not None and not held:
-            one = _work(fleet, application, row, item, state, owned.get(item.ref))
+            one = _object_work(fleet, application, row, item, state, owned.get(item.ref))
         if held and one is not None and (one.change is not None or item.traits.job is not JobScope.ONCE):
             one = None
         work += [one] if one is not None else []
@@ -103,7 +110,7 @@ def work_in_cluster(
     return [*rows, *extra], work
 
 
-def _work(
+def _object_work(
     fleet: FleetView,
     application: Application,
     row: ObjectRow,
@@ -112,12 +119,12 @@ def _work(
     owned: OwnedObject | None,
 ) -> ObjectWork | None:
     """Return the work for an object other than a Job; None if the object needs no change."""
-    if row.standing is ObjectStanding.REFUSED and may_replace(fleet, item, state):
-        change = object_step(application.name, row, item, reason=_replaced(state))
+    if row.standing is ObjectSyncStatus.REFUSED and may_replace(fleet, item, state):
+        change = object_step(application.name, row, item, reason=_replacement_reason(state))
         return ObjectWork(wanted=item, change=change, replaces=state.uid)
-    if not (why := _why(fleet, row, outdated=owned is not None and owned.digest != item.digest)):
+    if not (why := _apply_reason(fleet, row, outdated=owned is not None and owned.digest != item.digest)):
         return None
-    force = row.standing in (ObjectStanding.NOT_OURS, ObjectStanding.CONFLICT)
+    force = row.standing in (ObjectSyncStatus.NOT_OURS, ObjectSyncStatus.CONFLICT)
     return ObjectWork(
         wanted=item,
         change=object_step(application.name, row, item, uid=state.uid, force=force, reason=why),
@@ -125,8 +132,8 @@ def _work(
     )
 
 
-def _replaced(state: ObjectState) -> str:
-    return f"deleted and created again, because immutable fields change: {some(state.immutable)}"
+def _replacement_reason(state: ObjectState) -> str:
+    return f"deleted and created again, because immutable fields change: {join_abbreviated(state.immutable)}"
 
 
 def _with_result(
@@ -136,34 +143,38 @@ def _with_result(
     if state is None:
         return row
     readiness = state.readiness
-    if not state.exists and owned is not None and row.standing is ObjectStanding.SAME:
+    if not state.exists and owned is not None and row.standing is ObjectSyncStatus.SAME:
         ended = owned.outcome is Progress.READY
-        readiness = Readiness(progress=Progress.READY) if ended else UNSEEN_END
-    detail = _replaced(state) if work is not None and work.replaces and not row.object.is_job else row.detail
+        readiness = Readiness(progress=Progress.READY) if ended else UNKNOWN_JOB_RESULT
+    detail = (
+        _replacement_reason(state)
+        if work is not None and work.replaces and not row.object.is_job
+        else row.detail
+    )
     return replace(
         row, applied=work is not None and work.change is not None, readiness=readiness, detail=detail
     )
 
 
-def _why(fleet: FleetView, row: ObjectRow, *, outdated: bool) -> str:
+def _apply_reason(fleet: FleetView, row: ObjectRow, *, outdated: bool) -> str:
     """Why an object is applied; "" if it is not. `outdated`: it was last applied in another version."""
     match row.standing:
-        case ObjectStanding.MISSING:
+        case ObjectSyncStatus.MISSING:
             return "the object is missing"
         case _ if fleet.request.creates_only and not fleet.request.renews:
             return ""
-        case ObjectStanding.DIFFERS:
+        case ObjectSyncStatus.DIFFERS:
             return f"the object differs from its manifest: {row.detail}"
-        case ObjectStanding.SAME if outdated and row.object.kind != "Namespace":
+        case ObjectSyncStatus.SAME if outdated and row.object.kind != "Namespace":
             return "the object already matches this version, but is recorded as another version"
-        case ObjectStanding.NOT_OURS if _asked(fleet, ADOPT):
+        case ObjectSyncStatus.NOT_OURS if _use_override(fleet, ADOPT):
             return "the existing object is adopted, so that failover manages it"
-        case ObjectStanding.CONFLICT if _asked(fleet, FORCE):
+        case ObjectSyncStatus.CONFLICT if _use_override(fleet, FORCE):
             return f"the object differs from its manifest, and failover takes ownership of the conflicting fields: {row.detail}"
     return ""
 
 
-def _asked(fleet: FleetView, rule: str) -> bool:
+def _use_override(fleet: FleetView, rule: str) -> bool:
     """Whether a person overrode this rule. Also marks the override as used, so call this only for an object that the rule refuses."""
     if rule in fleet.request.overrides:
         fleet.overrides_used.add(rule)

@@ -13,7 +13,7 @@ from failover.model.objects import (
     REGISTRATION_KINDS,
     ClusterObjects,
     ObjectRef,
-    ObjectStanding,
+    ObjectSyncStatus,
     Release,
     WantedObject,
 )
@@ -23,20 +23,20 @@ from failover.model.policy import WorkloadRef
 from failover.model.scheduling import ANYWHERE, Scheduling
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ObjectStep, ScaleStep, Step
-from failover.model.text import some
+from failover.model.text import join_abbreviated
+from failover.planner.objects.comparison import rows_of
 from failover.planner.objects.object_steps import (
     ClusterSteps,
     ObjectWork,
-    in_order,
     object_step,
+    order_cluster_steps,
 )
-from failover.planner.objects.residents import (
-    after_their_replicas,
+from failover.planner.objects.webhook_workloads import (
     first_replica,
-    servers_of,
+    link_webhook_waits,
     wait_for_servers,
+    webhook_servers,
 )
-from failover.planner.objects.standing import rows_of
 
 States = dict[tuple[ClusterName, WorkloadRef], WorkloadState]
 ApplicationAt = tuple[ClusterName, ApplicationName]
@@ -53,7 +53,7 @@ class WebhookServers:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Creations:
+class CreatableObjects:
     """`missing`: the absent objects that can be created in each cluster. `impossible`: why creation is impossible in other
     clusters.
     """
@@ -65,7 +65,7 @@ class Creations:
     webhooks: Mapping[ApplicationAt, WebhookServers] = field(default_factory=dict)
 
 
-def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_s: float) -> Creations:
+def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_s: float) -> CreatableObjects:
     """Returns the objects that could be created in each cluster. An object counts as missing only if a recent read shows that.
 
     Only a deploy may create a version that has not run anywhere yet.
@@ -81,7 +81,7 @@ def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_
     for release in snapshot.releases:
         proven = deploys or _runs_somewhere(release, states)
         for seen in recent:
-            lacking, why = _lacking(release, seen, deploys=deploys, adopts=ADOPT in request.overrides)
+            lacking, why = _missing_objects(release, seen, deploys=deploys, adopts=ADOPT in request.overrides)
             place = (seen.cluster, release.application)
             if why or (lacking and not proven):
                 impossible[place] = (
@@ -101,10 +101,10 @@ def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_
             cluster, wanted, states, missing.get((cluster, release.application), ())
         )
         for release in snapshot.releases
-        if servers_of(next(iter(release.clusters.values()), ()))
+        if webhook_servers(next(iter(release.clusters.values()), ()))
         for cluster, wanted in release.clusters.items()
     }
-    return Creations(missing=missing, impossible=impossible, scheduling=rules, webhooks=webhooks)
+    return CreatableObjects(missing=missing, impossible=impossible, scheduling=rules, webhooks=webhooks)
 
 
 def _webhooks(
@@ -126,14 +126,14 @@ def _webhooks(
     return WebhookServers(
         servers=tuple(
             item
-            for item in servers_of(wanted)
+            for item in webhook_servers(wanted)
             if (ref := item.ref.workload) is None or counts[ref] is not None
         ),
         stopped=tuple(ref for ref, number in counts.items() if number == 0),
     )
 
 
-def _lacking(
+def _missing_objects(
     release: Release, seen: ClusterObjects, *, deploys: bool, adopts: bool
 ) -> tuple[tuple[tuple[ObjectRow, WantedObject], ...], str]:
     """What a cluster lacks of a release, and why it cannot get it ("" if it can).
@@ -144,15 +144,15 @@ def _lacking(
     wanted = release.clusters.get(seen.cluster, ())
     wanted = tuple(item for item in wanted if deploys or not item.needs_a_deploy)
     rows = rows_of(release.application, wanted, seen)[: len(wanted)]
-    runs_it = all(row.standing is not ObjectStanding.MISSING for row in rows if row.object.workload)
+    runs_it = all(row.standing is not ObjectSyncStatus.MISSING for row in rows if row.object.workload)
     lacking = tuple(
         (row, item)
         for row, item in zip(rows, wanted, strict=True)
-        if row.standing is ObjectStanding.MISSING and (item.traits.job is None or not runs_it)
+        if row.standing is ObjectSyncStatus.MISSING and (item.traits.job is None or not runs_it)
     )
     if deploys:
         return lacking, ""
-    refused = [(row.object, row.detail) for row in rows if row.standing is ObjectStanding.REFUSED]
+    refused = [(row.object, row.detail) for row in rows if row.standing is ObjectSyncStatus.REFUSED]
     refs = {row.object for row, _ in lacking}
     refused += [
         (one.ref, one.refused_until_changed)
@@ -160,22 +160,24 @@ def _lacking(
         if one.refused_until_changed and one.ref in refs
     ]
     foreign = [
-        row for row in rows if row.standing is ObjectStanding.NOT_OURS and row.object.kind != "Namespace"
+        row for row in rows if row.standing is ObjectSyncStatus.NOT_OURS and row.object.kind != "Namespace"
     ]
     if refused:
         return lacking, f"{seen.cluster} refuses {refused[0][0]}: {refused[0][1]}"
     gone = {ref.name for ref in refs if ref.kind == "Namespace"}
-    unread = (ObjectStanding.UNKNOWN, ObjectStanding.OWED)
+    unread = (ObjectSyncStatus.UNKNOWN, ObjectSyncStatus.OWED)
     if unknown := [row.object for row in rows if row.standing in unread and row.object.namespace in gone]:
         return (
             lacking,
-            f"the namespace is missing in {seen.cluster}, and {unknown[0]} cannot be "
-            "recreated because its state or contents are unavailable",
+            (
+                f"the namespace is missing in {seen.cluster}, and {unknown[0]} cannot be "
+                "recreated because its state or contents are unavailable"
+            ),
         )
     if lacking and foreign and not adopts:
         return (
             lacking,
-            f"{some(str(row.object) for row in foreign)} in {seen.cluster} is not managed by failover",
+            f"{join_abbreviated(str(row.object) for row in foreign)} in {seen.cluster} is not managed by failover",
         )
     return lacking, ""
 
@@ -192,7 +194,7 @@ def _runs_somewhere(release: Release, states: States) -> bool:
     return workloads <= ready
 
 
-def with_empty_workloads(states: States, made: Creations) -> States:
+def with_empty_workloads(states: States, made: CreatableObjects) -> States:
     """Returns the states, adding each workload that could be created as if it existed with 0 replicas."""
     more = {
         (cluster, ref): WorkloadState(
@@ -212,7 +214,10 @@ def with_empty_workloads(states: States, made: Creations) -> States:
 
 
 def create_before_scale(
-    made: Creations, part: ApplicationPlan, steps: tuple[Step, ...], residents: Collection[WorkloadRef] = ()
+    made: CreatableObjects,
+    part: ApplicationPlan,
+    steps: tuple[Step, ...],
+    residents: Collection[WorkloadRef] = (),
 ) -> tuple[ApplicationPlan, tuple[Step, ...]]:
     """The part and its steps, with what each cluster lacks created before it gets replicas. Servers of webhooks start first.
 
@@ -229,7 +234,7 @@ def create_before_scale(
     ):
         lacking = made.missing.get((cluster, part.application), ())
         webhooks, served = made.webhooks.get((cluster, part.application)), None
-        if webhooks is not None and _start_first(webhooks, lacking, residents):
+        if webhooks is not None and _webhooks_start_first(webhooks, lacking, residents):
             served = wait_for_servers(part.application, cluster, webhooks.servers, changed=False)
             planned = {step.workload for step in grown if step.cluster == cluster}
             idle = (ref for ref in webhooks.stopped if ref in residents and ref not in planned)
@@ -243,17 +248,17 @@ def create_before_scale(
             )
             for row, item in lacking
         ]
-        created[cluster] = in_order(work, awaits_jobs=False, served=served)
+        created[cluster] = order_cluster_steps(work, awaits_jobs=False, served=served)
         rows += [replace(row, applied=True) for row, _ in lacking]
     if not created:
         return part, steps
     waiting = tuple(_after_objects(step, created, residents) for step in (*starts, *steps))
     before = tuple(step for cluster in created for step in created[cluster].steps)
     waits = {one.served for one in created.values()}
-    return replace(part, objects=(*part.objects, *rows)), after_their_replicas((*before, *waiting), waits)
+    return replace(part, objects=(*part.objects, *rows)), link_webhook_waits((*before, *waiting), waits)
 
 
-def _start_first(
+def _webhooks_start_first(
     webhooks: WebhookServers,
     lacking: Iterable[tuple[ObjectRow, WantedObject]],
     residents: Collection[WorkloadRef],
@@ -271,8 +276,8 @@ def _after_objects(
     if not isinstance(step, ScaleStep) or step.cluster not in created or step.after <= step.before:
         return step
     needs = created[step.cluster].before_replicas(step.workload, resident=step.workload in residents)
-    return replace(step, needs=_with(step.needs, needs))
+    return replace(step, needs=_merge_needs(step.needs, needs))
 
 
-def _with(needs: tuple[StepId, ...], more: Iterable[StepId]) -> tuple[StepId, ...]:
+def _merge_needs(needs: tuple[StepId, ...], more: Iterable[StepId]) -> tuple[StepId, ...]:
     return tuple(dict.fromkeys((*needs, *more)))

@@ -7,21 +7,21 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep, suspension_part_name
-from failover.model.database_steps import Until, WaitDatabaseStep
+from failover.model.database_steps import AwaitedMemberState, WaitDatabaseStep
 from failover.model.ids import ClusterName, StepId
 from failover.model.objects import ObjectRef, Release
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep, Step, WaitReadyStep
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.event_consumers import consumer_moves, consumer_refs, with_consumer_move
-from failover.planner.objects.residents import is_resident
 from failover.planner.objects.serving import serving_clusters
-from failover.planner.steps.builder import ApplicationSteps, ids, with_their_needs
+from failover.planner.objects.webhook_workloads import is_webhook_workload
+from failover.planner.steps.builder import ApplicationSteps, ids, with_dependencies
 
-LEAVING = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING)
+LEAVING_RUNS = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,7 +60,7 @@ def with_cron_jobs(fleet: FleetView, planned: Sequence[ApplicationSteps]) -> lis
         part = parts.get(name) or empty_part(application)
         if part.plan.left_out is None and (name in parts or (asked and _concerns(fleet, release))):
             moved, steady = part, _writers_steady(application, steps)
-            for move in () if request.creates_only else moves_of(fleet, application, part):
+            for move in () if request.creates_only else cron_job_moves(fleet, application, part):
                 moved = _with_move(fleet, moved, move, steady)
             for consumer in consumer_moves(fleet, application, part):
                 moved = with_consumer_move(moved, consumer, steady)
@@ -74,22 +74,22 @@ def empty_part(application: Application) -> ApplicationSteps:
 
 def _concerns(fleet: FleetView, release: Release) -> bool:
     kind = fleet.request.run_kind
-    return kind is RunKind.SYNC or (kind in LEAVING and not fleet.sources.isdisjoint(release.clusters))
+    return kind is RunKind.SYNC or (kind in LEAVING_RUNS and not fleet.sources.isdisjoint(release.clusters))
 
 
-def moves_of(fleet: FleetView, application: Application, part: ApplicationSteps) -> list[CronJobMove]:
+def cron_job_moves(fleet: FleetView, application: Application, part: ApplicationSteps) -> list[CronJobMove]:
     """Returns the CronJob moves that `part` makes necessary."""
     release = fleet.releases.get(application.name)
     if release is None or not (refs := once_refs(release)):
         return []
     serving = _serving(fleet, application, release, part.plan)
-    return [_move(fleet, release, ref, serving, part) for ref in refs]
+    return [_plan_move(fleet, release, ref, serving, part) for ref in refs]
 
 
 def _serving(
     fleet: FleetView, application: Application, release: Release, part: ApplicationPlan
 ) -> list[ClusterName]:
-    refs = [one.ref for one in application.workloads if not is_resident(one)]
+    refs = [one.ref for one in application.workloads if not is_webhook_workload(one)]
     return serving_clusters(fleet, application, release, part, refs)
 
 
@@ -106,17 +106,17 @@ def _state(fleet: FleetView, cluster: ClusterName, ref: ObjectRef) -> CronJobSta
     return state
 
 
-def _holders(fleet: FleetView, release: Release, ref: ObjectRef) -> list[ClusterName]:
+def _clusters_with_cron_job(fleet: FleetView, release: Release, ref: ObjectRef) -> list[ClusterName]:
     """Returns the release's clusters, plus those that left the placement but still have the CronJob."""
     left = (name for name, seen in fleet.inventories.items() if (one := seen.cron_job(ref)) and one.marked)
     return [name for name in dict.fromkeys((*release.clusters, *left)) if name in fleet.entries]
 
 
-def _move(
+def _plan_move(
     fleet: FleetView, release: Release, ref: ObjectRef, serving: Sequence[ClusterName], part: ApplicationSteps
 ) -> CronJobMove:
     """Chooses the CronJob's cluster: the current one while that serves, or on failback one that the placement prefers."""
-    states = {name: _state(fleet, name, ref) for name in _holders(fleet, release, ref)}
+    states = {name: _state(fleet, name, ref) for name in _clusters_with_cron_job(fleet, release, ref)}
     applied = {one.cluster for one in part.steps if isinstance(one, ObjectStep) and one.object == ref}
     due = [name for name, state in states.items() if state is not None and state.due]
     able = [
@@ -130,19 +130,17 @@ def _move(
     if not due and (by_hand := _suspended_by_hand(fleet, states)):
         return CronJobMove(ref=ref, held=f"{ref} stays suspended: {by_hand}")
     if home is None:
-        leaves = not fleet.sources.isdisjoint(due) and fleet.request.run_kind in LEAVING
-        sentence = (
-            f"{ref} stays in {some(due)}: no other cluster that serves {release.application} can take it"
-        )
+        leaves = not fleet.sources.isdisjoint(due) and fleet.request.run_kind in LEAVING_RUNS
+        sentence = f"{ref} stays in {join_abbreviated(due)}: no other cluster that serves {release.application} can take it"
         return CronJobMove(ref=ref, held=sentence, lacks=True) if leaves else CronJobMove(ref=ref)
     unsure = [name for name, state in states.items() if name != home and (state is None or state.due)]
     silent = [name for name in unsure if not fleet.control_is_up(name)]
-    lost = [name for name in unsure if _has_lost(fleet, release, name)]
+    lost = [name for name in unsure if _is_cluster_lost(fleet, release, name)]
     # The controller reads a returning cluster before the vantages confirm that its API server answers.
     back = [name for name in lost if (name, release.application) in fleet.snapshot.away and fleet.fresh(name)]
     if home not in due and (open_ := [name for name in silent if name not in lost or name in back]):
         sentence = (
-            f"{ref} may still be enabled in {some(open_)}, whose API server is not known to "
+            f"{ref} may still be enabled in {join_abbreviated(open_)}, whose API server is not known to "
             "be up, so the CronJob is not resumed in another cluster"
         )
         # A plan that leaves other clusters than its home lacks nothing by that.
@@ -157,11 +155,11 @@ def _suspended_by_hand(fleet: FleetView, states: dict[ClusterName, CronJobState 
     where = [name for name, state in states.items() if state and state.suspended and state.by_others]
     if not where or (fleet.request.run_kind is RunKind.SYNC and fleet.request.by_person):
         return ""
-    return f"somebody has suspended it in {some(where)}; run `failover sync` to resume it"
+    return f"somebody has suspended it in {join_abbreviated(where)}; run `failover sync` to resume it"
 
 
-def _has_lost(fleet: FleetView, release: Release, cluster: ClusterName) -> bool:
-    leaves = cluster in fleet.sources and fleet.request.run_kind in LEAVING
+def _is_cluster_lost(fleet: FleetView, release: Release, cluster: ClusterName) -> bool:
+    leaves = cluster in fleet.sources and fleet.request.run_kind in LEAVING_RUNS
     away = (cluster, release.application) in fleet.snapshot.away
     lost = (leaves and fleet.unplanned) or ((leaves or away) and not fleet.control_is_up(cluster))
     return (
@@ -170,7 +168,9 @@ def _has_lost(fleet: FleetView, release: Release, cluster: ClusterName) -> bool:
 
 
 def _writers_steady(application: Application, steps: Sequence[Step]) -> tuple[StepId, ...]:
-    waits = (one for one in steps if isinstance(one, WaitDatabaseStep) and one.until is Until.STEADY)
+    waits = (
+        one for one in steps if isinstance(one, WaitDatabaseStep) and one.until is AwaitedMemberState.STEADY
+    )
     return ids(one for one in waits if one.database == application.beside)
 
 
@@ -195,8 +195,8 @@ def _with_move(
         else one
         for one in part.steps
     )
-    notes = (*plan.notes, _sentence(fleet, move))
-    return replace(part, plan=replace(plan, notes=notes), steps=_in_order([*steps, *own]))
+    notes = (*plan.notes, _describe_move(fleet, move))
+    return replace(part, plan=replace(plan, notes=notes), steps=_sort_by_dependencies([*steps, *own]))
 
 
 def _steps(
@@ -207,8 +207,8 @@ def _steps(
     """
     assert move.home is not None
     name, ref, needs = part.plan.application, move.ref, list[StepId]()
-    start = _start(fleet, part, move.home) if move.resumes else ()
-    clusters = _holders(fleet, fleet.releases[name], ref)
+    start = _move_prerequisites(fleet, part, move.home) if move.resumes else ()
+    clusters = _clusters_with_cron_job(fleet, fleet.releases[name], ref)
 
     def step(cluster: ClusterName, word: str, needs: Collection[StepId], reason: str) -> CronJobStep:
         applies = (one for one in part.steps if isinstance(one, ObjectStep) and one.object == ref)
@@ -248,17 +248,17 @@ def _id(word: str, cluster: ClusterName, ref: ObjectRef) -> StepId:
     return StepId(f"{word}:{cluster}:{ref.namespace}.{ref.name}")
 
 
-def _start(fleet: FleetView, part: ApplicationSteps, home: ClusterName) -> tuple[StepId, ...]:
+def _move_prerequisites(fleet: FleetView, part: ApplicationSteps, home: ClusterName) -> tuple[StepId, ...]:
     """Returns the steps that the CronJob's move waits for: readiness in the new cluster or, after a loss, the first DNS change."""
     records = [one for one in part.steps if isinstance(one, ChangeRecordsStep)]
     if fleet.unplanned and records:
         return ids(records[:1])
     releases = {one.id for one in part.steps if isinstance(one, ScaleStep) and one.phase is Phase.RELEASE}
     waits = (one for one in part.steps if isinstance(one, WaitReadyStep) and home in one.clusters)
-    return ids(one for one in waits if releases.isdisjoint(with_their_needs([one.id], part.steps)))
+    return ids(one for one in waits if releases.isdisjoint(with_dependencies([one.id], part.steps)))
 
 
-def _in_order(steps: Sequence[Step]) -> tuple[Step, ...]:
+def _sort_by_dependencies(steps: Sequence[Step]) -> tuple[Step, ...]:
     """Sort the steps so that each follows its dependencies."""
     by_id, found = {one.id: one for one in steps}, dict[StepId, Step]()
     for step in steps:
@@ -271,24 +271,24 @@ def _in_order(steps: Sequence[Step]) -> tuple[Step, ...]:
     return tuple(found.values())
 
 
-def _sentence(fleet: FleetView, move: CronJobMove) -> str:
+def _describe_move(fleet: FleetView, move: CronJobMove) -> str:
     if not move.resumes:
-        return f"{move.ref} stays enabled in {move.home}, and is suspended in {some(move.leaves)}"
+        return f"{move.ref} stays enabled in {move.home}, and is suspended in {join_abbreviated(move.leaves)}"
     sentence = f"{move.ref} will run only in {move.home}"
     if move.leaves:
-        sentence += f": it is suspended in {some(move.leaves)} first"
+        sentence += f": it is suspended in {join_abbreviated(move.leaves)} first"
         states = (_state(fleet, name, move.ref) for name in move.leaves)
         forbids = not fleet.unplanned and any(one and one.forbids_overlap for one in states)
         sentence += ", and any Job running there must finish" * forbids
     if move.despite:
         sentence += (
-            f"; it could run twice if {some(move.despite)} is only cut off by a partition, "
+            f"; it could run twice if {join_abbreviated(move.despite)} is only cut off by a partition, "
             "and is suspended there once that cluster is reachable"
         )
     return sentence
 
 
-def owed_suspensions(fleet: FleetView, application: Application) -> ApplicationSteps:
+def pending_suspensions(fleet: FleetView, application: Application) -> ApplicationSteps:
     """Plans to suspend CronJobs that are also active in a second cluster. Applies in every mode, but only `auto` undoes a person's
     resume.
     """
@@ -296,7 +296,7 @@ def owed_suspensions(fleet: FleetView, application: Application) -> ApplicationS
     release = fleet.releases[application.name]
     serving = _serving(fleet, application, release, empty_part(application).plan)
     for ref in once_refs(release):
-        states = {one: _state(fleet, one, ref) for one in _holders(fleet, release, ref)}
+        states = {one: _state(fleet, one, ref) for one in _clusters_with_cron_job(fleet, release, ref)}
         due = [one for one, state in states.items() if state and state.due and state.marked]
         home = next((one for one in serving if one in due), None)
         for cluster in (one for one in due if home not in (None, one) and fleet.fresh(one)):

@@ -11,7 +11,7 @@ from failover.model.ids import ClusterName
 from failover.model.objects import (
     ClusterObjects,
     ObjectAction,
-    ObjectStanding,
+    ObjectSyncStatus,
     Release,
     object_of,
 )
@@ -19,39 +19,39 @@ from failover.model.plan import ApplicationPlan, ObjectRow, Placement
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep, Step, WaitReadyStep
-from failover.model.text import counted, some
+from failover.model.text import counted, join_abbreviated
+from failover.planner.desired.names import AfterPlan, duties_of
+from failover.planner.desired.versions import with_newer_version
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.names import AfterPlan, duties_of
-from failover.planner.intended.versions import with_newer_version
 from failover.planner.moves.losses import Eligibility
-from failover.planner.objects.cluster_work import wait_until_served, work_in_cluster
-from failover.planner.objects.division import Division, divide, notes_of
+from failover.planner.objects.cluster_work import webhook_wait_step, work_in_cluster
+from failover.planner.objects.division import ReplicaDivision, divide, notes_of
 from failover.planner.objects.holds import Holds, held_back, is_named, with_servers_down
-from failover.planner.objects.jobs import once_jobs, without_writer
+from failover.planner.objects.jobs import once_jobs, without_writer_jobs
 from failover.planner.objects.object_steps import (
     ClusterSteps,
     ObjectWork,
-    in_order,
-    leads,
+    has_fleet_wide_hook,
+    order_cluster_steps,
 )
 from failover.planner.objects.other_autoscalers import LEFTOVER, kept_by_autoscalers
 from failover.planner.objects.promotion import UNPROMOTED, held_until_promoted
 from failover.planner.objects.replica_steps import grow_steps, shrink_steps, wait_for_grown, watched_in
-from failover.planner.objects.residents import after_their_replicas
 from failover.planner.objects.rollout import (
-    changes,
+    can_disrupt,
+    describe_waves,
     first_cluster,
     in_waves,
     last_waits,
-    sentence_of,
     waves_of,
 )
+from failover.planner.objects.webhook_workloads import link_webhook_waits
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.records.ramp import Ramp, plan_ramp, ramp_steps
 from failover.planner.steps.builder import ApplicationSteps, Builder, ids
 from failover.planner.together.groups import groups_of
 
-Readings = Mapping[ClusterName, ClusterObjects]
+ObjectsByCluster = Mapping[ClusterName, ClusterObjects]
 WorkByCluster = Mapping[ClusterName, Sequence[ObjectWork]]
 
 
@@ -64,7 +64,7 @@ def plan_deploy(
     releases = {release.application: release for release in fleet.snapshot.releases}
     refused = {one.name: refusal for one in applications if (refusal := _refusal(fleet, one, releases))}
     known = {one.name: (one, releases[one.name]) for one in applications if one.name not in refused}
-    readings = {name: _readings(fleet, release) for name, (_, release) in known.items()}
+    readings = {name: _objects_by_cluster(fleet, release) for name, (_, release) in known.items()}
     holds = {
         name: {
             **held_until_promoted(fleet, release, readings[name]),
@@ -74,7 +74,7 @@ def plan_deploy(
     }
     divisions = divide(fleet, known, free, targets, holds)
     return [
-        _part(fleet, *known[one.name], readings[one.name], divisions[one.name], holds[one.name])
+        _plan_application(fleet, *known[one.name], readings[one.name], divisions[one.name], holds[one.name])
         if one.name in known
         else ApplicationSteps(
             plan=ApplicationPlan(application=one.name, mode=one.mode, left_out=refused[one.name])
@@ -95,7 +95,7 @@ def _refusal(fleet: FleetView, application: Application, with_release: Collectio
     if newer and is_older:
         sentence = (
             f"this deploy would roll back a version of {name} that was deployed to "
-            f"{some(newer)} after the backup that the store was restored from"
+            f"{join_abbreviated(newer)} after the backup that the store was restored from"
         )
         refusal = Refusal(code="version", sentence=sentence, application=name, overridable=request.by_person)
         return None if fleet.overridden(refusal) else refusal
@@ -105,12 +105,12 @@ def _refusal(fleet: FleetView, application: Application, with_release: Collectio
 # -- one application ---------------------------------------------------------------------------------------------------
 
 
-def _part(
+def _plan_application(
     fleet: FleetView,
     application: Application,
     release: Release,
-    readings: Readings,
-    divisions: Sequence[Division],
+    readings: ObjectsByCluster,
+    divisions: Sequence[ReplicaDivision],
     holds: Holds,
 ) -> ApplicationSteps:
     divisions, sized = kept_by_autoscalers(fleet, application, divisions, readings)
@@ -130,23 +130,25 @@ def _part(
     for cluster, reading in readings.items():
         wanted = once.wanted_in(cluster, release.clusters[cluster])
         if bound and cluster not in serving:
-            wanted = without_writer(wanted, reading)
+            wanted = without_writer_jobs(wanted, reading)
         found, work[cluster] = work_in_cluster(
             fleet, application, release, wanted, reading, once, held=cluster in holds
         )
-        notes += _owed(reading, found)
+        notes += _pending_notes(reading, found)
         rows += found
-    names = _names(fleet, application, divisions, [name for name in readable if name not in holds], rows)
+    names = _plan_dns_changes(
+        fleet, application, divisions, [name for name in readable if name not in holds], rows
+    )
     steps, told = _steps(fleet, application, release, readings, divisions, work, holds, names)
     notes += (*names.notes, *(refusal.sentence for refusal in names.held_back))
-    notes += (*told, *_keep_their_pods(steps), *_of_replacements(fleet, rows))
+    notes += (*told, *_replica_set_warnings(steps), *_replacement_warnings(fleet, rows))
     added = sum(max(0, item.after[name] - item.before[name]) for item in divisions for name in item.after)
     wanted_more = added + sum(item.unplaced for item in divisions)
     if added < wanted_more:
         notes.append(
             f"{wanted_more - added} of {wanted_more} new replicas cannot be placed in any cluster yet"
         )
-    notes += (*notes_of(fleet, application, divisions), *_rewritten(release, rows))
+    notes += (*notes_of(fleet, application, divisions), *_describe_rewrites(release, rows))
     notes += (refusal.sentence for refusal in sized)
     part = ApplicationPlan(
         application=application.name,
@@ -172,10 +174,10 @@ def _part(
     return ApplicationSteps(plan=part, steps=steps)
 
 
-def _names(
+def _plan_dns_changes(
     fleet: FleetView,
     application: Application,
-    divisions: Sequence[Division],
+    divisions: Sequence[ReplicaDivision],
     reached: Sequence[ClusterName],
     rows: Sequence[ObjectRow],
 ) -> Ramp:
@@ -207,8 +209,8 @@ def _steps(
     fleet: FleetView,
     application: Application,
     release: Release,
-    readings: Readings,
-    divisions: Sequence[Division],
+    readings: ObjectsByCluster,
+    divisions: Sequence[ReplicaDivision],
     work: WorkByCluster,
     holds: Holds,
     names: Ramp,
@@ -219,11 +221,11 @@ def _steps(
     have rolled out the version.
     """
     served = {
-        name: wait_until_served(fleet, release, name, items)
+        name: webhook_wait_step(fleet, release, name, items)
         for name, items in work.items()
         if name not in holds
     }
-    objects = _ordered(
+    objects = _ordered_cluster_steps(
         work, {name: wait for name, wait in served.items() if readings[name].taken_mono is not None}
     )
     grow = grow_steps(fleet, application, divisions, objects)
@@ -235,7 +237,8 @@ def _steps(
     changed = [
         name
         for name in watched
-        if _has_a_version(application, readings[name], work[name]) and any(map(changes, objects[name].steps))
+        if _has_a_version(application, readings[name], work[name])
+        and any(map(can_disrupt, objects[name].steps))
     ]
     lacking = [name for name in watched if name not in changed and objects[name].applies]
     one_by_one = any(one.replaced for one in objects.values())
@@ -262,26 +265,26 @@ def _steps(
         fleet, Builder(application=application.name), names, before_names, then_shrinks=bool(shrink)
     )
     shrink = [replace(step, needs=(*step.needs, *ids(records[-1:]))) for step in shrink]
-    told = [sentence_of(waves, soaks, watched)] if waves else []
-    told += _awaited(last, failing)
+    told = [describe_waves(waves, soaks, watched)] if waves else []
+    told += _describe_waits(last, failing)
     made = (step for _, one in sorted(objects.items()) for step in one.steps)
     waits = {one.served for one in objects.values()}
     end: list[Step] = [*last, *records, *shrink] if records else [*shrink, *last]
-    return after_their_replicas((*made, *soaks, *grow, *ready, *end), waits), told
+    return link_webhook_waits((*made, *soaks, *grow, *ready, *end), waits), told
 
 
-def _awaited(waits: Sequence[WaitReadyStep], failing: Sequence[ClusterName]) -> Iterator[str]:
+def _describe_waits(waits: Sequence[WaitReadyStep], failing: Sequence[ClusterName]) -> Iterator[str]:
     """Says what the deploy waits for before it ends."""
     refs = {str(object_of(ref)) for wait in waits for _, ref, _ in wait.targets}
     refs |= {str(ref) for wait in waits for _, ref in wait.objects}
     if refs:
-        where = some((name for wait in waits for name in wait.clusters), 3)
-        yield f"the deploy ends once the rollout of {some(sorted(refs), 3)} is complete in {where}"
+        where = join_abbreviated((name for wait in waits for name in wait.clusters), 3)
+        yield f"the deploy ends once the rollout of {join_abbreviated(sorted(refs), 3)} is complete in {where}"
     if failing:
-        yield f"the deploy does not wait for the rollout in {some(failing)}, where no client is served"
+        yield f"the deploy does not wait for the rollout in {join_abbreviated(failing)}, where no client is served"
 
 
-def _rewritten(release: Release, rows: Sequence[ObjectRow]) -> Iterator[str]:
+def _describe_rewrites(release: Release, rows: Sequence[ObjectRow]) -> Iterator[str]:
     """Says where an applied object departs from its manifest."""
     applied = {row.object for row in rows if row.applied}
     for item in next(iter(release.clusters.values()), ()):
@@ -289,30 +292,34 @@ def _rewritten(release: Release, rows: Sequence[ObjectRow]) -> Iterator[str]:
             yield f"{item.ref}: {item.traits.rewritten}"
 
 
-def _of_replacements(fleet: FleetView, rows: Sequence[ObjectRow]) -> Iterator[str]:
+def _replacement_warnings(fleet: FleetView, rows: Sequence[ObjectRow]) -> Iterator[str]:
     """Warns of the interruption, and names each `--replace` that replaces nothing."""
     if not fleet.request.replace:
         return
-    replaced = {row.object for row in rows if row.applied and row.standing is ObjectStanding.REFUSED}
+    replaced = {row.object for row in rows if row.applied and row.standing is ObjectSyncStatus.REFUSED}
     if pods := sorted(str(ref) for ref in replaced if ref.workload or ref.kind == "DaemonSet"):
         yield (
-            f"{some(pods)}: replaced in one cluster at a time, which runs none of these "
+            f"{join_abbreviated(pods)}: replaced in one cluster at a time, which runs none of these "
             "pods from the deletion until the new pods are ready"
         )
     for name in fleet.request.replace:
         named = [row for row in rows if is_named(row.object, [name])]
-        if named and not any(row.standing is ObjectStanding.REFUSED for row in named):
+        if named and not any(row.standing is ObjectSyncStatus.REFUSED for row in named):
             yield f"`--replace {name}` is not needed: no immutable field of that object changes"
 
 
-def _keep_their_pods(steps: Iterable[Step]) -> list[str]:
+def _replica_set_warnings(steps: Iterable[Step]) -> list[str]:
     """Warns about changed ReplicaSets: a ReplicaSet does not replace its pods, so the new version goes untested."""
     changed = (one for one in steps if isinstance(one, ObjectStep) and one.action is ObjectAction.APPLY)
     kept = sorted({str(step.object) for step in changed if step.uid and step.object.kind == "ReplicaSet"})
-    return [f"{some(kept)}: its pods stay as they are; delete them to start new ones"] if kept else []
+    return (
+        [f"{join_abbreviated(kept)}: its pods stay as they are; delete them to start new ones"]
+        if kept
+        else []
+    )
 
 
-def _readings(fleet: FleetView, release: Release) -> dict[ClusterName, ClusterObjects]:
+def _objects_by_cluster(fleet: FleetView, release: Release) -> dict[ClusterName, ClusterObjects]:
     """Returns the objects read from each cluster of the release. An unreachable cluster has no object states."""
     seen = {one.cluster: one for one in fleet.snapshot.objects}
     found = {
@@ -334,36 +341,44 @@ def _has_a_version(application: Application, reading: ClusterObjects, work: Sequ
     return any(owned) or any(ref.kind != "Namespace" for ref in changed)
 
 
-def _owed(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> list[str]:
-    owed = [str(row.object) for row in rows if row.standing is ObjectStanding.OWED]
-    if not owed:
+def _pending_notes(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> list[str]:
+    pending = [str(row.object) for row in rows if row.standing is ObjectSyncStatus.OWED]
+    if not pending:
         return []
     if reading.taken_mono is not None:
         return [
-            f"{some(owed)} cannot be updated in {reading.cluster}: the cluster did not answer for "
-            "these objects, or the controller lacks their contents. For a pushed Secret, run "
-            "`failover deploy` from the manifests' folder to send its values"
+            (
+                f"{join_abbreviated(pending)} cannot be updated in {reading.cluster}: the cluster did not answer for "
+                "these objects, or the controller lacks their contents. For a pushed Secret, run "
+                "`failover deploy` from the manifests' folder to send its values"
+            )
         ]
-    lacks = counted(len(owed), "object")
+    lacks = counted(len(pending), "object")
     return [
-        f"{reading.cluster} cannot be read now: the deploy of {lacks} is pending, and "
-        "completes once the cluster is reachable and stable"
+        (
+            f"{reading.cluster} cannot be read now: the deploy of {lacks} is pending, and "
+            "completes once the cluster is reachable and stable"
+        )
     ]
 
 
-def _ordered(
+def _ordered_cluster_steps(
     work: WorkByCluster, served: Mapping[ClusterName, WaitReadyStep | None]
 ) -> dict[ClusterName, ClusterSteps]:
     """The steps of each cluster. A hook that runs once in the fleet, such as a migration, comes before those of all clusters."""
-    found = {name: in_order(items, served=served.get(name)) for name, items in work.items() if leads(items)}
+    found = {
+        name: order_cluster_steps(items, served=served.get(name))
+        for name, items in work.items()
+        if has_fleet_wide_hook(items)
+    }
     after = tuple(step for steps in found.values() for step in steps.hooks)
     return {
-        name: found.get(name) or in_order(items, after=after, served=served.get(name))
+        name: found.get(name) or order_cluster_steps(items, after=after, served=served.get(name))
         for name, items in work.items()
     }
 
 
-def _row(fleet: FleetView, item: Division, cluster: ClusterName) -> Placement:
+def _row(fleet: FleetView, item: ReplicaDivision, cluster: ClusterName) -> Placement:
     state = fleet.real_state(cluster, item.workload.ref)
     before, after = item.before[cluster], item.after[cluster]
     word = (

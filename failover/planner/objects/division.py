@@ -8,21 +8,21 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.objects import Release
 from failover.model.policy import Application, PlacementRule, Workload, WorkloadRef
-from failover.model.text import some
-from failover.planner.clients.harm import LEAST_READY
+from failover.model.text import join_abbreviated
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
 from failover.planner.moves.volumes import clusters_with_its_data
-from failover.planner.objects.drained import drained_without
-from failover.planner.objects.residents import companions, is_resident
+from failover.planner.objects.drained import empty_drained_clusters
+from failover.planner.objects.webhook_workloads import companions, is_webhook_workload
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.presence import Presence, presence_in
-from failover.planner.target.division import divided
-from failover.planner.target.resting import resting_of
+from failover.planner.target.baseline import baseline_of
+from failover.planner.target.division import divide_replicas
 from failover.planner.together.groups import (
     Group,
     groups_of,
@@ -31,14 +31,14 @@ from failover.planner.together.groups import (
     scales_to_zero,
     wanted,
 )
+from failover.planner.together.partially_running import describe_partial_clusters, partial_clusters
 from failover.planner.together.placing import place_together
-from failover.planner.together.torn import torn_clusters, torn_sentence
 
 Candidates = dict[ClusterName, tuple[PlacementRule, WorkloadState]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Division:
+class ReplicaDivision:
     """How many replicas of a workload each cluster gets. `before`, `after`: by cluster.
 
     `written`: the number in the manifest; None where an autoscaler owns it. `each`: it holds for every serving cluster.
@@ -77,7 +77,7 @@ class Division:
         if self.each:
             return f"{self.written} in each cluster"
         if self.waits_for:
-            return f"{self.written} across all clusters, but {self.total} until a later deploy can change {some(self.waits_for)}"
+            return f"{self.written} across all clusters, but {self.total} until a later deploy can change {join_abbreviated(self.waits_for)}"
         if self.standby:
             return (
                 f"{self.written} across all clusters, plus one to answer API server calls "
@@ -95,12 +95,12 @@ def divide(
     free: FreeCapacity,
     targets: Eligibility,
     held: Mapping[ApplicationName, Collection[ClusterName]],
-) -> dict[ApplicationName, list[Division]]:
+) -> dict[ApplicationName, list[ReplicaDivision]]:
     """Returns the divisions of all workloads. New replicas are placed together, because applications share capacity.
 
     `held`: the clusters that do not get the version. Their replicas count, and do not change.
     """
-    found: dict[ApplicationName, list[Division]] = {}
+    found: dict[ApplicationName, list[ReplicaDivision]] = {}
     cases: dict[ApplicationName, list[PlacementRequest]] = {}
     groups: dict[WorkloadRef, Group] = {}
     for name, (application, release) in releases.items():
@@ -115,21 +115,25 @@ def divide(
                 and group is None
                 and not (fleet.request.creates_only and is_single_writer(fleet, workload))
             ):
-                found[name].append(_started(fleet, application, workload, held[name]))
+                found[name].append(_start_autoscaled(fleet, application, workload, held[name]))
             elif not fleet.request.creates_only:
-                item = _frozen(fleet, _as_it_runs(fleet, application, workload, replicas, group), held[name])
+                item = _keep_held_clusters(
+                    fleet, _current_division(fleet, application, workload, replicas, group), held[name]
+                )
                 found[name].append(item)
-                cases[name] += [_case(fleet, application, item, group, targets)] if replicas != 0 else []
-            elif is_resident(workload):
-                found[name].append(_started(fleet, application, workload, held[name]))
+                cases[name] += (
+                    [_placement_request(fleet, application, item, group, targets)] if replicas != 0 else []
+                )
+            elif is_webhook_workload(workload):
+                found[name].append(_start_autoscaled(fleet, application, workload, held[name]))
     asked, placed = place_together(fleet, cases, free, targets)
     by_workload = {case.workload.ref: case for some_cases in asked.values() for case in some_cases}
     return {
         name: [
-            _with_residence(
+            _with_webhook_replicas(
                 fleet,
                 releases[name],
-                _settled(fleet, releases[name][0], item, by_workload.get(item.workload.ref), placed),
+                _final_division(fleet, releases[name][0], item, by_workload.get(item.workload.ref), placed),
             )
             for item in items
         ]
@@ -137,7 +141,9 @@ def divide(
     }
 
 
-def _frozen(fleet: FleetView, item: Division, held: Collection[ClusterName]) -> Division:
+def _keep_held_clusters(
+    fleet: FleetView, item: ReplicaDivision, held: Collection[ClusterName]
+) -> ReplicaDivision:
     """The division in which these clusters keep their replicas. A workload that they lack stays absent."""
     if not held:
         return item
@@ -147,9 +153,11 @@ def _frozen(fleet: FleetView, item: Division, held: Collection[ClusterName]) -> 
     return replace(item, before=before, after=after, frozen=frozenset(held))
 
 
-def _with_residence(fleet: FleetView, deployed: tuple[Application, Release], item: Division) -> Division:
+def _with_webhook_replicas(
+    fleet: FleetView, deployed: tuple[Application, Release], item: ReplicaDivision
+) -> ReplicaDivision:
     """The division with a replica of a webhook's server in each cluster that has no share of it."""
-    if not is_resident(item.workload) or item.written == 0:
+    if not is_webhook_workload(item.workload) or item.written == 0:
         return item
     before, after, standby = dict(item.before), dict(item.after), set[ClusterName]()
     for name in (rule.cluster for rule in item.workload.placement):
@@ -164,11 +172,11 @@ def _with_residence(fleet: FleetView, deployed: tuple[Application, Release], ite
     return replace(item, before=before, after=after, standby=frozenset(standby))
 
 
-def _started(
+def _start_autoscaled(
     fleet: FleetView, application: Application, workload: Workload, held: Collection[ClusterName]
-) -> Division:
+) -> ReplicaDivision:
     """Gives a new or stopped autoscaled workload one replica, except in reserve clusters: an autoscaler does nothing at 0."""
-    before, after, active = {}, {}, _active(fleet, application, workload, held)
+    before, after, active = {}, {}, _active_clusters(fleet, application, workload, held)
     restarts = _restarts_in(fleet, application, workload, active)
     for rule in workload.placement:
         state = fleet.state(rule.cluster, workload.ref)
@@ -179,7 +187,9 @@ def _started(
             after[rule.cluster] = max(
                 state.wanted, int((new and rule.cluster in active) or rule.cluster in restarts)
             )
-    return _frozen(fleet, Division(workload=workload, written=None, before=before, after=after), held)
+    return _keep_held_clusters(
+        fleet, ReplicaDivision(workload=workload, written=None, before=before, after=after), held
+    )
 
 
 def _restarts_in(
@@ -191,7 +201,7 @@ def _restarts_in(
         for rule in sorted(workload.placement, key=lambda one: (one.group, -one.weight))
         if (state := fleet.state(rule.cluster, workload.ref)) is not None
     }
-    left = {name for name in states if _is_left(fleet, application, workload, name)}
+    left = {name for name in states if _was_moved_away(fleet, application, workload, name)}
     single = is_single_writer(fleet, workload)
     runs = any(state.wanted for name, state in states.items() if single or name not in left)
     if runs or not fleet.request.by_person or any(map(scales_to_zero, states.values())):
@@ -206,7 +216,7 @@ def _restarts_in(
     return [name for name in found if name in homes or not homes][: 1 if single else None]
 
 
-def _active(
+def _active_clusters(
     fleet: FleetView, application: Application, workload: Workload, held: Collection[ClusterName]
 ) -> set[ClusterName]:
     """The clusters up to the first group that can serve, and those with a minimum or a standby."""
@@ -219,7 +229,7 @@ def _active(
         for rule in weighted
         if fleet.state(rule.cluster, workload.ref) is not None
         and fleet.carries(rule.cluster)
-        and not _is_left(fleet, application, workload, rule.cluster)
+        and not _was_moved_away(fleet, application, workload, rule.cluster)
         and not (rule.cluster in held and fleet.is_to_be_created(rule.cluster, workload.ref))
     )
     first = min(serving, default=weighted[0].group if weighted else 0)
@@ -229,15 +239,15 @@ def _active(
     }
 
 
-def _as_it_runs(
+def _current_division(
     fleet: FleetView, application: Application, workload: Workload, written: int | None, group: Group | None
-) -> Division:
+) -> ReplicaDivision:
     """The workload before anything is placed. Clusters that lack the writer of its group stop it, unless clients go there."""
     before = {
         rule.cluster: state.wanted
         for rule in workload.placement
         if (state := fleet.state(rule.cluster, workload.ref)) is not None
-        and not _is_left(fleet, application, workload, rule.cluster)  # a failback decides about these
+        and not _was_moved_away(fleet, application, workload, rule.cluster)  # a failback decides about these
         and not fleet.kind(rule.cluster).no_longer_serves  # its replicas help no client
     }
     after = dict(before)
@@ -245,19 +255,21 @@ def _as_it_runs(
     if bound_to:
         useless = before.keys() - bound_to - published_in(fleet, application)
         after |= {name: 0 for name in useless if _may_change(fleet, name)}
-    return Division(
+    return ReplicaDivision(
         workload=workload, written=written, before=before, after=after, each=runs_in_each(fleet, workload)
     )
 
 
-def _is_left(fleet: FleetView, application: Application, workload: Workload, cluster: ClusterName) -> bool:
+def _was_moved_away(
+    fleet: FleetView, application: Application, workload: Workload, cluster: ClusterName
+) -> bool:
     """Whether the application was moved away from the cluster, and does not have replicas and clients there again.
 
     A single writer there may be the old copy, so it never counts.
     """
     presence = presence_in(fleet, application, cluster)
     if presence is Presence.PRESENT:
-        return cluster in drained_without(fleet, application)
+        return cluster in empty_drained_clusters(fleet, application)
     has_replicas = any(wanted(fleet, cluster, other.ref) for other in application.workloads)
     return is_single_writer(fleet, workload) or not presence.counts(has_replicas=has_replicas)
 
@@ -266,8 +278,12 @@ def _may_change(fleet: FleetView, cluster: ClusterName) -> bool:
     return fleet.control_is_up(cluster) and fleet.fresh(cluster)
 
 
-def _case(
-    fleet: FleetView, application: Application, item: Division, group: Group | None, targets: Eligibility
+def _placement_request(
+    fleet: FleetView,
+    application: Application,
+    item: ReplicaDivision,
+    group: Group | None,
+    targets: Eligibility,
 ) -> PlacementRequest:
     workload, kept = item.workload, sum(item.after.values())
     more = max(0, (item.written or 0) - kept)
@@ -281,10 +297,10 @@ def _case(
         if name in item.before and name not in item.frozen
     }
     if not single:
-        short = _below_rest(fleet, application, item, found)
-        more = max(more, sum(resting - item.after[name] for name, resting in short.items()))
-        for name, resting in short.items():
-            found[name] = (replace(found[name][0], min_replicas=resting), found[name][1])
+        short = _below_baseline(fleet, application, item, found)
+        more = max(more, sum(baseline - item.after[name] for name, baseline in short.items()))
+        for name, baseline in short.items():
+            found[name] = (replace(found[name][0], min_replicas=baseline), found[name][1])
     runs_in = _writer_runs_in(fleet, application, workload) if single else []
     homes = clusters_with_its_data(fleet, application, workload) if single and not runs_in else []
     found = {name: one for name, one in found.items() if name in homes or not homes}
@@ -299,31 +315,36 @@ def _case(
         workload=workload,
         loss=Loss(replicas=more, demand=kept + more, kept=kept, unknown=False),
         single=single,
-        candidates=_for_writer(runs_in, found, first=group is None) if single else found,
+        candidates=_writer_candidates(runs_in, found, first=group is None) if single else found,
         notes=(
             *told,
-            *([f"{workload.ref} starts only where its volumes are: {some(homes)}"] * bool(homes and more)),
+            *(
+                [f"{workload.ref} starts only where its volumes are: {join_abbreviated(homes)}"]
+                * bool(homes and more)
+            ),
         ),
     )
 
 
-def _off_rest(fleet: FleetView, application: Application, item: Division) -> Mapping[ClusterName, int]:
+def _baseline_to_restore(
+    fleet: FleetView, application: Application, item: ReplicaDivision
+) -> Mapping[ClusterName, int]:
     """Returns the baseline replicas to move towards, if runs have moved the workload and the deploy keeps its total."""
-    replicas = resting_of(fleet, application).get(item.workload.ref)
+    replicas = baseline_of(fleet, application).get(item.workload.ref)
     if replicas is None or item.each or replicas.total != item.written:
         return {}
     return replicas.resting if any(one.added for one in replicas.clusters.values()) else {}
 
 
-def _below_rest(
-    fleet: FleetView, application: Application, item: Division, found: Candidates
+def _below_baseline(
+    fleet: FleetView, application: Application, item: ReplicaDivision, found: Candidates
 ) -> dict[ClusterName, int]:
     """Returns the baseline replicas of candidate clusters that run fewer, within their placement limits."""
-    resting = _off_rest(fleet, application, item)
+    baseline = _baseline_to_restore(fleet, application, item)
     return {
         name: count
         for name, (rule, _) in found.items()
-        if max(item.after[name], rule.min_replicas) < (count := resting.get(name, 0))
+        if max(item.after[name], rule.min_replicas) < (count := baseline.get(name, 0))
         and (rule.max_replicas is None or count <= rule.max_replicas)
     }
 
@@ -334,7 +355,7 @@ def _writer_runs_in(fleet: FleetView, application: Application, workload: Worklo
     return [name for name in running if (name, application.name) not in fleet.snapshot.away] or running
 
 
-def _for_writer(running: Sequence[ClusterName], found: Candidates, *, first: bool) -> Candidates:
+def _writer_candidates(running: Sequence[ClusterName], found: Candidates, *, first: bool) -> Candidates:
     """Limit a single writer's candidates to the cluster where it runs. If it runs nowhere, allow all, or with `first` only the
     first.
     """
@@ -344,13 +365,13 @@ def _for_writer(running: Sequence[ClusterName], found: Candidates, *, first: boo
     return {name: found[name] for name in (order[:1] if first else order)}
 
 
-def _settled(
+def _final_division(
     fleet: FleetView,
     application: Application,
-    item: Division,
+    item: ReplicaDivision,
     case: PlacementRequest | None,
     placed: JointPlacement,
-) -> Division:
+) -> ReplicaDivision:
     """Return the final division, with the placed replicas added and surplus replicas removed."""
     if case is not None:
         totals = placed.totals.get(case.key, {})
@@ -374,7 +395,7 @@ def _settled(
         return item
     open_to = [name for name in item.after if _may_change(fleet, name) and name not in item.frozen]
     least = case.least if case is not None else 0
-    if item.written and is_resident(item.workload) and not companions(application, item.workload):
+    if item.written and is_webhook_workload(item.workload) and not companions(application, item.workload):
         least = item.written if item.each else 1  # no cluster is on standby: each runs the whole application
         item = replace(item, after={**item.after, **{name: max(least, item.after[name]) for name in open_to}})
         item = replace(
@@ -384,36 +405,38 @@ def _settled(
         capped = {name: min(item.after[name], item.written or 0) for name in open_to}
         return replace(item, after={**item.after, **capped})
     item = _without_idle_surplus(fleet, application, item, open_to, least=least)
-    resting = _off_rest(fleet, application, item)
-    if waiting := _down_to_their_shares(item, open_to, resting, least=least):
+    baseline = _baseline_to_restore(fleet, application, item)
+    if waiting := _down_to_their_shares(item, open_to, baseline, least=least):
         return waiting
-    if for_clients := _for_clients(fleet, application, item):
+    if for_clients := _minimums_for_traffic(fleet, application, item):
         kept = {
             rule.cluster: max(
-                rule.min_replicas, resting.get(rule.cluster, 0), for_clients.get(rule.cluster, 0)
+                rule.min_replicas, baseline.get(rule.cluster, 0), for_clients.get(rule.cluster, 0)
             )
             for rule in item.workload.placement
         }
-        item = replace(item, after=_less(item, open_to, kept, least=least))
-    return replace(item, after=_less(item, open_to, resting, least=least))
+        item = replace(item, after=_remove_surplus(item, open_to, kept, least=least))
+    return replace(item, after=_remove_surplus(item, open_to, baseline, least=least))
 
 
 def _down_to_their_shares(
-    item: Division, open_to: Sequence[ClusterName], resting: Mapping[ClusterName, int], *, least: int
-) -> Division | None:
+    item: ReplicaDivision, open_to: Sequence[ClusterName], baseline: Mapping[ClusterName, int], *, least: int
+) -> ReplicaDivision | None:
     """Returns the division if unchangeable clusters hold surplus replicas. Other clusters keep their shares for their clients."""
     if not item.written or sum(item.after.values()) <= item.written:
         return None
-    shares = resting or divided(item.written, item.workload, item.before, {})
+    shares = baseline or divide_replicas(item.written, item.workload, item.before, {})
     fuller = sorted(
         name for name, count in item.after.items() if name not in open_to and count > shares.get(name, 0)
     )
-    after = _less(item, open_to, shares, least=least)
+    after = _remove_surplus(item, open_to, shares, least=least)
     too_many = sum(after.values()) > item.written
     return replace(item, after=after, waits_for=tuple(fuller)) if fuller and too_many else None
 
 
-def _for_clients(fleet: FleetView, application: Application, item: Division) -> dict[ClusterName, int]:
+def _minimums_for_traffic(
+    fleet: FleetView, application: Application, item: ReplicaDivision
+) -> dict[ClusterName, int]:
     """During a move, the replicas that each cluster needs at least for its share of the clients. A surplus goes elsewhere first."""
     if sum(item.after.values()) <= (item.written or 0) or all(
         rule.cluster in item.after for rule in item.workload.placement
@@ -421,54 +444,61 @@ def _for_clients(fleet: FleetView, application: Application, item: Division) -> 
         return {}
     need = need_of(fleet, application, item.workload, item.written)
     found = service(clients_in(fleet, application), need, item.after, floor=application.floor)
-    return {name: ceil(LEAST_READY * needed) for name, needed in found.needed.items()}
+    return {name: ceil(MIN_READY_SHARE * needed) for name, needed in found.needed.items()}
 
 
 def _without_idle_surplus(
-    fleet: FleetView, application: Application, item: Division, open_to: Sequence[ClusterName], *, least: int
-) -> Division:
+    fleet: FleetView,
+    application: Application,
+    item: ReplicaDivision,
+    open_to: Sequence[ClusterName],
+    *,
+    least: int,
+) -> ReplicaDivision:
     """During a move, first scales clusters without clients down to their shares: the other clusters carry the moved clients."""
     after, written = dict(item.after), item.written or 0
     if sum(after.values()) <= written or all(rule.cluster in after for rule in item.workload.placement):
         return item
     published = published_in(fleet, application)
-    shares = _off_rest(fleet, application, item) or divided(written, item.workload, {}, {})
+    shares = _baseline_to_restore(fleet, application, item) or divide_replicas(written, item.workload, {}, {})
     for name in sorted(set(open_to) - published) if published else ():
         spare = after[name] - max(least, shares.get(name, 0))
         after[name] -= max(0, min(spare, sum(after.values()) - written))
     return replace(item, after=after)
 
 
-def _less(
-    item: Division, open_to: Sequence[ClusterName], resting: Mapping[ClusterName, int], *, least: int
+def _remove_surplus(
+    item: ReplicaDivision, open_to: Sequence[ClusterName], baseline: Mapping[ClusterName, int], *, least: int
 ) -> dict[ClusterName, int]:
-    """Takes surplus replicas away, one by one where a cluster is furthest above its share. Each keeps `least`, and its `resting` ones."""
+    """Takes surplus replicas away, one by one where a cluster is furthest above its share. Each keeps `least`, and its `baseline` ones."""
     after = dict(item.after)
     rules = {rule.cluster: rule for rule in item.workload.placement}
     for _ in range(sum(after.values()) - (item.written or 0)):
-        above = [name for name in open_to if after[name] > max(least, resting.get(name, 0))]
+        above = [name for name in open_to if after[name] > max(least, baseline.get(name, 0))]
         able = [name for name in above if after[name] > rules[name].min_replicas] or above
         if not able:
             break
-        fullest = max(able, key=lambda name: (_pressure(rules[name], after[name]), name))
+        fullest = max(able, key=lambda name: (_removal_rank(rules[name], after[name]), name))
         after[fullest] -= 1
     return after
 
 
-def _pressure(rule: PlacementRule, replicas: int) -> tuple[int, float]:
+def _removal_rank(rule: PlacementRule, replicas: int) -> tuple[int, float]:
     """Ranks clusters for removing replicas: later placement groups first, then the most replicas per weight."""
     return rule.group, replicas / rule.weight if rule.weight else float("inf")
 
 
-def notes_of(fleet: FleetView, application: Application, divisions: Sequence[Division]) -> Iterator[str]:
+def notes_of(
+    fleet: FleetView, application: Application, divisions: Sequence[ReplicaDivision]
+) -> Iterator[str]:
     """Yields notes on defaults, on empty clusters, and on clusters that will run only part of the application."""
     yield from dict.fromkeys(note for item in divisions for note in item.notes)
     yield from (
         f"desired replicas of {item.workload.ref}: {item.meaning}" for item in divisions if item.waits_for
     )
-    if drained := sorted(drained_without(fleet, application)):
+    if drained := sorted(empty_drained_clusters(fleet, application)):
         yield (
-            f"{some(drained)} is drained, and gets no replicas: after its failback, "
+            f"{join_abbreviated(drained)} is drained, and gets no replicas: after its failback, "
             "run `failover rebalance` to move replicas there"
         )
     yield from new_nodes_note([item.on_new_nodes for item in divisions])
@@ -479,7 +509,7 @@ def notes_of(fleet: FleetView, application: Application, divisions: Sequence[Div
     ]
     if by_default:
         yield (
-            f"each serving cluster runs its own {some((item.workload.ref.name for item in by_default), 3)} "
+            f"each serving cluster runs its own {join_abbreviated((item.workload.ref.name for item in by_default), 3)} "
             "(`replicas: each`, the default for one replica). If a workload such as a scheduler must run only "
             "once in the fleet, list it under `workloads` with `writers: single`"
         )
@@ -492,5 +522,5 @@ def notes_of(fleet: FleetView, application: Application, divisions: Sequence[Div
             else None
         )
 
-    if torn := torn_clusters(application, afterwards):
-        yield torn_sentence(application, torn)
+    if incomplete := partial_clusters(application, afterwards):
+        yield describe_partial_clusters(application, incomplete)

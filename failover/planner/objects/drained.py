@@ -6,7 +6,7 @@ from failover.model.policy import Application
 from failover.planner.fleet_view import FleetView
 
 
-def drained_without(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
+def empty_drained_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
     """Returns those drained clusters, which a deploy keeps empty unless the application has no other cluster.
 
     A drain of only some applications does not count.

@@ -12,12 +12,12 @@ from failover.model.objects import ObjectRef, Release
 from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application
 from failover.model.steps import ObjectStep, Phase, ProveGoneStep, ScaleStep, Step, WaitObjectStep
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.planner.clients.needs import clients_in
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
-from failover.planner.objects.residents import is_resident
-from failover.planner.objects.serving import is_open, replicas_after, serving_clusters
+from failover.planner.objects.serving import is_in_service, replicas_after, serving_clusters
+from failover.planner.objects.webhook_workloads import is_webhook_workload
 from failover.planner.steps.builder import ApplicationSteps, ids
 from failover.planner.together.groups import scales_to_zero
 
@@ -79,15 +79,17 @@ def _active_and_busy(
         for rule in one.placement
     )
     idling = {ref for ref, state in states if state is not None and scales_to_zero(state)}
-    steady = [one.ref for one in application.workloads if one.ref not in idling and not is_resident(one)]
+    steady = [
+        one.ref for one in application.workloads if one.ref not in idling and not is_webhook_workload(one)
+    ]
     clients = clients_in(fleet, application).after(zip(part.record_zones, part.records, strict=False))
     active = set(serving_clusters(fleet, application, release, part, steady))
     if application.beside is None and not any(is_single_writer(fleet, one) for one in application.workloads):
         rules = [*application.placement, *(rule for one in application.workloads for rule in one.placement)]
         groups = {rule.group for rule in rules if rule.cluster in active}
         alike = (rule.cluster for rule in rules if rule.group in groups and rule.weight)
-        active |= {name for name in alike if is_open(fleet, application, part, name)}
-    active |= {name for name in clients.shares({}) if is_open(fleet, application, part, name)}
+        active |= {name for name in alike if is_in_service(fleet, application, part, name)}
+    active |= {name for name in clients.shares({}) if is_in_service(fleet, application, part, name)}
     replicas = replicas_after(fleet, part)
     return active, {name for name in release.clusters if any(replicas(name, ref) for ref in idling)}
 
@@ -111,16 +113,19 @@ def with_consumer_move(
             reason=f"{word}s {move.ref} in {cluster}",
         )
 
-    resumes = [step(name, "resume", (*ids(_preparing(part.steps, name)), *steady)) for name in move.resumes]
-    pauses = [step(name, "pause", (*ids(_emptying(part.steps, name)), *ids(resumes))) for name in move.pauses]
-    told = [f"resumed in {some(move.resumes)}"] * bool(resumes) + [f"paused in {some(move.pauses)}"] * bool(
-        pauses
-    )
+    resumes = [step(name, "resume", (*ids(_setup_steps(part.steps, name)), *steady)) for name in move.resumes]
+    pauses = [
+        step(name, "pause", (*ids(_steps_before_pause(part.steps, name)), *ids(resumes)))
+        for name in move.pauses
+    ]
+    told = [f"resumed in {join_abbreviated(move.resumes)}"] * bool(resumes) + [
+        f"paused in {join_abbreviated(move.pauses)}"
+    ] * bool(pauses)
     plan = replace(part.plan, notes=(*part.plan.notes, f"{move.ref} is {', and then '.join(told)}"))
     return replace(part, plan=plan, steps=(*part.steps, *resumes, *pauses))
 
 
-def _preparing(steps: Sequence[Step], cluster: ClusterName) -> Iterator[Step]:
+def _setup_steps(steps: Sequence[Step], cluster: ClusterName) -> Iterator[Step]:
     """The steps that bring the application's objects and replicas to a cluster."""
     for one in steps:
         grows = isinstance(one, ScaleStep) and one.after > one.before
@@ -128,7 +133,7 @@ def _preparing(steps: Sequence[Step], cluster: ClusterName) -> Iterator[Step]:
             yield from [one] * (grows or not isinstance(one, ScaleStep))
 
 
-def _emptying(steps: Sequence[Step], cluster: ClusterName) -> list[Step]:
+def _steps_before_pause(steps: Sequence[Step], cluster: ClusterName) -> list[Step]:
     """The steps that take a cluster's replicas away. Without any, all steps: an idle workload must wake up while clients still come."""
     own = (one for one in steps if isinstance(one, ScaleStep) and one.cluster == cluster)
     released: list[Step] = [one for one in own if one.phase is Phase.RELEASE]

@@ -3,14 +3,14 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from failover.model.deletion import holds_data, outlasts_others
+from failover.model.deletion import holds_data, is_namespace_or_crd
 from failover.model.ids import ClusterName
 from failover.model.objects import (
-    UNANSWERED,
+    WEBHOOK_CALL_FAILED,
     ClusterObjects,
     ObjectRef,
-    ObjectStanding,
     ObjectState,
+    ObjectSyncStatus,
     Progress,
     Release,
     WantedObject,
@@ -20,10 +20,10 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
+from failover.planner.objects.comparison import rows_of
 from failover.planner.objects.creation import ADOPT
-from failover.planner.objects.residents import servers_of
 from failover.planner.objects.rollout import waves_of
-from failover.planner.objects.standing import rows_of
+from failover.planner.objects.webhook_workloads import webhook_servers
 
 FORCE = "conflict"
 """The rule that a person overrides to adopt fields of another manager."""
@@ -44,7 +44,9 @@ def may_replace(fleet: FleetView, item: WantedObject, state: ObjectState) -> boo
     lost.
     """
     ref = item.ref
-    data = holds_data(ref) or outlasts_others(ref) or ref.kind == "PersistentVolume" or state.deletes_claims
+    data = (
+        holds_data(ref) or is_namespace_or_crd(ref) or ref.kind == "PersistentVolume" or state.deletes_claims
+    )
     return bool(state.immutable) and is_named(ref, fleet.request.replace) and not (data or item.traits.serves)
 
 
@@ -54,19 +56,19 @@ def with_servers_down(fleet: FleetView, release: Release, reading: ClusterObject
     Otherwise no deploy could start or repair that webhook.
     """
     wanted = release.clusters[reading.cluster]
-    if not (servers := servers_of(wanted)):
+    if not (servers := webhook_servers(wanted)):
         return reading
     states = {state.ref: state for state in reading.states}
 
     def is_down(ref: ObjectRef) -> bool:
         if ref.workload is not None:
             return not ((state := fleet.state(reading.cluster, ref.workload)) and state.ready)
-        return not ((seen := states.get(ref)) and seen.readiness and not seen.readiness.holds_up)
+        return not ((seen := states.get(ref)) and seen.readiness and not seen.readiness.blocks_deploy)
 
     if not any(is_down(item.ref) for item in servers):
         return reading
     for item in wanted:
-        if (state := states.get(item.ref)) is not None and UNANSWERED in state.refused:
+        if (state := states.get(item.ref)) is not None and WEBHOOK_CALL_FAILED in state.refused:
             differs = (
                 (f"not validated until the webhook server {servers[0].ref} runs",) if state.exists else None
             )
@@ -86,13 +88,16 @@ def held_back(
         name: found
         for name, reading in readable.items()
         if (
-            found := [*obstacles_in(fleet, release, reading), *_of_servers(fleet, application, release, name)]
+            found := [
+                *obstacles_in(fleet, release, reading),
+                *_webhook_refusals(fleet, application, release, name),
+            ]
         )
     }
     holds = {name: _refusal(application, name, found) for name, found in causes.items()}
     if not holds:
         return holds
-    rows = {name: _unsettled(release, reading) for name, reading in readable.items()}
+    rows = {name: _differing_rows(release, reading) for name, reading in readable.items()}
     changed = [name for name, reading in readable.items() if _is_upgraded(reading, rows[name])]
     lacking = [name for name in readable if name not in changed and (rows[name] or name in holds)]
     first = None
@@ -118,14 +123,14 @@ def _refusal(application: Application, cluster: ClusterName, causes: Sequence[Re
     )
 
 
-def _unsettled(release: Release, reading: ClusterObjects) -> list[ObjectRow]:
+def _differing_rows(release: Release, reading: ClusterObjects) -> list[ObjectRow]:
     wanted = release.clusters[reading.cluster]
     rows = rows_of(release.application, wanted, reading)
     return [
         row
         for row, item in zip(rows, wanted, strict=False)
-        if row.standing is not ObjectStanding.SAME
-        and not (item.needs_a_deploy and row.standing is ObjectStanding.MISSING)
+        if row.standing is not ObjectSyncStatus.SAME
+        and not (item.needs_a_deploy and row.standing is ObjectSyncStatus.MISSING)
     ]
 
 
@@ -133,7 +138,7 @@ def _is_upgraded(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> bool:
     """Whether the version changes an object that the cluster has from an earlier one."""
     digests = {row.ref: row.digest for row in reading.owned}
     return any(
-        row.standing is ObjectStanding.DIFFERS or digests.get(row.object, row.digest) != row.digest
+        row.standing is ObjectSyncStatus.DIFFERS or digests.get(row.object, row.digest) != row.digest
         for row in rows
     )
 
@@ -150,40 +155,44 @@ def obstacles_in(fleet: FleetView, release: Release, reading: ClusterObjects) ->
             state.exists and not fleet.request.by_person and digests.get(item.ref) == item.digest
         ):
             continue
-        if cause := _of_object(fleet, row, item, state):
+        if cause := _object_refusal(fleet, row, item, state):
             yield cause
 
 
-def _of_object(fleet: FleetView, row: ObjectRow, item: WantedObject, state: ObjectState) -> Refusal | None:
+def _object_refusal(
+    fleet: FleetView, row: ObjectRow, item: WantedObject, state: ObjectState
+) -> Refusal | None:
     ref, overrides = item.ref, fleet.request.overrides
     if state.readiness is not None and state.readiness.progress is Progress.TERMINATING:
         sentence = f"{ref}: {state.readiness.detail}; deploy again once it is gone"
         return Refusal(code="terminating", sentence=sentence)
-    if row.standing is ObjectStanding.NOT_OURS and ADOPT not in overrides:
+    if row.standing is ObjectSyncStatus.NOT_OURS and ADOPT not in overrides:
         if ref.kind == "Namespace" or (state.differs == () and not state.refused):
             return None  # it serves as it is
         return Refusal(
             code="not-ours", sentence=f"{ref} is not managed by failover: {row.detail}", overridable=True
         )
-    if row.standing is ObjectStanding.REFUSED and may_replace(fleet, item, state):
+    if row.standing is ObjectSyncStatus.REFUSED and may_replace(fleet, item, state):
         return None
-    if state.immutable and item.traits.serves and row.standing is ObjectStanding.REFUSED:
+    if state.immutable and item.traits.serves and row.standing is ObjectSyncStatus.REFUSED:
         remedy = "give the new workload another name, and prune the old one afterwards"
         sentence = f"{ref} needs to be replaced, but cannot be deleted while {item.traits.serves[0]} calls it: {remedy}"
         return Refusal(code="refused", sentence=sentence)
-    if row.standing is ObjectStanding.REFUSED or (row.standing is ObjectStanding.NOT_OURS and state.refused):
+    if row.standing is ObjectSyncStatus.REFUSED or (
+        row.standing is ObjectSyncStatus.NOT_OURS and state.refused
+    ):
         return Refusal(code="refused", sentence=f"{ref} is refused: {state.refused}")
-    if row.standing is ObjectStanding.CONFLICT and FORCE not in overrides:
+    if row.standing is ObjectSyncStatus.CONFLICT and FORCE not in overrides:
         sentence = f"{ref} has a conflict: {row.detail}; `--override conflict` takes ownership of the fields"
         return Refusal(code="conflict", sentence=sentence, overridable=True)
     return None
 
 
-def _of_servers(
+def _webhook_refusals(
     fleet: FleetView, application: Application, release: Release, cluster: ClusterName
 ) -> Iterator[Refusal]:
     """Yields a refusal for each webhook that would have no running server, which would fail or slow requests in the whole cluster."""
-    for item in servers_of(release.clusters[cluster]):
+    for item in webhook_servers(release.clusters[cluster]):
         workload = next((one for one in application.workloads if one.ref == item.ref.workload), None)
         if workload is None:
             continue

@@ -8,8 +8,8 @@ from failover.model.objects import (
     ClusterObjects,
     JobScope,
     ObjectRef,
-    ObjectStanding,
     ObjectState,
+    ObjectSyncStatus,
     OwnedObject,
     Progress,
     Release,
@@ -66,10 +66,12 @@ def once_jobs(
         outcomes = {_outcome(row, readings.get(name)): name for name, row in given}
         if found := outcomes.get(Progress.READY) or outcomes.get(Progress.PENDING):
             clusters[ref] = found
-        elif (unknown := outcomes.get(Progress.UNKNOWN)) and fleet.overridden(_unproven(ref)):
+        elif (unknown := outcomes.get(Progress.UNKNOWN)) and fleet.overridden(_unproven_job_refusal(ref)):
             clusters[ref] = unknown
             assumed.add(ref)
-        elif unknown and not fleet.overridden(waits := _unknown(release.application, ref, unknown)):
+        elif unknown and not fleet.overridden(
+            waits := _unknown_outcome_refusal(release.application, ref, unknown)
+        ):
             refusal = refusal or waits
         elif first is not None:
             clusters[ref] = first
@@ -84,11 +86,11 @@ def _outcome(row: OwnedObject, reading: ClusterObjects | None) -> Progress:
     return row.outcome or Progress.UNKNOWN
 
 
-def _unproven(ref: ObjectRef) -> Refusal:
+def _unproven_job_refusal(ref: ObjectRef) -> Refusal:
     return Refusal(code="job-unproven", sentence=f"{ref} was not seen to succeed", overridable=True)
 
 
-def _unknown(application: ApplicationName, ref: ObjectRef, cluster: ClusterName) -> Refusal:
+def _unknown_outcome_refusal(application: ApplicationName, ref: ObjectRef, cluster: ClusterName) -> Refusal:
     return Refusal(
         code="job-unknown",
         sentence=f"{ref} was started in {cluster}, and its outcome is unknown. Check whether the Job completed its work: "
@@ -99,7 +101,7 @@ def _unknown(application: ApplicationName, ref: ObjectRef, cluster: ClusterName)
     )
 
 
-def without_writer(wanted: Sequence[WantedObject], reading: ClusterObjects) -> tuple[WantedObject, ...]:
+def without_writer_jobs(wanted: Sequence[WantedObject], reading: ClusterObjects) -> tuple[WantedObject, ...]:
     """The objects of a cluster that holds the application at 0 because its single writer runs elsewhere.
 
     A Job could not reach the writer there. Only a hook that comes before the first install needs none.
@@ -140,18 +142,18 @@ def job_work(
     """Returns the steps for a managed or missing Job, or None if the Job is done. Automation starts only missing Jobs."""
     running = state.exists and state.readiness is not None and state.readiness.progress is Progress.PENDING
     once, wait = item.traits.job is JobScope.ONCE, wait_step(application, row.cluster, item.ref)
-    if row.standing is ObjectStanding.SAME:
+    if row.standing is ObjectSyncStatus.SAME:
         unrecorded = once and state.exists and owned is not None and owned.outcome is not Progress.READY
         return (
             ObjectWork(wanted=item, wait=wait)
             if fleet.request.by_person and (running or unrecorded)
             else None
         )
-    if row.standing is not ObjectStanding.MISSING and not fleet.request.by_person:
+    if row.standing is not ObjectSyncStatus.MISSING and not fleet.request.by_person:
         return None
     reason = (
         "the Job is missing"
-        if row.standing is ObjectStanding.MISSING
+        if row.standing is ObjectSyncStatus.MISSING
         else f"the Job runs again: {row.detail}"
     )
     return ObjectWork(

@@ -20,7 +20,7 @@ from failover.model.plan import ObjectRow
 from failover.model.policy import WorkloadRef
 from failover.model.steps import DryRunStep, ObjectStep, Phase, WaitObjectStep, WaitReadyStep
 
-LANES = 32
+PARALLEL_CHAINS = 32
 """The number of parallel chains in which one stage's objects are changed. This bounds each step's list of dependencies."""
 DEFINITIONS = STAGES.index(("CustomResourceDefinition",))
 GOVERNING = STAGES.index(GOVERNING_KINDS)
@@ -142,7 +142,7 @@ class ClusterSteps:
         return (*(own or (self.early if resident and self.served else self.workloads)), *scalers)
 
 
-def in_order(
+def order_cluster_steps(
     work: Sequence[ObjectWork],
     *,
     awaits_jobs: bool = True,
@@ -156,21 +156,21 @@ def in_order(
     namespaces and definitions. `served`: the wait for the servers of webhooks; their registrations and other workloads follow it.
     """
     hooks = sorted((one for one in work if _is_hook(one)), key=_hook_order)
-    order = _Order(
+    order = _ObjectStepBuilder(
         left=sorted((one for one in work if not _is_hook(one)), key=lambda one: one.wanted.ref.rank),
         hooks=hooks,
     )
     order.take(lambda one: one.wanted.ref.stage <= DEFINITIONS)
-    order.try_the_rest("first")
+    order.dry_run_remaining("first")
     order.needs = (*order.needs, *after)
     if order.take(lambda one: one.wanted.ref.stage == GOVERNING):
-        order.try_the_rest("governed")
+        order.dry_run_remaining("governed")
     early = [one for one in hooks if (hook := one.wanted.traits.hook) is not None and hook.before]
     for one in early:
         order.then(_chain(one, order.needs, awaited=True))
     lead, hooked = frozenset(step.id for step in order.steps), order.needs if early or after else ()
     late_services = any(one.replaces_workload for one in work)
-    order.take(lambda one: one.wanted.ref.stage < WORKLOADS and not (late_services and _moves_clients(one)))
+    order.take(lambda one: one.wanted.ref.stage < WORKLOADS and not (late_services and _changes_service(one)))
     before_servers = order.register(served, awaits_jobs=awaits_jobs) if served is not None else order.needs
     workloads = order.needs
     order.take(lambda one: one.wanted.ref.stage == WORKLOADS)
@@ -183,7 +183,7 @@ def in_order(
     return ClusterSteps(
         steps=tuple(order.steps),
         hooks=hooked,
-        lead=lead if leads(work) else frozenset(),
+        lead=lead if has_fleet_wide_hook(work) else frozenset(),
         early=before_servers,
         served=served.id if served is not None else None,
         workloads=workloads,
@@ -192,7 +192,7 @@ def in_order(
 
 
 @dataclass(slots=True, kw_only=True)
-class _Order:
+class _ObjectStepBuilder:
     """Builds the list of steps. `left`: the work not yet added. `needs`: the steps that the next step depends on."""
 
     left: list[ObjectWork]
@@ -215,13 +215,17 @@ class _Order:
         for _, stage in groupby(picked, key=lambda one: one.wanted.ref.stage):
             lanes: list[StepId] = []
             for number, one in enumerate(stage):
-                links = _chain(one, self.needs if number < LANES else (lanes[number - LANES],), awaited=True)
+                links = _chain(
+                    one,
+                    self.needs if number < PARALLEL_CHAINS else (lanes[number - PARALLEL_CHAINS],),
+                    awaited=True,
+                )
                 self.steps += links
                 lanes.append(links[-1].id)
-            self.needs = tuple(lanes[-LANES:])
+            self.needs = tuple(lanes[-PARALLEL_CHAINS:])
         return bool(picked)
 
-    def try_the_rest(self, name: str) -> None:
+    def dry_run_remaining(self, name: str) -> None:
         """Append a dry run of the remaining objects if the steps so far may have made one possible. A rejection stops all further
         changes.
         """
@@ -265,7 +269,7 @@ class _Order:
         return before
 
 
-def leads(work: Iterable[ObjectWork]) -> bool:
+def has_fleet_wide_hook(work: Iterable[ObjectWork]) -> bool:
     """Whether `work` has a once-per-fleet hook, such as a migration, that must precede the objects of all clusters."""
     return any(
         one.wanted.traits.job is JobScope.ONCE and (hook := one.wanted.traits.hook) and hook.before
@@ -277,7 +281,7 @@ def _role(work: ObjectWork) -> WebhookRole | None:
     return work.wanted.traits.webhook
 
 
-def _moves_clients(work: ObjectWork) -> bool:
+def _changes_service(work: ObjectWork) -> bool:
     """Whether `work` changes a Service. Services change after a replaced workload, so the old pods keep their clients if the
     deletion fails.
     """

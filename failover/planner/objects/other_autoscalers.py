@@ -9,9 +9,9 @@ from failover.model.inventory import Autoscaler
 from failover.model.objects import ClusterObjects
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.planner.fleet_view import FleetView
-from failover.planner.objects.division import Division
+from failover.planner.objects.division import ReplicaDivision
 
 LEFTOVER = "leftover-autoscaler"
 
@@ -19,9 +19,9 @@ LEFTOVER = "leftover-autoscaler"
 def kept_by_autoscalers(
     fleet: FleetView,
     application: Application,
-    divisions: Sequence[Division],
+    divisions: Sequence[ReplicaDivision],
     readings: Mapping[ClusterName, ClusterObjects],
-) -> tuple[list[Division], list[Refusal]]:
+) -> tuple[list[ReplicaDivision], list[Refusal]]:
     """Returns the divisions without scale-downs that an autoscaler would undo, and the reasons.
 
     A managed autoscaler that was removed from the manifests makes the deploy `partial`.
@@ -39,22 +39,22 @@ def kept_by_autoscalers(
         if scalers:
             cluster, scaler = next(iter(scalers.items()))
             head = (
-                f"{ref} keeps its replicas in {some(scalers)}: "
+                f"{ref} keeps its replicas in {join_abbreviated(scalers)}: "
                 f"{autoscaler_text(ref.namespace, scaler.name)} would undo a scale-down"
             )
-            ours = _is_ours(scaler, ref.namespace, readings.get(cluster))
+            managed = _is_managed(scaler, ref.namespace, readings.get(cluster))
             remedy = (
                 ". The autoscaler is no longer in the manifests: `failover prune "
                 f"{application.name}` deletes it, and the next deploy sets the replicas"
-                if ours
+                if managed
                 else ". Take `replicas` out of the manifest, or delete the autoscaler"
             )
             refusal = Refusal(code="autoscaler", sentence=head + remedy, application=application.name)
-            refusals.append(replace(refusal, code=LEFTOVER) if ours else refusal)
+            refusals.append(replace(refusal, code=LEFTOVER) if managed else refusal)
     return found, refusals
 
 
-def _is_ours(scaler: Autoscaler, namespace: str, reading: ClusterObjects | None) -> bool:
+def _is_managed(scaler: Autoscaler, namespace: str, reading: ClusterObjects | None) -> bool:
     text = autoscaler_text(namespace, scaler.name)
     rows = reading.owned if reading is not None else ()
     return any(f"{row.ref.kind.lower()}/{row.ref.namespace}/{row.ref.name}" == text for row in rows)

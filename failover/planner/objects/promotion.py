@@ -9,21 +9,21 @@ from failover.model.ids import ClusterName
 from failover.model.objects import ClusterObjects, ObjectRef, Release
 from failover.model.policy import Application, WorkloadRef
 from failover.model.reasons import Refusal
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.planner.fleet_view import FleetView
 
 UNPROMOTED = "unpromoted"
 """The refusal code of a cluster that awaits promotion. The deploy still counts as complete."""
 
 
-def _with_steps(release: Release) -> Iterator[tuple[WorkloadRef, set[ObjectRef | None]]]:
+def _staged_rollouts(release: Release) -> Iterator[tuple[WorkloadRef, set[ObjectRef | None]]]:
     """Yield each Argo Rollout that needs a promotion, with the objects that can hold its pod template."""
     for item in next(iter(release.clusters.values()), ()):
         if item.traits.has_steps and (ref := item.ref.workload) is not None:
             yield ref, {item.ref, item.traits.template}
 
 
-def _by_replicas(
+def _empty_and_running(
     fleet: FleetView, release: Release, ref: WorkloadRef
 ) -> tuple[list[ClusterName], list[ClusterName]]:
     """The clusters that have the Rollout without replicas, and those that run it."""
@@ -33,7 +33,7 @@ def _by_replicas(
     ]
 
 
-def _is_on_trial(fleet: FleetView, cluster: ClusterName, ref: WorkloadRef) -> bool:
+def _is_unpromoted(fleet: FleetView, cluster: ClusterName, ref: WorkloadRef) -> bool:
     state = fleet.real_state(cluster, ref)
     return state is not None and state.unpromoted
 
@@ -41,10 +41,10 @@ def _is_on_trial(fleet: FleetView, cluster: ClusterName, ref: WorkloadRef) -> bo
 def awaiting_promotion(fleet: FleetView, application: Application) -> set[ClusterName]:
     """The clusters without replicas of a Rollout whose canary is open or was aborted in another cluster."""
     release, found = fleet.releases.get(application.name), set[ClusterName]()
-    for ref, _ in _with_steps(release) if release is not None else ():
+    for ref, _ in _staged_rollouts(release) if release is not None else ():
         assert release is not None
-        empty, running = _by_replicas(fleet, release, ref)
-        found.update(empty if any(_is_on_trial(fleet, name, ref) for name in running) else ())
+        empty, running = _empty_and_running(fleet, release, ref)
+        found.update(empty if any(_is_unpromoted(fleet, name, ref) for name in running) else ())
     return found
 
 
@@ -59,19 +59,19 @@ def held_until_promoted(
         return any(digests.get(item.ref, item.digest) != item.digest for item in items)
 
     found = {}
-    for ref, holders in _with_steps(release):
-        empty, running = _by_replicas(fleet, release, ref)
+    for ref, holders in _staged_rollouts(release):
+        empty, running = _empty_and_running(fleet, release, ref)
         trying = [
             name
             for name in running
-            if fleet.carries(name) and (changes(name, holders) or _is_on_trial(fleet, name, ref))
+            if fleet.carries(name) and (changes(name, holders) or _is_unpromoted(fleet, name, ref))
         ]
         for name in (
             one for one in empty if trying and readings[one].taken_mono is not None and changes(one, holders)
         ):
             sentence = (
                 f"{name} has no replicas of {ref}, so it keeps its version until the new version is "
-                f"promoted in {some(trying)}. The controller then updates {name}"
+                f"promoted in {join_abbreviated(trying)}. The controller then updates {name}"
             )
             found[name] = Refusal(code="unpromoted", sentence=sentence, application=release.application)
     return found

@@ -1,6 +1,6 @@
 """Plans the removal of applications' Kubernetes objects, in reverse order of creation.
 
-The snapshot holds exactly the objects to remove, and the plan shows what happens to each (its `Fate`). An unreachable cluster
+The snapshot holds exactly the objects to remove, and the plan shows what happens to each (its `RemovalDecision`). An unreachable cluster
 delays no other cluster: its removal stays pending.
 """
 
@@ -10,53 +10,56 @@ from itertools import groupby
 
 from failover.model.deletion import holds_data, runs_pods
 from failover.model.ids import ApplicationName, ClusterName, StepId
-from failover.model.objects import ClusterObjects, ObjectAction, ObjectRef, ObjectStanding
+from failover.model.objects import ClusterObjects, ObjectAction, ObjectRef, ObjectSyncStatus
 from failover.model.plan import ApplicationPlan, ObjectRow, RunKind
 from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep, Phase
-from failover.model.text import counted, some
+from failover.model.text import counted, join_abbreviated
 from failover.planner.fleet_view import FleetView
-from failover.planner.objects.fates import Fate, fates_of
-from failover.planner.objects.object_steps import LANES
+from failover.planner.objects.object_steps import PARALLEL_CHAINS
+from failover.planner.objects.removal_decisions import RemovalDecision, decide_removals
 from failover.planner.records.record_changes import clusters_behind, zone_unreadable
 from failover.planner.steps.builder import ApplicationSteps
 
 DATA = "data"
 """The rule that a person overrides to delete objects that hold data."""
 
-Fates = Mapping[ClusterName, Sequence[Fate]]
+DecisionsByCluster = Mapping[ClusterName, Sequence[RemovalDecision]]
 
 WEBHOOKS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
 """These kinds are deleted first, because a webhook with a failed server blocks the deletion of other objects."""
-JUST_BEFORE = {"APIService": "Deployment"}
+DELETED_JUST_BEFORE = {"APIService": "Deployment"}
 """An APIService is deleted after the objects that it serves, and just before the workload behind it."""
-JUST_AFTER = {"PersistentVolume": "PersistentVolumeClaim", "VolumeAttributesClass": "PersistentVolumeClaim"}
+DELETED_JUST_AFTER = {
+    "PersistentVolume": "PersistentVolumeClaim",
+    "VolumeAttributesClass": "PersistentVolumeClaim",
+}
 """A finalizer of Kubernetes holds these kinds as long as a claim uses them."""
 
 
 def plan_removal(fleet: FleetView) -> list[ApplicationSteps]:
     """Returns one plan part per requested application. An application that is left out keeps its objects and their namespace."""
     names = fleet.request.applications
-    fates = _fates(fleet, names)
+    fates = _decisions_by_cluster(fleet, names)
     parts = {name: _part(fleet, name, fates) for name in names}
     busy = {name for name, _ in fleet.snapshot.busy}
     going = [name for name in names if parts[name].left_out is None and name not in busy]
     if len(going) < len(names):
-        fates = _fates(fleet, going)
+        fates = _decisions_by_cluster(fleet, going)
         parts |= {name: _part(fleet, name, fates) for name in going}
     steps: dict[ApplicationName, list[ObjectStep]] = {name: [] for name in names}
     for cluster, found in fates.items():
-        for step in backwards(_step(cluster, fate) for fate in found if fate.action is not None):
+        for step in in_deletion_order(_step(cluster, fate) for fate in found if fate.action is not None):
             steps[step.application].append(step)
     return [ApplicationSteps(plan=parts[name], steps=tuple(steps[name])) for name in names]
 
 
-def _fates(fleet: FleetView, applications: Collection[ApplicationName]) -> Fates:
+def _decisions_by_cluster(fleet: FleetView, applications: Collection[ApplicationName]) -> DecisionsByCluster:
     """Return the removal decisions for these applications' objects in each reachable cluster."""
     request = fleet.request
     return {
-        reading.cluster: fates_of(
+        reading.cluster: decide_removals(
             reading, set(applications), request.run_kind, with_data=DATA in request.overrides
         )
         for reading in fleet.snapshot.objects
@@ -66,7 +69,7 @@ def _fates(fleet: FleetView, applications: Collection[ApplicationName]) -> Fates
     }
 
 
-def _part(fleet: FleetView, name: ApplicationName, fates: Fates) -> ApplicationPlan:
+def _part(fleet: FleetView, name: ApplicationName, fates: DecisionsByCluster) -> ApplicationPlan:
     application = next((one for one in fleet.policy.applications if one.name == name), None)
     rows: list[ObjectRow] = []
     notes: list[str] = []
@@ -84,7 +87,7 @@ def _part(fleet: FleetView, name: ApplicationName, fates: Fates) -> ApplicationP
                 "there will be removed once it is back and stable"
             )
             rows += [
-                ObjectRow(cluster=reading.cluster, object=row.ref, standing=ObjectStanding.OWED)
+                ObjectRow(cluster=reading.cluster, object=row.ref, standing=ObjectSyncStatus.OWED)
                 for row in owned
             ]
             continue
@@ -104,9 +107,9 @@ def _part(fleet: FleetView, name: ApplicationName, fates: Fates) -> ApplicationP
         stopped = {
             row.cluster for row in rows if row.object.workload and (row.cluster, row.object) not in passed
         }
-        refusal = _published(fleet, application, stopped)
-    held_back: tuple[Refusal, ...] = (_data_stays(name, kept),) if kept else ()
-    held_back += _unanswered(fleet, name)
+        refusal = _refusal_if_in_dns(fleet, application, stopped)
+    held_back: tuple[Refusal, ...] = (_data_loss_refusal(name, kept),) if kept else ()
+    held_back += _unconfirmed_creations(fleet, name)
     return ApplicationPlan(
         application=name,
         mode=application.mode if application is not None else Mode.RECOMMEND,
@@ -121,7 +124,7 @@ def _part(fleet: FleetView, name: ApplicationName, fates: Fates) -> ApplicationP
     )
 
 
-def _unanswered(fleet: FleetView, name: ApplicationName) -> tuple[Refusal, ...]:
+def _unconfirmed_creations(fleet: FleetView, name: ApplicationName) -> tuple[Refusal, ...]:
     """Reports objects whose create request got no answer, so that the command does not exit with 0 (I42).
 
     Without a UID, an object can be neither deleted nor scheduled for later deletion.
@@ -133,22 +136,22 @@ def _unanswered(fleet: FleetView, name: ApplicationName) -> tuple[Refusal, ...]:
         if row.application == name and reading.cluster in fleet.entries
     ]
     sentence = (
-        f"{some(objects, 3)} may exist, because the cluster did not answer the request to create it: "
+        f"{join_abbreviated(objects, 3)} may exist, because the cluster did not answer the request to create it: "
         "repeat this command once the cluster answers"
     )
     return (Refusal(code="outcome-unknown", sentence=sentence, application=name),) if objects else ()
 
 
-def _data_stays(name: ApplicationName, kept: list[str]) -> Refusal:
+def _data_loss_refusal(name: ApplicationName, kept: list[str]) -> Refusal:
     return Refusal(
         code="data",
-        sentence=f"{some(kept, 3)}: not deleted, because data would be lost",
+        sentence=f"{join_abbreviated(kept, 3)}: not deleted, because data would be lost",
         application=name,
         overridable=True,
     )
 
 
-def _step(cluster: ClusterName, fate: Fate) -> ObjectStep:
+def _step(cluster: ClusterName, fate: RemovalDecision) -> ObjectStep:
     owned = fate.owned
     assert fate.action is not None
     what = str(owned.ref).replace("/", ".")
@@ -167,7 +170,7 @@ def _step(cluster: ClusterName, fate: Fate) -> ObjectStep:
     )
 
 
-def _refusal_if_operator_goes(name: ApplicationName, fates: Fates) -> Refusal | None:
+def _refusal_if_operator_goes(name: ApplicationName, fates: DecisionsByCluster) -> Refusal | None:
     """Refuses the removal if an object is kept for its data and could not be deleted later without its operator."""
     for cluster, found in fates.items():
         own = [fate for fate in found if fate.owned.application == name]
@@ -183,14 +186,14 @@ def _refusal_if_operator_goes(name: ApplicationName, fates: Fates) -> Refusal | 
     return None
 
 
-def _needed(fleet: FleetView, name: ApplicationName, sentence: str) -> Refusal | None:
+def _needed_refusal(fleet: FleetView, name: ApplicationName, sentence: str) -> Refusal | None:
     refusal = Refusal(code="needed", sentence=sentence, application=name, overridable=True)
     return None if fleet.overridden(refusal) else refusal
 
 
-def _readings_with_deletions(fleet: FleetView, rows: list[ObjectRow]) -> list[ClusterObjects]:
+def _inventories_with_deletions(fleet: FleetView, rows: list[ObjectRow]) -> list[ClusterObjects]:
     deleted = [
-        row for row in rows if row.action is ObjectAction.DELETE and row.standing is ObjectStanding.SAME
+        row for row in rows if row.action is ObjectAction.DELETE and row.standing is ObjectSyncStatus.SAME
     ]
     clusters = {row.cluster for row in deleted}
     return [reading for reading in fleet.snapshot.objects if reading.cluster in clusters]
@@ -200,26 +203,28 @@ def _refusal_if_behind(fleet: FleetView, name: ApplicationName, rows: list[Objec
     """Refuses a prune while pods of an earlier version may still run."""
     facts = [
         sentence
-        for reading in _readings_with_deletions(fleet, rows)
+        for reading in _inventories_with_deletions(fleet, rows)
         for application, sentence in reading.removal.behind
         if application == name
     ]
     if not facts:
         return None
-    sentence = f"pods of an earlier version may need these objects: {some(facts, 2)}; run `failover deploy {name}` first"
-    return _needed(fleet, name, sentence)
+    sentence = f"pods of an earlier version may need these objects: {join_abbreviated(facts, 2)}; run `failover deploy {name}` first"
+    return _needed_refusal(fleet, name, sentence)
 
 
 def _refusal_if_unread(fleet: FleetView, name: ApplicationName, rows: list[ObjectRow]) -> Refusal | None:
     """Refuses the removal if the objects may have moved to manifests that cannot be read."""
-    unread = {one for reading in _readings_with_deletions(fleet, rows) for one in reading.removal.unread}
+    unread = {one for reading in _inventories_with_deletions(fleet, rows) for one in reading.removal.unread}
     if not unread:
         return None
-    sentence = f"the manifests of {some(sorted(unread), 3)} cannot be read, and may name these objects: see `failover validate`"
-    return _needed(fleet, name, sentence)
+    sentence = f"the manifests of {join_abbreviated(sorted(unread), 3)} cannot be read, and may name these objects: see `failover validate`"
+    return _needed_refusal(fleet, name, sentence)
 
 
-def _published(fleet: FleetView, application: Application, clusters: set[ClusterName]) -> Refusal | None:
+def _refusal_if_in_dns(
+    fleet: FleetView, application: Application, clusters: set[ClusterName]
+) -> Refusal | None:
     """Refuses the removal if DNS still sends clients to these clusters, or a zone cannot be read."""
     found: list[str] = []
     for name in application.dns:
@@ -253,11 +258,11 @@ def _refusal_if_still_needed(
     }
     if not users:
         return None
-    sentence = f"{some(sorted(users), 2)}: change or delete the dependent objects first"
-    return _needed(fleet, name, sentence)
+    sentence = f"{join_abbreviated(sorted(users), 2)}: change or delete the dependent objects first"
+    return _needed_refusal(fleet, name, sentence)
 
 
-def backwards(steps: Iterable[ObjectStep]) -> tuple[ObjectStep, ...]:
+def in_deletion_order(steps: Iterable[ObjectStep]) -> tuple[ObjectStep, ...]:
     """Returns one cluster's removal steps in reverse order of creation, across all applications of the command.
 
     Each stage begins when the objects of the previous stage are gone.
@@ -268,9 +273,13 @@ def backwards(steps: Iterable[ObjectStep]) -> tuple[ObjectStep, ...]:
     for _, stage in groupby(ranked, key=lambda step: _stage(step.object)):
         lanes: list[StepId] = []
         for number, step in enumerate(stage):
-            ordered.append(replace(step, needs=before if number < LANES else (lanes[number - LANES],)))
+            ordered.append(
+                replace(
+                    step, needs=before if number < PARALLEL_CHAINS else (lanes[number - PARALLEL_CHAINS],)
+                )
+            )
             lanes.append(step.id)
-        before = tuple(lanes[-LANES:])
+        before = tuple(lanes[-PARALLEL_CHAINS:])
     return tuple(ordered)
 
 
@@ -278,9 +287,9 @@ def _stage(ref: ObjectRef) -> float:
     """Return the object's deletion stage. The highest stage is deleted first."""
     if ref.kind in WEBHOOKS:
         return float("inf")
-    if ref.kind in JUST_BEFORE:
-        return _stage_of(JUST_BEFORE[ref.kind], "apps") + 0.5
-    return _stage_of(JUST_AFTER[ref.kind], "") - 0.5 if ref.kind in JUST_AFTER else ref.stage
+    if ref.kind in DELETED_JUST_BEFORE:
+        return _stage_of(DELETED_JUST_BEFORE[ref.kind], "apps") + 0.5
+    return _stage_of(DELETED_JUST_AFTER[ref.kind], "") - 0.5 if ref.kind in DELETED_JUST_AFTER else ref.stage
 
 
 def _stage_of(kind: str, group: str) -> int:

@@ -7,24 +7,24 @@ from failover.model.objects import ClusterObjects, Release, object_of
 from failover.model.policy import Application
 from failover.model.steps import ScaleStep, WaitReadyStep
 from failover.planner.fleet_view import FleetView
-from failover.planner.objects.division import Division
+from failover.planner.objects.division import ReplicaDivision
 from failover.planner.objects.object_steps import ClusterSteps
-from failover.planner.objects.residents import is_resident
-from failover.planner.objects.rollout import Watched
+from failover.planner.objects.rollout import WatchedObjects
+from failover.planner.objects.webhook_workloads import is_webhook_workload
 from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
 
 
 def grow_steps(
     fleet: FleetView,
     application: Application,
-    divisions: Iterable[Division],
+    divisions: Iterable[ReplicaDivision],
     objects: Mapping[ClusterName, ClusterSteps],
 ) -> list[ScaleStep]:
     """Adds replicas once the cluster's objects are applied. Servers of webhooks and replaced workloads start as soon as they can."""
     rows: list[Resize] = []
     replaced = {name: some.replaced for name, some in objects.items()}
     for item in divisions:
-        ref, resident = item.workload.ref, is_resident(item.workload)
+        ref, resident = item.workload.ref, is_webhook_workload(item.workload)
         for cluster, after in sorted(item.after.items()):
             state, before = fleet.real_state(cluster, ref), item.before[cluster]
             steps = objects.get(cluster, ClusterSteps())
@@ -53,7 +53,7 @@ def wait_for_grown(application: Application, grow: Sequence[ScaleStep]) -> list[
 
 def shrink_steps(
     application: Application,
-    divisions: Iterable[Division],
+    divisions: Iterable[ReplicaDivision],
     objects: Mapping[ClusterName, ClusterSteps],
     needs: tuple[StepId, ...],
 ) -> list[ScaleStep]:
@@ -79,9 +79,9 @@ def watched_in(
     release: Release,
     reading: ClusterObjects,
     steps: ClusterSteps,
-    divisions: Sequence[Division],
+    divisions: Sequence[ReplicaDivision],
     grow: Sequence[ScaleStep],
-) -> Watched:
+) -> WatchedObjects:
     """The objects that a deploy touches in one cluster, and those that an earlier deploy of this version left unready.
 
     Where the application is held at 0, its custom resources may lack their operator, and are not awaited.
@@ -102,23 +102,25 @@ def watched_in(
         running += [row] if row[2] else []
         rolling += (
             [row]
-            if object_of(state.ref) in touched or (unproven and (row[2] or state.rollout.holds_up))
+            if object_of(state.ref) in touched or (unproven and (row[2] or state.rollout.blocks_deploy))
             else []
         )
     if unproven:
         unready = (
-            state.ref for state in reading.states if state.readiness is not None and state.readiness.holds_up
+            state.ref
+            for state in reading.states
+            if state.readiness is not None and state.readiness.blocks_deploy
         )
         touched |= owned.intersection(unready)
     idle = len(running) < len(divisions) and not any(
-        item.after.get(cluster) for item in divisions if not is_resident(item.workload)
+        item.after.get(cluster) for item in divisions if not is_webhook_workload(item.workload)
     )
     others = [
         item.ref
         for item in release.clusters[cluster]
         if item.ref.rolls_out and item.ref.workload is None and not (idle and item.ref.is_custom)
     ]
-    return Watched(
+    return WatchedObjects(
         running=tuple(running),
         rolling=tuple(rolling),
         objects=tuple(ref for ref in others if ref in touched),

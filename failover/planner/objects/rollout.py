@@ -22,7 +22,7 @@ Waves = list[list[ClusterName]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Watched:
+class WatchedObjects:
     """The objects that show whether a version works in one cluster.
 
     `running`: all workloads with replicas. `rolling`: those of them that this deploy touches. `objects`: DaemonSets and other
@@ -72,7 +72,9 @@ def waves_of(
     which interrupts service.
     """
     proving = [
-        name for name in _proving(fleet, application, release, [*changed, *lacking]) if name not in held
+        name
+        for name in _clusters_awaiting_soak(fleet, application, release, [*changed, *lacking])
+        if name not in held
     ]
     if not changed or len(changed) + len(lacking) + len(proving) < 2:
         return []
@@ -95,7 +97,7 @@ def waves_of(
     return [first, *([[name] for wave in later for name in wave] if one_by_one else filter(None, later))]
 
 
-def changes(step: ChainStep) -> bool:
+def can_disrupt(step: ChainStep) -> bool:
     """Whether a step can harm what runs: it changes or deletes an object, or belongs to a Job."""
     if isinstance(step, ObjectStep):
         return step.object.is_job or bool(step.uid) or step.action is ObjectAction.REPLACE
@@ -107,7 +109,7 @@ def in_waves(
     application: Application,
     waves: Waves,
     steps: Steps,
-    watched: Mapping[ClusterName, Watched],
+    watched: Mapping[ClusterName, WatchedObjects],
 ) -> tuple[dict[ClusterName, ClusterSteps], tuple[WaitReadyStep, ...]]:
     """The steps of each cluster, each wave after the one before it, and the steps that wait between the waves.
 
@@ -148,7 +150,7 @@ def in_waves(
 
 def last_waits(
     application: Application,
-    watched: Mapping[ClusterName, Watched],
+    watched: Mapping[ClusterName, WatchedObjects],
     needs: Mapping[ClusterName, Sequence[StepId]],
 ) -> tuple[WaitReadyStep, ...]:
     """Waits in each of these clusters until the touched objects are rolled out. `needs`: further steps that come first."""
@@ -170,7 +172,9 @@ def last_waits(
     )
 
 
-def sentence_of(waves: Waves, waits: Sequence[WaitReadyStep], watched: Mapping[ClusterName, Watched]) -> str:
+def describe_waves(
+    waves: Waves, waits: Sequence[WaitReadyStep], watched: Mapping[ClusterName, WatchedObjects]
+) -> str:
     """Tells the order of the waves."""
     order = ", then ".join(" and ".join(wave) if len(wave) < 4 else f"{len(wave)} clusters" for wave in waves)
     soak_s = waits[0].soak_s
@@ -185,7 +189,7 @@ def sentence_of(waves: Waves, waits: Sequence[WaitReadyStep], watched: Mapping[C
     )
 
 
-def _proving(
+def _clusters_awaiting_soak(
     fleet: FleetView, application: Application, release: Release, others: Collection[ClusterName]
 ) -> list[ClusterName]:
     """Returns the clusters that got this version from an unsuccessful deploy, where the version must still pass its soak.

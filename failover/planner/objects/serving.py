@@ -7,7 +7,7 @@ from failover.model.objects import Release
 from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application, WorkloadRef
 from failover.planner.fleet_view import FleetView
-from failover.planner.objects.drained import drained_without
+from failover.planner.objects.drained import empty_drained_clusters
 
 
 def replicas_after(fleet: FleetView, part: ApplicationPlan) -> Callable[[ClusterName, WorkloadRef], int]:
@@ -20,12 +20,14 @@ def replicas_after(fleet: FleetView, part: ApplicationPlan) -> Callable[[Cluster
     return replicas
 
 
-def is_open(fleet: FleetView, application: Application, part: ApplicationPlan, cluster: ClusterName) -> bool:
+def is_in_service(
+    fleet: FleetView, application: Application, part: ApplicationPlan, cluster: ClusterName
+) -> bool:
     """Whether the cluster is neither lost nor drained afterwards."""
     if cluster in fleet.sources:
         return fleet.returns
     grows = any(row.cluster == cluster and row.after > row.before for row in part.placements)
-    away = (cluster, application.name) in fleet.snapshot.away or cluster in drained_without(
+    away = (cluster, application.name) in fleet.snapshot.away or cluster in empty_drained_clusters(
         fleet, application
     )
     return (grows or not away) and not fleet.kind(cluster).no_longer_serves
@@ -47,7 +49,7 @@ def serving_clusters(
     held = [name for name in dict.fromkeys(rule.cluster for rule in placed) if name in release.clusters]
     running = [name for name in held if any(replicas(name, ref) for ref in refs)]
     found = sorted(
-        (name for name in running or held if is_open(fleet, application, part, name)),
+        (name for name in running or held if is_in_service(fleet, application, part, name)),
         key=lambda name: (rules[name].group, -rules[name].weight),
     )
     return [name for name in found if rules[name].group == rules[found[0]].group]

@@ -12,22 +12,27 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.plan import Shed
 from failover.model.policy import Application, ClusterEntry, Mode, OnShortage, Workload
-from failover.model.resources import MEMORY, Resources, places_on, total
+from failover.model.resources import MEMORY, Resources, replicas_that_fit, total
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import (
     Eligibility,
     PlacementRequest,
-    asked_by,
     candidates,
     demand_key,
     is_single_writer,
+    replica_requests,
     request_of,
 )
 from failover.planner.moves.losses import Loss as Lost
 from failover.planner.placement.engine import problem as joint
 from failover.planner.placement.free_capacity import FreeCapacity
-from failover.planner.placement.new_nodes import before_later_groups, is_complete, keeping, on_new_nodes
-from failover.planner.placement.shared_room import limited, overfull
+from failover.planner.placement.new_nodes import (
+    is_complete,
+    on_new_nodes,
+    with_placed_as_minimums,
+    without_later_groups,
+)
+from failover.planner.placement.shared_capacity import find_overcommitted, with_maximums
 from failover.planner.together.groups import group_by_workload, runs_in_each
 
 if TYPE_CHECKING:
@@ -68,16 +73,18 @@ def place_jointly(
     if not lost:
         return JointPlacement()
     if not any(free.grows(name) for case in lost for name in case.candidates):
-        return _place(fleet, lost, _victims(fleet, lost, targets), free, targets)
-    first = [before_later_groups(case, free) for case in lost]
+        return _place(fleet, lost, _shed_candidates(fleet, lost, targets), free, targets)
+    first = [without_later_groups(case, free) for case in lost]
     with free.existing_nodes_only():
         existing = _place(fleet, first, [], free, targets)
     if not existing.sheds and all(is_complete(case, existing.totals, existing.findings) for case in lost):
         return replace(existing, spares_new_nodes=True)
     kept = (
-        [keeping(case, existing.totals, existing.findings) for case in lost] if not existing.sheds else lost
+        [with_placed_as_minimums(case, existing.totals, existing.findings) for case in lost]
+        if not existing.sheds
+        else lost
     )
-    placed = _place(fleet, kept, _victims(fleet, lost, targets), free, targets)
+    placed = _place(fleet, kept, _shed_candidates(fleet, lost, targets), free, targets)
     return replace(placed, on_new_nodes=on_new_nodes(lost, placed.totals, free))
 
 
@@ -105,9 +112,9 @@ def _place(
 
 
 def _solve(asked: joint.EngineProblem) -> "ArraySolution":
-    from failover.planner.placement.engine.solve_cache import solve_again
+    from failover.planner.placement.engine.solve_cache import solve_cached
 
-    return solve_again(asked)
+    return solve_cached(asked)
 
 
 def _solve_on_nodes(
@@ -116,11 +123,13 @@ def _solve_on_nodes(
     """Solves the problem, and solves again with lower maximums while the workloads together do not fit the nodes."""
     solution = _solve(asked)
     for _ in range(ROUNDS_MAX):
-        making_room = frozenset(row.site for row in solution.shed)
-        fits = overfull(lost, {case.key: solution.placed(case.key) for case in lost}, free, making_room)
+        making_capacity = frozenset(row.site for row in solution.shed)
+        fits = find_overcommitted(
+            lost, {case.key: solution.placed(case.key) for case in lost}, free, making_capacity
+        )
         if not fits:
             break
-        asked = limited(asked, fits)
+        asked = with_maximums(asked, fits)
         solution = _solve(asked)
     return solution
 
@@ -143,13 +152,13 @@ def problem_of(
     disaster. Then `onShortage: hold` applies to the whole demand (a run applies the application's floor instead), and
     replicas in a cluster that no longer serves count as running, because no run has replaced them.
     """
-    room = NodeRoom(fleet, cases, free, moving=moves > 0)
+    capacity = NodeFitCounter(fleet, cases, free, moving=moves > 0)
     return joint.EngineProblem(
         sites=tuple(
             site_of(fleet, entry, free, targets, yields=moves > 0 or fleet.may_shed)
             for entry in fleet.policy.fleet.clusters
         ),
-        demands=tuple(demand_of(fleet, case, room, survey=survey) for case in cases),
+        demands=tuple(demand_of(fleet, case, capacity, survey=survey) for case in cases),
         headroom=fleet.policy.fleet.headroom_percent / 100,
         moves=moves,
     )
@@ -172,7 +181,8 @@ def site_of(
         largest_free_node=free.largest(entry.name).by_name() if known else None,
         largest_node=free.largest_node(entry.name).by_name() if known and yields else None,
         price={
-            name: price / GIB if name == MEMORY else _per_unit(name, price) for name, price in entry.price
+            name: price / GIB if name == MEMORY else _price_per_unit(name, price)
+            for name, price in entry.price
         },
         utilisation=seen.utilisation if seen is not None else None,
         open=refusal is None,
@@ -188,12 +198,12 @@ def _capacity(entry: ClusterEntry, seen: ClusterInventory | None) -> dict[str, i
     ).by_name()
 
 
-def _per_unit(resource: str, price: float) -> float:
+def _price_per_unit(resource: str, price: float) -> float:
     """Prices are per core; the engine counts in thousandths of one."""
     return price / 1000 if resource == "cpu" else price
 
 
-class NodeRoom:
+class NodeFitCounter:
     """Counts how many more replicas fit in a cluster, node by node, because summing free resources hides fragmentation.
 
     Capacity freed by shedding or rebalancing counts too. The nodes on which that happens are unknown, but a replica never fits
@@ -213,13 +223,13 @@ class NodeRoom:
                 if state is None or not fleet.carries(rule.cluster):
                     continue
                 sums = tiers.setdefault(rule.cluster, {}).setdefault(case.application.tier, {})
-                for name, amount in asked_by(case.workload, state).amounts():
+                for name, amount in replica_requests(case.workload, state).amounts():
                     sums[name] = sums.get(name, 0) + amount * (state.wanted - state.pending)
         self._standing = tiers
 
     def places(self, case: PlacementRequest, cluster: ClusterName, state: WorkloadState) -> tuple[int, int]:
         """Returns how many replicas fit now, and how many fit if others free capacity (at most what empty nodes hold)."""
-        request = asked_by(case.workload, state)
+        request = replica_requests(case.workload, state)
         rules = state.scheduling
         places = self._free.places(cluster, request, rules)
         if not self.moving and not (self._sheds and case.application.on_shortage is OnShortage.SHED):
@@ -230,13 +240,13 @@ class NodeRoom:
                 for name, amount in sums.items():
                     yielding[name] = yielding.get(name, 0) + amount
         aided = min(
-            places + places_on(Resources.of(yielding), request),
+            places + replicas_that_fit(Resources.of(yielding), request),
             self._free.places_at_most(cluster, request, rules),
         )
         return places, max(places, aided)
 
 
-def held_there(fleet: FleetView, case: PlacementRequest, cluster: ClusterName, *, survey: bool) -> int:
+def kept_replicas(fleet: FleetView, case: PlacementRequest, cluster: ClusterName, *, survey: bool) -> int:
     """Replicas that the case keeps in a cluster; 0 in a source, and in a cluster whose replicas no longer count.
 
     `survey`: see `problem_of`. Replicas left behind in a cluster by a run are duplicates.
@@ -249,7 +259,7 @@ def held_there(fleet: FleetView, case: PlacementRequest, cluster: ClusterName, *
 
 
 def demand_of(
-    fleet: FleetView, case: PlacementRequest, room: NodeRoom, *, survey: bool
+    fleet: FleetView, case: PlacementRequest, capacity: NodeFitCounter, *, survey: bool
 ) -> joint.EngineDemand:
     """Converts a workload to an engine demand: its current replicas, its desired total and its allowed clusters."""
     on_shortage = case.application.on_shortage
@@ -259,21 +269,23 @@ def demand_of(
     current: dict[str, int] = {
         rule.cluster: held
         for rule in workload.placement
-        if (held := held_there(fleet, case, rule.cluster, survey=survey))
+        if (held := kept_replicas(fleet, case, rule.cluster, survey=survey))
     }
-    request, freed = _asked(fleet, case, current)
+    request, freed = _request_and_freed(fleet, case, current)
     choices = []
     for rule in workload.placement:
         if rule.cluster in case.candidates:
             rule, state = case.candidates[rule.cluster]
-            places, aided = room.places(case, rule.cluster, state)
+            places, aided = capacity.places(case, rule.cluster, state)
             most = state.wanted + aided
             if rule.max_replicas is not None:
                 # What runs above a maximum stays, unless moving is what is asked for.
-                most = min(most, rule.max_replicas if room.moving else max(rule.max_replicas, state.wanted))
+                most = min(
+                    most, rule.max_replicas if capacity.moving else max(rule.max_replicas, state.wanted)
+                )
             limit = min(most, state.wanted + places)
             choices.append(
-                joint.Choice(
+                joint.SiteRule(
                     sites=(rule.cluster,),
                     weight=rule.weight,
                     minimum=rule.min_replicas,
@@ -284,7 +296,7 @@ def demand_of(
             )
         elif rule.cluster in current:
             kept = current[rule.cluster]
-            choices.append(joint.Choice(sites=(rule.cluster,), weight=0, maximum=kept, group=rule.group))
+            choices.append(joint.SiteRule(sites=(rule.cluster,), weight=0, maximum=kept, group=rule.group))
     # The engine seeks a single writer's cluster last, in the room that is left. Where its group has chosen one, it has a minimum.
     seeks_one_cluster = case.single and not (case.bound and len(case.candidates) == 1)
     probed = bool(fleet.behind_probe) and any((name, workload.ref) in fleet.behind_probe for name in current)
@@ -296,7 +308,7 @@ def demand_of(
         request=request,
         rules=rules_of(workload, tuple(choices), seeks_one_cluster, on_shortage),
         current=current,
-        may_give_up=may_give_up(fleet, case.application) and _may_shrink(fleet, workload),
+        may_give_up=may_be_shed_from(fleet, case.application) and _may_shrink(fleet, workload),
         freed=freed,
         pending=_pending(fleet, workload, current) if fleet.may_shed else None,
         keeps=max(case.least, int(probed or named or workload.ref in fleet.residents)),
@@ -308,7 +320,7 @@ def _pending(fleet: FleetView, workload: Workload, current: Mapping[str, int]) -
     return {name: state.pending for name, state in states if state is not None and state.pending} or None
 
 
-def _asked(
+def _request_and_freed(
     fleet: FleetView, case: PlacementRequest, current: Mapping[str, int]
 ) -> tuple[dict[str, int], dict[str, int] | None]:
     """Returns the resources that a new replica requests and the resources that a removed replica frees.
@@ -322,16 +334,16 @@ def _asked(
         if (state := fleet.state(ClusterName(cluster), case.workload.ref)) is not None
     ]
     request = case.request()[0] if case.candidates else request_of(case.workload, states)[0]
-    asked = [asked_by(case.workload, state).by_name() for state in states]
+    asked = [replica_requests(case.workload, state).by_name() for state in states]
     freed = {name: min(one.get(name, 0) for one in asked) for name in asked[0]} if asked else None
     return {name: amount for name, amount in request.amounts() if amount}, freed
 
 
 def rules_of(
-    workload: Workload, choices: tuple[joint.Choice, ...], single: bool, on_shortage: OnShortage
-) -> joint.Rules:
+    workload: Workload, choices: tuple[joint.SiteRule, ...], single: bool, on_shortage: OnShortage
+) -> joint.DemandRules:
     """The policy's preferences in the engine's terms."""
-    return joint.Rules(
+    return joint.DemandRules(
         choices=choices,
         spread=tuple(
             joint.EngineSpread(
@@ -352,7 +364,7 @@ def rules_of(
 # -- who may make room -------------------------------------------------------------------------------------------------
 
 
-def _victims(
+def _shed_candidates(
     fleet: FleetView, lost: Sequence[PlacementRequest], targets: Eligibility
 ) -> list[PlacementRequest]:
     """Returns the lower-priority workloads that may have to shed replicas.
@@ -369,7 +381,7 @@ def _victims(
     placed = {case.key for case in lost}
     found = []
     for application in fleet.policy.applications:
-        if application.tier <= first or not may_give_up(fleet, application):
+        if application.tier <= first or not may_be_shed_from(fleet, application):
             continue
         groups = group_by_workload(fleet, application)
         for workload in application.workloads:
@@ -387,7 +399,7 @@ def _victims(
     return found
 
 
-def may_give_up(fleet: FleetView, application: Application) -> bool:
+def may_be_shed_from(fleet: FleetView, application: Application) -> bool:
     """Whether this application may shed replicas. The engine decides for which tier."""
     if not fleet.may_shed or any(name == application.name for name, _ in fleet.snapshot.busy):
         return False

@@ -23,7 +23,9 @@ def target_refusals(fleet: FleetView) -> dict[ClusterName, Refusal | None]:
     }
 
 
-def broken_there(fleet: FleetView, application: Application, cluster: ClusterName) -> Refusal | None:
+def application_down_refusal(
+    fleet: FleetView, application: Application, cluster: ClusterName
+) -> Refusal | None:
     """Refuses a cluster in which the application runs but clients do not reach it."""
     if not fleet.application_broken(application, cluster):
         return None
@@ -67,14 +69,20 @@ def target_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
 
     A person overrides each reason by name. The cluster then counts with its last known inventory.
     """
-    for check in (_unhealthy, _cordoned, _held_down, _inventory, _capacity):
+    for check in (
+        _health_refusal,
+        _cordon_refusal,
+        _hold_down_refusal,
+        _inventory_refusal,
+        _capacity_refusal,
+    ):
         refusal = check(fleet, entry)
         if refusal is not None and not fleet.overridden(refusal):
             return refusal
     return None
 
 
-def _unhealthy(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
+def _health_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
     """Refuses an unhealthy cluster. After a loss, a serving cluster may take replicas even without a quorum for healthy."""
     kind = fleet.kind(entry.name)
     if kind is VerdictKind.HEALTHY or fleet.trusted_by_hand(entry.name):
@@ -88,11 +96,11 @@ def _unhealthy(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
         code="not-healthy",
         sentence=f"{entry.name} is {kind}{why}",
         evidence=(f"verdict={kind}",),
-        overridable=_may_be_asked(fleet, entry.name),
+        overridable=_may_accept_changes(fleet, entry.name),
     )
 
 
-def _may_be_asked(fleet: FleetView, cluster: ClusterName) -> bool:
+def _may_accept_changes(fleet: FleetView, cluster: ClusterName) -> bool:
     """Whether a change could succeed: no quorum sees the cluster fail its clients, and its API server answered recently or is not
     down.
     """
@@ -102,7 +110,7 @@ def _may_be_asked(fleet: FleetView, cluster: ClusterName) -> bool:
     return fleet.fresh(cluster) or verdict.control.state is not SignalState.DOWN
 
 
-def preference(fleet: FleetView, cluster: ClusterName) -> int:
+def health_rank(fleet: FleetView, cluster: ClusterName) -> int:
     """0 for clusters that a quorum calls healthy, which are filled first. Then come those that too few vantages see, and last
     the degraded ones.
     """
@@ -112,12 +120,12 @@ def preference(fleet: FleetView, cluster: ClusterName) -> int:
     return 2 if kind is VerdictKind.DEGRADED else 1
 
 
-def only_unasked(refusal: Refusal | None) -> bool:
+def is_only_api_unreachable(refusal: Refusal | None) -> bool:
     """Whether the refusal is only for an unreachable API server. Such a cluster may still keep and receive clients."""
     return refusal is not None and refusal.code in ("not-healthy", "no-inventory", "inventory-too-old")
 
 
-def _cordoned(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
+def _cordon_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
     cordon = cordon_of(entry, fleet.snapshot.cordons)
     if cordon is None:
         return None
@@ -139,7 +147,7 @@ def cordon_of(entry: ClusterEntry, cordons: tuple[Cordon, ...]) -> Cordon | None
     return min(found, key=lambda cordon: (cordon.target, cordon.by, cordon.reason), default=None)
 
 
-def _held_down(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
+def _hold_down_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
     until = fleet.verdicts[entry.name].hold_down_until
     if until is None or until <= fleet.snapshot.now.wall:
         return None
@@ -151,7 +159,7 @@ def _held_down(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
     )
 
 
-def _inventory(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
+def _inventory_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
     age = fleet.inventory_age_s(entry.name)
     if age is None:
         return Refusal(
@@ -170,7 +178,7 @@ def _inventory(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
     return None
 
 
-def _capacity(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
+def _capacity_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
     return no_capacity(entry, fleet.inventories.get(entry.name))
 
 

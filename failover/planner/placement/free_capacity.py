@@ -8,14 +8,14 @@ from functools import partial
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import ClusterInventory, NodeState, Resources
-from failover.model.resources import first_fit, minus, places_on, total
+from failover.model.resources import first_fit, minus, replicas_that_fit, total
 from failover.model.scheduling import ANYWHERE, Scheduling
 
 Size = tuple[Resources, Scheduling]
 
 
 @dataclass(slots=True, kw_only=True)
-class _Room:
+class _ClusterNodes:
     """One cluster's nodes in the order of their names, and how many replicas of each kind they still hold.
 
     `usable`: the nodes that take any workload at all. `quotas`: the share of each quota that this plan uses.
@@ -31,7 +31,7 @@ class _Room:
     places_at_most: dict[Size, int] = field(default_factory=dict)
     quotas: dict[str, Fraction] = field(default_factory=dict)
 
-    def admitting(self, rules: Scheduling) -> list[int]:
+    def admitting_nodes(self, rules: Scheduling) -> list[int]:
         """The nodes on which such replicas may run."""
         pool = rules.pool if rules.nodes is None else rules.nodes
         if pool not in self.open_to:
@@ -61,7 +61,7 @@ class FreeCapacity:
         """`assumed`: free capacity to count on beside the nodes that exist, as if on one more node that admits every pod."""
         self._inventories = inventories
         self._assumed = assumed or {}
-        self._rooms: dict[ClusterName, _Room] = {}
+        self._capacities: dict[ClusterName, _ClusterNodes] = {}
         self._taken: list[Callable[[], None]] = []
         """Each undoes one `take`."""
         self._counts_assumed = True
@@ -79,27 +79,29 @@ class FreeCapacity:
         finally:
             self._counts_assumed = True
 
-    def _new_nodes(self, room: _Room) -> list[Resources]:
-        return [room.assumed] if room.assumed is not None and self._counts_assumed else []
+    def _new_nodes(self, capacity: _ClusterNodes) -> list[Resources]:
+        return [capacity.assumed] if capacity.assumed is not None and self._counts_assumed else []
 
     def places(self, cluster: ClusterName, requests: Resources, rules: Scheduling = ANYWHERE) -> int:
         """How many more replicas with these requests fit there now; 0 if the cluster is unknown."""
-        room = self._room(cluster)
+        capacity = self._nodes_of(cluster)
         size = (requests, rules)
-        if size not in room.places:
-            room.places[size] = _count([room.nodes[at] for at in room.admitting(rules)], requests, rules)
-        new = sum(places_on(node, requests) for node in self._new_nodes(room))
-        return _least(room.places[size] + new, room.allowed(rules))
+        if size not in capacity.places:
+            capacity.places[size] = _count_fitting(
+                [capacity.nodes[at] for at in capacity.admitting_nodes(rules)], requests, rules
+            )
+        new = sum(replicas_that_fit(node, requests) for node in self._new_nodes(capacity))
+        return _capped(capacity.places[size] + new, capacity.allowed(rules))
 
     def places_at_most(self, cluster: ClusterName, requests: Resources, rules: Scheduling = ANYWHERE) -> int:
         """How many replicas with these requests would fit on its nodes if these were empty."""
-        room = self._room(cluster)
+        capacity = self._nodes_of(cluster)
         size = (requests, rules)
-        if size not in room.places_at_most:
-            empty = [room.states[at].most for at in room.admitting(rules)]
-            room.places_at_most[size] = _count(empty, requests, rules)
-        new = sum(places_on(node, requests) for node in self._new_nodes(room))
-        return _least(room.places_at_most[size] + new, room.allowed(rules))
+        if size not in capacity.places_at_most:
+            empty = [capacity.states[at].most for at in capacity.admitting_nodes(rules)]
+            capacity.places_at_most[size] = _count_fitting(empty, requests, rules)
+        new = sum(replicas_that_fit(node, requests) for node in self._new_nodes(capacity))
+        return _capped(capacity.places_at_most[size] + new, capacity.allowed(rules))
 
     def take(
         self, cluster: ClusterName, requests: Resources, replicas: int, rules: Scheduling = ANYWHERE
@@ -108,42 +110,42 @@ class FreeCapacity:
 
         Raises ValueError if they do not fit: ask `places` first.
         """
-        room = self._room(cluster)
+        capacity = self._nodes_of(cluster)
         places = self.places(cluster, requests, rules)
         if places < replicas:
             raise ValueError(f"{cluster} has no free capacity for {replicas - places} of {replicas} replicas")
         if not replicas:
             return 0
-        existing = min(replicas, room.places[requests, rules])
-        left = {(requests, rules): room.places[requests, rules] - existing}
-        nodes, quotas = [*room.nodes], dict(room.quotas)
-        self._taken.append(partial(room.restore, nodes, quotas, room.assumed))
-        if room.assumed is not None:
-            room.assumed = minus(room.assumed, requests, replicas - existing)
-        open_to = room.admitting(rules)
+        existing = min(replicas, capacity.places[requests, rules])
+        left = {(requests, rules): capacity.places[requests, rules] - existing}
+        nodes, quotas = [*capacity.nodes], dict(capacity.quotas)
+        self._taken.append(partial(capacity.restore, nodes, quotas, capacity.assumed))
+        if capacity.assumed is not None:
+            capacity.assumed = minus(capacity.assumed, requests, replicas - existing)
+        open_to = capacity.admitting_nodes(rules)
         fits = first_fit([nodes[at] for at in open_to], requests, existing, apart=rules.apart is not None)
         for place, number in fits:
             at = open_to[place]
-            room.nodes[at] = minus(nodes[at], requests, number)
+            capacity.nodes[at] = minus(nodes[at], requests, number)
         for quota in rules.quotas:
-            room.quotas[quota.name] = quotas.get(quota.name, 0) + Fraction(replicas, quota.replicas)
-        room.places = left
+            capacity.quotas[quota.name] = quotas.get(quota.name, 0) + Fraction(replicas, quota.replicas)
+        capacity.places = left
         return replicas - existing
 
     def total(self, cluster: ClusterName) -> Resources:
         """Free resources there, summed over all nodes."""
-        room = self._room(cluster)
-        return total([room.nodes[at] for at in room.usable] + self._new_nodes(room))
+        capacity = self._nodes_of(cluster)
+        return total([capacity.nodes[at] for at in capacity.usable] + self._new_nodes(capacity))
 
     def largest(self, cluster: ClusterName) -> Resources:
         """For each resource, the most that is free on any one node."""
-        room = self._room(cluster)
-        return _largest([room.nodes[at] for at in room.usable] + self._new_nodes(room))
+        capacity = self._nodes_of(cluster)
+        return _largest([capacity.nodes[at] for at in capacity.usable] + self._new_nodes(capacity))
 
     def largest_node(self, cluster: ClusterName) -> Resources:
         """For each resource, the most that any one node has when empty."""
-        room = self._room(cluster)
-        return _largest([room.states[at].most for at in room.usable] + self._new_nodes(room))
+        capacity = self._nodes_of(cluster)
+        return _largest([capacity.states[at].most for at in capacity.usable] + self._new_nodes(capacity))
 
     def savepoint(self) -> int:
         """A point to which `rollback` can return."""
@@ -154,28 +156,30 @@ class FreeCapacity:
         while len(self._taken) > savepoint:
             self._taken.pop()()
 
-    def _room(self, cluster: ClusterName) -> _Room:
-        room = self._rooms.get(cluster)
-        if room is None:
+    def _nodes_of(self, cluster: ClusterName) -> _ClusterNodes:
+        capacity = self._capacities.get(cluster)
+        if capacity is None:
             inventory = self._inventories.get(cluster)
             nodes = sorted(inventory.nodes, key=lambda node: node.name) if inventory else []
-            room = self._rooms[cluster] = _Room(
+            capacity = self._capacities[cluster] = _ClusterNodes(
                 states=nodes,
                 nodes=[node.free for node in nodes],
                 usable=[at for at, node in enumerate(nodes) if not node.reserved or node.pools],
                 assumed=self._assumed.get(cluster) if inventory is not None else None,
             )
-        return room
+        return capacity
 
 
-def _count(nodes: Sequence[Resources], requests: Resources, rules: Scheduling) -> int:
+def _count_fitting(nodes: Sequence[Resources], requests: Resources, rules: Scheduling) -> int:
     """Replicas that fit on these nodes."""
     if rules.apart is None:
-        return _least(sum(places_on(node, requests) for node in nodes), rules.at_most)
-    return _least(min(rules.apart, sum(places_on(node, requests) > 0 for node in nodes)), rules.at_most)
+        return _capped(sum(replicas_that_fit(node, requests) for node in nodes), rules.at_most)
+    return _capped(
+        min(rules.apart, sum(replicas_that_fit(node, requests) > 0 for node in nodes)), rules.at_most
+    )
 
 
-def _least(places: int, allowed: int | None) -> int:
+def _capped(places: int, allowed: int | None) -> int:
     return places if allowed is None else max(0, min(places, allowed))
 
 

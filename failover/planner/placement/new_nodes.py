@@ -7,14 +7,14 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from failover.model.ids import ClusterName
-from failover.planner.moves.losses import PlacementRequest, asked_by
+from failover.planner.moves.losses import PlacementRequest, replica_requests
 from failover.planner.placement.free_capacity import FreeCapacity
 
 Totals = Mapping[str, Mapping[ClusterName, int]]
 """Replicas by cluster, by the case's key."""
 
 
-def before_later_groups(case: PlacementRequest, free: FreeCapacity) -> PlacementRequest:
+def without_later_groups(case: PlacementRequest, free: FreeCapacity) -> PlacementRequest:
     """Returns the case without the placement groups after the first that can add nodes. Later groups take only what does not fit
     earlier.
     """
@@ -30,10 +30,10 @@ def is_complete(case: PlacementRequest, totals: Totals, findings: Collection[str
     """Whether every replica has a place, and no rule is left that new nodes could meet."""
     placed = totals.get(case.key, {})
     added = sum(max(0, placed.get(name, 0) - state.wanted) for name, (_, state) in case.candidates.items())
-    return added >= case.loss.replicas and not _has_open_rules(case, placed, findings)
+    return added >= case.loss.replicas and not _has_unmet_rules(case, placed, findings)
 
 
-def _has_open_rules(
+def _has_unmet_rules(
     case: PlacementRequest, placed: Mapping[ClusterName, int], findings: Collection[str]
 ) -> bool:
     """Whether a minimum, standby or spread rule is unmet. `findings`: the keys of the cases for which the engine reports an unmet
@@ -43,10 +43,12 @@ def _has_open_rules(
     return unmet or (bool(case.workload.standby or case.workload.spread) and case.key in findings)
 
 
-def keeping(case: PlacementRequest, totals: Totals, findings: Collection[str]) -> PlacementRequest:
+def with_placed_as_minimums(
+    case: PlacementRequest, totals: Totals, findings: Collection[str]
+) -> PlacementRequest:
     """Returns the case with the replicas placed on existing nodes as minimums, unless the workload's own rules take priority."""
     placed = totals.get(case.key, {})
-    if case.single or case.workload.spread or _has_open_rules(case, placed, findings):
+    if case.single or case.workload.spread or _has_unmet_rules(case, placed, findings):
         return case
     candidates = {
         name: (replace(rule, min_replicas=placed.get(name, 0)), state)
@@ -64,7 +66,7 @@ def on_new_nodes(cases: Sequence[PlacementRequest], totals: Totals, free: FreeCa
             added = totals.get(case.key, {}).get(name, 0) - state.wanted
             if added <= 0 or not free.grows(name):
                 continue
-            requests = asked_by(case.workload, state)
+            requests = replica_requests(case.workload, state)
             fits = min(added, free.places(name, requests, state.scheduling))
             if new := free.take(name, requests, fits, state.scheduling):
                 found.setdefault(case.key, {})[name] = new

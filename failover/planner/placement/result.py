@@ -15,7 +15,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest
 from failover.planner.moves.stuck import replicas_in
 from failover.planner.placement.adapter import JointPlacement
-from failover.planner.placement.eligibility import broken_there
+from failover.planner.placement.eligibility import application_down_refusal
 from failover.planner.steps.release_stuck import StuckRelease, stuck_to_release
 
 
@@ -106,12 +106,12 @@ def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, ta
         for cluster, (_, state) in case.candidates.items()
         if totals.get(cluster, 0) > state.wanted
     )
-    given_up = _given_up(case, placed)
+    given_up = _shed_by_cluster(case, placed)
     notes = dict.fromkeys(case.notes)
     notes.update(dict.fromkeys(placed.findings.get(case.key, ())))
     if case.loss.replicas and (note := case.request()[1]):
         notes[note] = None
-    credited = _credited(fleet, case.application, case.workload, additions, given_up)
+    credited = _ready_after_move(fleet, case.application, case.workload, additions, given_up)
     released = stuck_to_release(fleet, case, sum(ready for _, ready in credited))
     move = Move(
         workload=case.workload,
@@ -119,7 +119,7 @@ def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, ta
         loss=case.loss,
         additions=additions,
         credited=credited,
-        placements=_shrunk(_placements(fleet, case, placed, targets, given_up), released),
+        placements=_without_stuck(_placements(fleet, case, placed, targets, given_up), released),
         notes=tuple(notes),
         stuck_released=released,
         least=case.least,
@@ -130,7 +130,7 @@ def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, ta
     return _with_spares(fleet, case, move, given_up) if uses_spares else move
 
 
-def _shrunk(rows: tuple[Placement, ...], released: tuple[StuckRelease, ...]) -> tuple[Placement, ...]:
+def _without_stuck(rows: tuple[Placement, ...], released: tuple[StuckRelease, ...]) -> tuple[Placement, ...]:
     """The rows, without the replicas that are released because they cannot start."""
     if not released:
         return rows
@@ -149,7 +149,7 @@ def _with_spares(
     """Returns the move as if it added the spare replicas that already replace those of the source clusters. These may not be ready
     yet.
     """
-    ref, lost = case.workload.ref, _ran_in_sources(fleet, case)
+    ref, lost = case.workload.ref, _replicas_in_sources(fleet, case)
     more, credited = {one.cluster: one for one in move.additions}, dict(move.credited)
     rest, taken, stood_in = lost - case.loss.replicas, dict[ClusterName, int](), 0
     for cluster in sorted(rule.cluster for rule in case.workload.placement):
@@ -178,7 +178,7 @@ def _with_spares(
                 row,
                 before=more[row.cluster].before,
                 ready=more[row.cluster].ready,
-                reason=f"{row.reason}; {taken[row.cluster]} {_spare_since(fleet, case)}",
+                reason=f"{row.reason}; {taken[row.cluster]} {_describe_spares(fleet, case)}",
             )
             if row.cluster in taken
             else row
@@ -187,7 +187,7 @@ def _with_spares(
     )
 
 
-def _spare_since(fleet: FleetView, case: PlacementRequest) -> str:
+def _describe_spares(fleet: FleetView, case: PlacementRequest) -> str:
     return (
         "were added by pre-scaling before the loss was confirmed"
         if case.application.name in fleet.snapshot.suspected
@@ -195,7 +195,7 @@ def _spare_since(fleet: FleetView, case: PlacementRequest) -> str:
     )
 
 
-def _ran_in_sources(fleet: FleetView, case: PlacementRequest) -> int:
+def _replicas_in_sources(fleet: FleetView, case: PlacementRequest) -> int:
     """Returns the workload's replicas in the source clusters not yet evacuated or drained, or its demand if a source was never
     read.
     """
@@ -210,7 +210,7 @@ def _ran_in_sources(fleet: FleetView, case: PlacementRequest) -> int:
     return sum(state.wanted - fleet.spare(one, ref) for one in places if (state := fleet.state(one, ref)))
 
 
-def _given_up(case: PlacementRequest, placed: JointPlacement) -> dict[ClusterName, int]:
+def _shed_by_cluster(case: PlacementRequest, placed: JointPlacement) -> dict[ClusterName, int]:
     """Returns the replicas, by cluster, that this workload sheds for higher-priority applications."""
     found: dict[ClusterName, int] = {}
     for rows in placed.sheds.values():
@@ -220,7 +220,7 @@ def _given_up(case: PlacementRequest, placed: JointPlacement) -> dict[ClusterNam
     return found
 
 
-def _credited(
+def _ready_after_move(
     fleet: FleetView,
     application: Application,
     workload: Workload,
@@ -265,7 +265,7 @@ def _placements(
             after = max(
                 state.wanted, totals.get(rule.cluster, placed_elsewhere.get(rule.cluster, state.wanted))
             )
-        reason, bound, change = _why(fleet, case, rule, state, after, placed, targets)
+        reason, bound, change = _explain_count(fleet, case, rule, state, after, placed, targets)
         if rule.cluster in case.candidates and case.loss.replicas and after < rule.min_replicas:
             reason = f"{reason}; {rule.min_replicas - after} below its minimum of {rule.min_replicas}"
         rows.append(
@@ -283,7 +283,7 @@ def _placements(
     return tuple(rows)
 
 
-def _why(
+def _explain_count(
     fleet: FleetView,
     case: PlacementRequest,
     rule: PlacementRule,
@@ -298,7 +298,7 @@ def _why(
     refusal = targets.get(rule.cluster)
     if refusal is not None:
         return f"keeps {state.wanted}: {refusal.sentence}", refusal.code, ""
-    refusal = broken_there(fleet, case.application, rule.cluster)
+    refusal = application_down_refusal(fleet, case.application, rule.cluster)
     if refusal is not None and after == state.wanted:
         return f"keeps {state.wanted}: {refusal.sentence}", refusal.code, ""
     if case.closed:
@@ -312,7 +312,7 @@ def _why(
         return f"keeps {state.wanted}", "", ""
     why = placed.solution.why(case.key, rule.cluster)
     if after < state.wanted:
-        takers = ", ".join(_takers(case, rule.cluster, placed))
+        takers = ", ".join(_shed_beneficiaries(case, rule.cluster, placed))
         return f"gives up {state.wanted - after} to free capacity for {takers}", "shed", why.would_change
     added = after - state.wanted
     what = f"keeps {state.wanted}, takes {added}" if added else f"keeps {state.wanted}"
@@ -347,11 +347,11 @@ def _why(
         return what, "", ""
     limit = None if rule.max_replicas is None else max(rule.max_replicas, state.wanted)
     if why.rule == "maximum" and after != limit:  # the adapter's limit: replicas that fit node by node
-        return _full(what, state, added)
+        return _explain_full_cluster(what, state, added)
     return placement_reason(what, why.sentence), why.rule, why.would_change
 
 
-def _full(what: str, state: WorkloadState, added: int) -> tuple[str, str, str]:
+def _explain_full_cluster(what: str, state: WorkloadState, added: int) -> tuple[str, str, str]:
     """Explains a replica count that is limited by the cluster's nodes or quotas."""
     rules = state.scheduling
     quota = min(rules.quotas, key=lambda one: one.replicas, default=None)
@@ -378,7 +378,7 @@ def _full(what: str, state: WorkloadState, added: int) -> tuple[str, str, str]:
     )
 
 
-def _takers(case: PlacementRequest, cluster: ClusterName, placed: JointPlacement) -> list[str]:
+def _shed_beneficiaries(case: PlacementRequest, cluster: ClusterName, placed: JointPlacement) -> list[str]:
     """Returns the applications for which this workload sheds replicas in the cluster."""
     return sorted(
         application

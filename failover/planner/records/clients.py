@@ -40,16 +40,19 @@ class Clients:
         changed = {(zone, change.after.key): change.after for zone, change in changes}
         names = {name: changed.get((name.zone, held.key), held) for name, held in self.names.items()}
         inside = all(
-            self._answered(name, held) for name, held in names.items() if held is not self.names[name]
+            self._answered_weights(name, held) for name, held in names.items() if held is not self.names[name]
         )
         return replace(self, names=names, known=self.known and inside)
 
-    def shares(self, resting: Mapping[ClusterName, int]) -> Shares:
-        """Returns the share of clients for each cluster in the DNS answers. `resting`: the baseline replicas."""
-        return _mean(_divided(held, self._answered(name, held), resting) for name, held in self.names.items())
+    def shares(self, baseline: Mapping[ClusterName, int]) -> Shares:
+        """Returns the share of clients for each cluster in the DNS answers. `baseline`: the baseline replicas."""
+        return _mean(
+            _weights_to_shares(held, self._answered_weights(name, held), baseline)
+            for name, held in self.names.items()
+        )
 
-    def resting_shares(
-        self, resting: Mapping[ClusterName, int], beside: Collection[ClusterName] = ()
+    def baseline_shares(
+        self, baseline: Mapping[ClusterName, int], beside: Collection[ClusterName] = ()
     ) -> Shares:
         """Returns the baseline shares, when nothing awaits failback. `beside`: clusters without baseline replicas that also get
         clients.
@@ -61,11 +64,13 @@ class Clients:
             weights = {
                 one: weight
                 for one in (self.clusters if held.steered else name.clusters)
-                if (resting.get(one) or one in beside)
-                and (weight := self._resting_weight(name, held, one, raised=one in beside))
+                if (baseline.get(one) or one in beside)
+                and (weight := self._baseline_weight(name, held, one, raised=one in beside))
             }
             found.append(
-                _divided(held, dict(list(weights.items())[:1]) if _publishes_one(name) else weights, resting)
+                _weights_to_shares(
+                    held, dict(list(weights.items())[:1]) if _publishes_one(name) else weights, baseline
+                )
             )
         return _mean(found)
 
@@ -75,7 +80,7 @@ class Clients:
         return frozenset(one for name in self.names for one in name.clusters)
 
     @property
-    def expecting(self) -> frozenset[ClusterName]:
+    def normally_published(self) -> frozenset[ClusterName]:
         """The clusters that get clients whenever they serve. Excludes standby clusters, and DNS names that publish only one
         cluster.
         """
@@ -83,7 +88,7 @@ class Clients:
             one
             for name, held in self.names.items()
             for one in (name.clusters if self.known and not _publishes_one(name) else ())
-            if self._resting_weight(name, held, one)
+            if self._baseline_weight(name, held, one)
         )
 
     @property
@@ -92,7 +97,7 @@ class Clients:
         return frozenset(
             one
             for name, held in self.names.items()
-            for one in self._answered(name, held)
+            for one in self._answered_weights(name, held)
             if not any(rest.value in self.values[name.record_type, one] for rest in held.resting)
         )
 
@@ -115,7 +120,7 @@ class Clients:
         weighted = (held for held in self.names.values() if held.routing is Routing.WEIGHTED)
         return any(held.is_standby(value) for held in weighted for value in held.answered)
 
-    def _answered(self, name: DNSName, held: RecordSet) -> Shares:
+    def _answered_weights(self, name: DNSName, held: RecordSet) -> Shares:
         weights = {
             canonical_value(name.record_type, one): Fraction(held.weight_of(one) if held.weights else 1)
             for one in held.answered
@@ -129,18 +134,18 @@ class Clients:
         }
         return {one: weight for one, weight in found.items() if weight}
 
-    def _resting_weight(
+    def _baseline_weight(
         self, name: DNSName, held: RecordSet, cluster: ClusterName, *, raised: bool = False
     ) -> Fraction:
         """Returns the cluster's baseline weight. With `raised`, a standby record counts with its current weight."""
         values = self.values.get((name.record_type, cluster), ())
         if not held.weights:
             return Fraction(len(values))
-        usual = 0 if held.steered else max(map(held.resting_weight, held.values))
+        usual = 0 if held.steered else max(map(held.baseline_weight, held.values))
         weights = (
             (held.weight_of(one) if raised else 0)
             if held.is_standby(one)
-            else held.resting_weight(one)
+            else held.baseline_weight(one)
             if one in held.values
             else usual
             for one in values
@@ -162,7 +167,9 @@ def clients_of(
         name: held for name, key in keys.items() if (held := record_sets.get((name.zone, *key))) is not None
     }
     found = Clients(names, values, clusters, known=False)
-    leading = {keys[name] for name, held in names.items() if found._answered(name, replace(held, weights=()))}
+    leading = {
+        keys[name] for name, held in names.items() if found._answered_weights(name, replace(held, weights=()))
+    }
     return replace(found, known=bool(keys) and leading == set(keys.values()))
 
 
@@ -170,9 +177,9 @@ def _publishes_one(name: DNSName) -> bool:
     return name.publish is Publish.FIRST or name.record_type is RecordType.CNAME
 
 
-def _divided(held: RecordSet, weights: Shares, resting: Mapping[ClusterName, int]) -> Shares:
-    if held.routing is Routing.LATENCY and any(resting.get(one) for one in weights):
-        weights = {one: Fraction(resting.get(one, 0)) for one in weights}
+def _weights_to_shares(held: RecordSet, weights: Shares, baseline: Mapping[ClusterName, int]) -> Shares:
+    if held.routing is Routing.LATENCY and any(baseline.get(one) for one in weights):
+        weights = {one: Fraction(baseline.get(one, 0)) for one in weights}
     whole = sum(weights.values())
     return {one: weight / whole for one, weight in weights.items()}
 

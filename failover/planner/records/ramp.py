@@ -10,35 +10,35 @@ from fractions import Fraction
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ClusterName, StepId, ZoneName
-from failover.model.owned_names import not_adopted
+from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.model.records import TTL_MAX_S, WHOLE, RecordChange, RecordSet
+from failover.model.records import FULL_WEIGHT, TTL_MAX_S, RecordChange, RecordSet
 from failover.model.steps import Step
 from failover.model.zones import DNSName
+from failover.planner.desired.names import Duties, desired_values, owners_of
+from failover.planner.desired.routing_weights import desired_record_set
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.members import intended_set
-from failover.planner.intended.names import Duties, intended_values, owners_of
 from failover.planner.records.record_changes import (
     current_set,
-    is_ours,
-    leads_elsewhere,
+    is_managed,
+    is_steered_by_weight,
+    points_outside_fleet,
     publishes_one,
     record_set,
-    switches,
-    unreadable_beside,
-    unwritable,
+    unreadable_zone_note,
+    unwritable_refusal,
     values_of,
     with_policy_ttl,
     zone_unreadable,
 )
-from failover.planner.records.switching import (
+from failover.planner.records.record_weights import (
+    activated_standbys,
     client_shares,
     cluster_values,
     is_weighted,
-    part_of,
-    raised,
+    scaled_weight,
     shares_sentence,
     with_weights,
 )
@@ -78,7 +78,7 @@ class _RecordRamp:
 def plan_ramp(
     fleet: FleetView, application: Application, duties: Duties, may_leave: Collection[ClusterName] | None
 ) -> Ramp:
-    """Plans the stages that bring the application's DNS names to their desired values. `may_leave`: see `intended_values`.
+    """Plans the stages that bring the application's DNS names to their desired values. `may_leave`: see `desired_values`.
 
     If one DNS name cannot be changed, a failback is refused. Other plans change the rest and report that name.
     """
@@ -93,29 +93,32 @@ def plan_ramp(
     for name in application.dns:
         what, concerned = name.label, fleet.sources.intersection(name.clusters)
         if name.zone not in fleet.zones:
-            if (note := unreadable_beside(fleet, application, name)) is not None:
+            if (note := unreadable_zone_note(fleet, application, name)) is not None:
                 notes.append(note)
             elif concerned or not fleet.sources:
                 held_back.append(zone_unreadable(application.name, name.zone))
             continue
-        if refusal := unwritable(fleet, application.name, name):
-            if concerned and _left_by_a_run(fleet, name):
+        if refusal := unwritable_refusal(fleet, application.name, name):
+            if concerned and _changed_by_run(fleet, name):
                 held_back.append(refusal)
             else:
                 notes.append(refusal.sentence)
             continue
         held = current_set(fleet, name)
-        if fleet.sources and leads_elsewhere(fleet, name, held):
+        if fleet.sources and points_outside_fleet(fleet, name, held):
             continue
-        if held is not None and switches(name, held):
-            way = _switched_way(
-                fleet, application, name, intended_set(fleet, application, name, held, duties, may_leave)
+        if held is not None and is_steered_by_weight(name, held):
+            way = _plan_weight_ramp(
+                fleet,
+                application,
+                name,
+                desired_record_set(fleet, application, name, held, duties, may_leave),
             )
             notes += _switching_notes(fleet, application, way)
         else:
-            way = _way(fleet, application, name, intended_values(fleet, name, duties, may_leave))
-        if way.stages and not is_ours(fleet, application.name, name):
-            refusal = not_adopted(application.name, name.zone, (what,))
+            way = _plan_record_ramp(fleet, application, name, desired_values(fleet, name, duties, may_leave))
+        if way.stages and not is_managed(fleet, application.name, name):
+            refusal = not_adopted_refusal(application.name, name.zone, (what,))
             changed = values_of(name, way.held) ^ values_of(name, way.stages[-1])
             moved = {one for value in changed for one in owners_of(fleet, name, value)}
             if fleet.sources and changed and moved.isdisjoint({*fleet.sources, *(may_leave or ())}):
@@ -132,18 +135,20 @@ def plan_ramp(
         return Ramp(refusal=held_back[0])
     net = tuple((way.name.zone, RecordChange(before=way.held, after=way.stages[-1])) for way in ways)
     return Ramp(
-        stages=_stages(fleet, application, ways),
+        stages=_merge_stages(fleet, application, ways),
         net=net,
         notes=tuple(notes),
         held_back=tuple(dict.fromkeys(held_back)),
     )
 
 
-def _way(fleet: FleetView, application: Application, name: DNSName, goal: frozenset[str]) -> _RecordRamp:
+def _plan_record_ramp(
+    fleet: FleetView, application: Application, name: DNSName, goal: frozenset[str]
+) -> _RecordRamp:
     """Plans the stages of one DNS name. A partly finished ramp continues from the addresses already published."""
     held = current_set(fleet, name)
     current = values_of(name, held)
-    coming = (goal - current) | (light_values(fleet, name, held) & goal)
+    coming = (goal - current) | (reduced_weight_values(fleet, name, held) & goal)
     clusters = [
         values
         for cluster in sorted(name.clusters, key=lambda one: one not in fleet.sources)
@@ -154,7 +159,7 @@ def _way(fleet: FleetView, application: Application, name: DNSName, goal: frozen
         )
         if cluster in fleet.sources or coming.intersection(values)
     ]
-    order = sorted(_in_turn(clusters), key=lambda value: value not in current)
+    order = sorted(_interleave(clusters), key=lambda value: value not in current)
     home = frozenset(order)
     if not goal or (goal == current and not coming and not (held and held.resting)):
         return _RecordRamp(name=name, held=held, home=home, stages=())
@@ -162,10 +167,12 @@ def _way(fleet: FleetView, application: Application, name: DNSName, goal: frozen
     if publishes_one(name) or not coming or fleet.request.run_kind is RunKind.DEPLOY:
         parts = []
     elif name.weighted and others:
-        weights = [_weight(percent, len(home), others) for percent in _percents(application)]
+        weights = [_stage_weight(percent, len(home), others) for percent in _stage_percents(application)]
         parts = [record_set(name, current | home, dict.fromkeys(home, weight)) for weight in weights]
     else:
-        counts = [_nearest(percent, len(order), others) for percent in _percents(application)]
+        counts = [
+            _nearest_address_count(percent, len(order), others) for percent in _stage_percents(application)
+        ]
         parts = [record_set(name, current | frozenset(order[:count])) for count in counts]
     return _RecordRamp(name=name, held=held, home=home, stages=(*parts, record_set(name, goal)))
 
@@ -182,13 +189,15 @@ def _with_former_ttl(fleet: FleetView, application: Application, way: _RecordRam
     return replace(way, stages=tuple(replace(one, ttl=ttl) if one == goal else one for one in way.stages))
 
 
-def _left_by_a_run(fleet: FleetView, name: DNSName) -> bool:
+def _changed_by_run(fleet: FleetView, name: DNSName) -> bool:
     """Whether a run has changed the DNS name, so that a failback has to change it back."""
     held, key = current_set(fleet, name), (absolute_name(name.name), name.record_type.value)
     return bool(held and held.resting) or any(one.key == key for one in fleet.snapshot.written)
 
 
-def _switched_way(fleet: FleetView, application: Application, name: DNSName, goal: RecordSet) -> _RecordRamp:
+def _plan_weight_ramp(
+    fleet: FleetView, application: Application, name: DNSName, goal: RecordSet
+) -> _RecordRamp:
     """Plans stages that give the returning values a share of their baseline weight, and take as much from activated standby
     records.
     """
@@ -203,18 +212,24 @@ def _switched_way(fleet: FleetView, application: Application, name: DNSName, goa
         and set(held.answered) - home
         and fleet.request.run_kind is not RunKind.DEPLOY
     )
-    parts = [_stage(held, goal, home, Fraction(percent, 100)) for percent in _percents(application) if staged]
+    parts = [
+        _record_set_at_stage(held, goal, home, Fraction(percent, 100))
+        for percent in _stage_percents(application)
+        if staged
+    ]
     return _RecordRamp(
         name=name, held=held, home=home, stages=tuple(with_policy_ttl(name, one) for one in (*parts, goal))
     )
 
 
-def _stage(held: RecordSet, goal: RecordSet, home: frozenset[str], share: Fraction) -> RecordSet:
+def _record_set_at_stage(
+    held: RecordSet, goal: RecordSet, home: frozenset[str], share: Fraction
+) -> RecordSet:
     """Returns the record set at one stage. A share of a small weight may round to 0, and the stage then changes nothing."""
     wanted = {
         value: weight
         for value in home
-        if (weight := part_of(goal.weight_of(value), share)) > held.weight_of(value)
+        if (weight := scaled_weight(goal.weight_of(value), share)) > held.weight_of(value)
     }
     if not wanted:
         return held
@@ -222,10 +237,10 @@ def _stage(held: RecordSet, goal: RecordSet, home: frozenset[str], share: Fracti
         sum(Fraction(weights[value]) - Fraction(held.weight_of(value)) for value in weights)
         for weights in (wanted, {value: goal.weight_of(value) for value in home})
     )
-    new = goal.resting_weight(min(home.difference(held.values), default=""))
-    for value in raised(held):
+    new = goal.baseline_weight(min(home.difference(held.values), default=""))
+    for value in activated_standbys(held):
         spare = held.weight_of(value) - goal.weight_of(value)
-        wanted[value] = goal.weight_of(value) + part_of(spare, 1 - Fraction(back) / Fraction(due))
+        wanted[value] = goal.weight_of(value) + scaled_weight(spare, 1 - Fraction(back) / Fraction(due))
     return with_weights(held, wanted, new)
 
 
@@ -260,7 +275,7 @@ def _switching_notes(fleet: FleetView, application: Application, way: _RecordRam
     ]
 
 
-def light_values(fleet: FleetView, name: DNSName, held: RecordSet | None) -> frozenset[str]:
+def reduced_weight_values(fleet: FleetView, name: DNSName, held: RecordSet | None) -> frozenset[str]:
     """Returns the cluster values that have only part of their baseline weight, for example after an interrupted failback."""
     if held is None:
         return frozenset()
@@ -299,12 +314,12 @@ def ramp_steps(
     return steps
 
 
-def _percents(application: Application) -> list[int]:
+def _stage_percents(application: Application) -> list[int]:
     """The stages before the last one, which is always 100 %."""
     return [percent for percent in sorted(set(application.failback_steps)) if 0 < percent < 100]
 
 
-def _nearest(percent: int, home: int, others: int) -> int:
+def _nearest_address_count(percent: int, home: int, others: int) -> int:
     """How many of `home` addresses, beside `others`, come nearest to `percent` of the full share.
 
     Clients spread evenly over addresses: k of k + others addresses get k / (k + others) of them. If there are no
@@ -316,24 +331,26 @@ def _nearest(percent: int, home: int, others: int) -> int:
     return min(range(1, home + 1), key=lambda count: (abs(Fraction(count, count + others) - wanted), -count))
 
 
-def _weight(percent: int, home: int, others: int) -> int:
+def _stage_weight(percent: int, home: int, others: int) -> int:
     """Returns the weight that gives `home` returning values `percent` of their full share, beside `others` values of weight
-    `WHOLE`.
+    `FULL_WEIGHT`.
 
     Solves `w * home / (w * home + WHOLE * others) = percent / 100 * home / (home + others)` for w.
     """
-    weight = Fraction(WHOLE * percent * others, 100 * (home + others) - percent * home)
+    weight = Fraction(FULL_WEIGHT * percent * others, 100 * (home + others) - percent * home)
     return max(1, round(weight))
 
 
-def _in_turn(homes: list[tuple[str, ...]]) -> list[str]:
+def _interleave(homes: list[tuple[str, ...]]) -> list[str]:
     """One address of each cluster in turn, so that even a small subset spreads over all clusters."""
     longest = max((len(values) for values in homes), default=0)
     turns = [values[turn] for turn in range(longest) for values in homes if turn < len(values)]
     return list(dict.fromkeys(turns))
 
 
-def _share(fleet: FleetView, application: Application, after: RecordSet, home: frozenset[str]) -> int:
+def _returning_percent(
+    fleet: FleetView, application: Application, after: RecordSet, home: frozenset[str]
+) -> int:
     """Returns the percentage of clients sent to the returning addresses, by weight or by number of addresses."""
     shares = client_shares(fleet, application, after).items()
     return round(
@@ -362,11 +379,11 @@ def _key(way: _RecordRamp) -> tuple[str, str, str]:
     return (way.name.zone, way.name.name, way.name.record_type)
 
 
-def _stages(fleet: FleetView, application: Application, ways: list[_RecordRamp]) -> tuple[Stage, ...]:
+def _merge_stages(fleet: FleetView, application: Application, ways: list[_RecordRamp]) -> tuple[Stage, ...]:
     """Merges the stages of all DNS names, and omits the stages that change nothing."""
     stages: list[Stage] = []
     held: dict[tuple[str, str, str], RecordSet | None] = {_key(way): way.held for way in ways}
-    for index, percent in enumerate([*_percents(application), 100]):
+    for index, percent in enumerate([*_stage_percents(application), 100]):
         zones: dict[ZoneName, tuple[RecordChange, ...]] = {}
         real: dict[ZoneName, int] = {}
         said: list[str] = []
@@ -385,7 +402,7 @@ def _stages(fleet: FleetView, application: Application, ways: list[_RecordRamp])
                 continue
             held[key] = after
             zones[way.name.zone] = (*zones.get(way.name.zone, ()), RecordChange(before=before, after=after))
-            share = _share(fleet, application, after, way.home)
+            share = _returning_percent(fleet, application, after, way.home)
             real[way.name.zone] = max(share, real.get(way.name.zone, 0))
             said.append(_describe_stage(way, after, share))
         if zones:

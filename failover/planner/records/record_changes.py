@@ -7,17 +7,17 @@ from functools import partial
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ApplicationName, ClusterName, ZoneName
-from failover.model.members import Resting
-from failover.model.owned_names import not_adopted, why_unwritable
+from failover.model.members import BaselineWeight
+from failover.model.owned_names import not_adopted_refusal, why_unwritable
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.model.records import WHOLE, RecordChange, RecordSet, RecordType
+from failover.model.records import FULL_WEIGHT, RecordChange, RecordSet, RecordType
 from failover.model.zones import DNSName, Publish
-from failover.planner.clients.worse_off import DISTRUSTS_PROBES
+from failover.planner.clients.served_shares import PROBE_OVERRIDES
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import last_resorts
-from failover.planner.records.switching import away_from_sources, client_shares, shares_sentence
+from failover.planner.records.record_weights import client_shares, shares_sentence, with_sources_off
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,12 +67,12 @@ def plan_traffic(
         if not added & set(name.clusters) and not _publishes_source(fleet, name):
             continue  # it sends no client to a source; other differences are drift, which a repair handles
         if name.zone not in fleet.zones:
-            if (note := unreadable_beside(fleet, application, name)) is None:
+            if (note := unreadable_zone_note(fleet, application, name)) is None:
                 stuck[zone_unreadable(application.name, name.zone)] = None
             else:
                 notes[note] = None
             continue
-        if refusal := unwritable(fleet, application.name, name):
+        if refusal := unwritable_refusal(fleet, application.name, name):
             if fleet.sources.intersection(name.clusters):
                 stuck[refusal] = None
             continue
@@ -81,11 +81,11 @@ def plan_traffic(
             notes[
                 f"{name.label} contains {value}, which belongs to no cluster; that value is left unchanged"
             ] = None
-        after = _passing_first(fleet, application, name, may_join, serves, carry)
+        after = _next_set_healthy_first(fleet, application, name, may_join, serves, carry)
         if after is None:
             continue
-        if not is_ours(fleet, application.name, name):
-            stuck[not_adopted(application.name, name.zone, (name.label,))] = None
+        if not is_managed(fleet, application.name, name):
+            stuck[not_adopted_refusal(application.name, name.zone, (name.label,))] = None
             continue
         had = values_of(name, before)
         answering = {
@@ -95,7 +95,7 @@ def plan_traffic(
             and (value in had or is_served(fleet, name, value, takes_traffic))
         }
         if not answering and values_of(name, after) != had and not _falls_to_foreign(fleet, after):
-            stuck[_nobody_left(application.name, name, before, values_of(name, after))] = None
+            stuck[_refuse_no_serving_cluster(application.name, name, before, values_of(name, after))] = None
             continue
         served |= answering
         changes.append((name.zone, RecordChange(before=before, after=after)))
@@ -118,7 +118,7 @@ def plan_traffic(
 
 def _may_join(fleet: FleetView, takes_traffic: Callable[[ClusterName], bool], cluster: ClusterName) -> bool:
     """Whether the cluster may be added to DNS. Also checks its latest probes, because a verdict lags a failure by some seconds."""
-    doubted = not DISTRUSTS_PROBES.isdisjoint(fleet.request.overrides)
+    doubted = not PROBE_OVERRIDES.isdisjoint(fleet.request.overrides)
     return takes_traffic(cluster) and (doubted or fleet.probes.answers(cluster) is not False)
 
 
@@ -139,12 +139,12 @@ def _leaving_share(fleet: FleetView, application: Application, change: RecordCha
     return sum((share for value, share in shares.items() if value not in change.after.answered), Fraction(0))
 
 
-def switches(name: DNSName, held: RecordSet) -> bool:
+def is_steered_by_weight(name: DNSName, held: RecordSet) -> bool:
     """Whether a DNS name's values are turned off and on by their weights, instead of being removed and added."""
     return held.steered or (name.weighted and held.has_owners_weights)
 
 
-def unwritable(fleet: FleetView, application: ApplicationName, name: DNSName) -> Refusal | None:
+def unwritable_refusal(fleet: FleetView, application: ApplicationName, name: DNSName) -> Refusal | None:
     """Refuses a name whose records failover cannot change. The zone must have been read."""
     held = current_set(fleet, name)
     why = why_unwritable(
@@ -163,7 +163,7 @@ def current_set(fleet: FleetView, name: DNSName) -> RecordSet | None:
 def record_set(name: DNSName, values: frozenset[str], weights: Mapping[str, int] | None = None) -> RecordSet:
     """Returns a record set with these values and the policy's TTL. `weights`: the reduced weights of values in a staged failback."""
     ordered = tuple(sorted(values))
-    shares = tuple((weights or {}).get(value, WHOLE) for value in ordered) if name.weighted else ()
+    shares = tuple((weights or {}).get(value, FULL_WEIGHT) for value in ordered) if name.weighted else ()
     return RecordSet(
         name=absolute_name(name.name),
         record_type=name.record_type,
@@ -171,9 +171,9 @@ def record_set(name: DNSName, values: frozenset[str], weights: Mapping[str, int]
         values=ordered,
         weights=shares,
         resting=tuple(
-            Resting(value=value, weight=WHOLE)
+            BaselineWeight(value=value, weight=FULL_WEIGHT)
             for value, one in zip(ordered, shares, strict=False)
-            if one != WHOLE
+            if one != FULL_WEIGHT
         ),
     )
 
@@ -220,7 +220,7 @@ def publishes_one(name: DNSName) -> bool:
     return name.publish is Publish.FIRST or name.record_type is RecordType.CNAME
 
 
-def unreadable_beside(fleet: FleetView, application: Application, name: DNSName) -> str | None:
+def unreadable_zone_note(fleet: FleetView, application: Application, name: DNSName) -> str | None:
     """Returns a note if this zone cannot be read but the same DNS name can be changed at another provider.
 
     Returns None if no other provider is readable, or for a drain, which must not leave this zone's clients behind.
@@ -241,7 +241,7 @@ def unreadable_beside(fleet: FleetView, application: Application, name: DNSName)
     )
 
 
-def is_ours(fleet: FleetView, application: ApplicationName, name: DNSName) -> bool:
+def is_managed(fleet: FleetView, application: ApplicationName, name: DNSName) -> bool:
     """Whether failover may write this DNS name: it is absent, or the fence exists and failover created or adopted the name (I14).
 
     For a steered name, the policy is the permission.
@@ -265,21 +265,21 @@ def zone_unreadable(application: ApplicationName, zone: ZoneName) -> Refusal:
 
 def _publishes_source(fleet: FleetView, name: DNSName) -> bool:
     """Whether the DNS name may point to a source. An unreadable zone or unwritable record may point to any of the name's clusters."""
-    if name.zone not in fleet.zones or unwritable(fleet, ApplicationName(""), name):
+    if name.zone not in fleet.zones or unwritable_refusal(fleet, ApplicationName(""), name):
         return bool(fleet.sources.intersection(name.clusters))
     held = current_set(fleet, name)
     secondaries = (value for value in held.values if held.steered and held.weight_of(value)) if held else ()
     return bool(values_of(name, held).union(secondaries) & source_values(fleet, name))
 
 
-def leads_elsewhere(fleet: FleetView, name: DNSName, held: RecordSet | None) -> bool:
+def points_outside_fleet(fleet: FleetView, name: DNSName, held: RecordSet | None) -> bool:
     """Whether all values of a name belong to no cluster, as the address of a global load balancer does."""
     return held is not None and not any(
         (name.record_type, canonical_value(name.record_type, value)) in fleet.owners for value in held.values
     )
 
 
-def _passing_first(
+def _next_set_healthy_first(
     fleet: FleetView,
     application: Application,
     name: DNSName,
@@ -312,12 +312,12 @@ def _next_set(
     carry: Callable[[Collection[ClusterName]], bool],
 ) -> RecordSet | None:
     """The record set as it should be, or None if nothing changes."""
-    if leads_elsewhere(fleet, name, before):
+    if points_outside_fleet(fleet, name, before):
         return None
-    if before is None or not switches(name, before):
+    if before is None or not is_steered_by_weight(name, before):
         values = _next_values(fleet, name, before, takes_traffic, serves, carry)
         return None if values is None else record_set(name, values)
-    after = away_from_sources(
+    after = with_sources_off(
         fleet, name, before, takes_traffic, lambda clusters: carry(list(filter(serves, clusters)))
     )
     return None if after.weights == before.weights else with_policy_ttl(name, after)
@@ -359,7 +359,7 @@ def _next_values(
     return after
 
 
-def _nobody_left(
+def _refuse_no_serving_cluster(
     application: ApplicationName, name: DNSName, before: RecordSet | None, after: frozenset[str]
 ) -> Refusal:
     held = ", ".join(before.answered) if before else "nothing"

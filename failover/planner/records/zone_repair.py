@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName, ZoneName
-from failover.model.owned_names import not_adopted
+from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, OnShortage, Workload, WorkloadRef
 from failover.model.records import RecordChange, RecordSet
@@ -18,44 +18,44 @@ from failover.model.zones import DNSName
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import service
+from failover.planner.desired.names import Duties, TrafficDuty, desired_values, duties_of
+from failover.planner.desired.routing_weights import desired_record_set, disable_again
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.members import intended_set, switched_off_again
-from failover.planner.intended.names import Duties, Duty, duties_of, intended_values
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.records.expected import expected_set
 from failover.planner.records.record_changes import (
     current_set,
-    is_ours,
+    is_managed,
+    is_steered_by_weight,
     record_set,
-    switches,
-    unwritable,
+    unwritable_refusal,
     values_of,
     with_policy_ttl,
     zone_unreadable,
 )
-from failover.planner.records.switching import cluster_values, standby_clusters, with_weights, without
+from failover.planner.records.record_weights import cluster_values, standby_clusters, with_weights, without
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import Builder
 from failover.planner.together.groups import runs_in_each
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Part:
+class _ZoneRepairPart:
     plan: ApplicationPlan
     steps: tuple[ChangeRecordsStep, ...] = ()
 
 
-def plan_names(fleet: FleetView) -> Plan:
+def plan_zone_run(fleet: FleetView) -> Plan:
     """Plans the repair or adoption of the zone that the request's domain names."""
     zone, request = ZoneName(fleet.request.domain.name), fleet.request
     asked = set(request.applications)
     parts = [
-        _part(fleet, application, zone)
+        _plan_application(fleet, application, zone)
         for application in fleet.policy.applications
         if (not asked or application.name in asked) and any(name.zone == zone for name in application.dns)
     ]
     steps = tuple(step for part in parts for step in part.steps)
-    sources = _leaving(fleet, steps) if request.run_kind is RunKind.REPAIR else ()
+    sources = _removed_clusters(fleet, steps) if request.run_kind is RunKind.REPAIR else ()
     verdicts = tuple((cluster, fleet.kind(cluster)) for cluster in sources)
     acting = [part for part in parts if part.steps]
     count = sum(len(part.plan.records) for part in acting)
@@ -73,11 +73,11 @@ def plan_names(fleet: FleetView) -> Plan:
     )
 
 
-def _part(fleet: FleetView, application: Application, zone: ZoneName) -> _Part:
+def _plan_application(fleet: FleetView, application: Application, zone: ZoneName) -> _ZoneRepairPart:
     part = ApplicationPlan(application=application.name, mode=application.mode)
     state = fleet.zones.get(zone)
     if state is None:
-        return _Part(plan=replace(part, left_out=zone_unreadable(application.name, zone)))
+        return _ZoneRepairPart(plan=replace(part, left_out=zone_unreadable(application.name, zone)))
     names = [name for name in application.dns if name.zone == zone]
     fence = state.fence(application.name)
     if fleet.request.run_kind is RunKind.ADOPTION:
@@ -87,41 +87,43 @@ def _part(fleet: FleetView, application: Application, zone: ZoneName) -> _Part:
             for name in names
             if (found := current_set(fleet, name)) is not None
             and not (name.steered or found.unwritable)
-            and (again or not is_ours(fleet, application.name, name))
+            and (again or not is_managed(fleet, application.name, name))
         ]
         unadopted = tuple(filter(None, (_why_not_adopted(fleet, application, name) for name in names)))
         if not held and unadopted:
-            refused = [one for name in names if (one := unwritable(fleet, application.name, name))]
-            return _Part(plan=replace(part, notes=unadopted, left_out=refused[0] if refused else None))
+            refused = [one for name in names if (one := unwritable_refusal(fleet, application.name, name))]
+            return _ZoneRepairPart(
+                plan=replace(part, notes=unadopted, left_out=refused[0] if refused else None)
+            )
         if fence is not None and not held:
-            return _Part(
+            return _ZoneRepairPart(
                 plan=replace(
                     part,
                     notes=(f"the application's DNS names in zone {zone} are adopted already: {fence.text}",),
                 )
             )
         changes = tuple(RecordChange(before=item, after=item) for item in held)
-        return _steps(
+        return _with_steps(
             fleet, part, zone, changes, "adopts existing DNS records without changing them", unadopted
         )
     changes, notes = _repairs(
-        fleet, application, [name for name in names if is_ours(fleet, application.name, name)]
+        fleet, application, [name for name in names if is_managed(fleet, application.name, name)]
     )
     strange = [
         name.label
         for name in names
-        if not is_ours(fleet, application.name, name) and _repairs(fleet, application, [name])[0]
+        if not is_managed(fleet, application.name, name) and _repairs(fleet, application, [name])[0]
     ]
     if strange:
-        refusal = not_adopted(application.name, zone, strange)
+        refusal = not_adopted_refusal(application.name, zone, strange)
         if not changes:
-            return _Part(plan=replace(part, left_out=refusal))
+            return _ZoneRepairPart(plan=replace(part, left_out=refusal))
         notes = [*notes, refusal.sentence]
-    return _steps(fleet, part, zone, changes, "restores the desired DNS records", tuple(notes))
+    return _with_steps(fleet, part, zone, changes, "restores the desired DNS records", tuple(notes))
 
 
 def _why_not_adopted(fleet: FleetView, application: Application, name: DNSName) -> str:
-    refusal = unwritable(fleet, application.name, name)
+    refusal = unwritable_refusal(fleet, application.name, name)
     if refusal is not None:
         return refusal.sentence
     return (
@@ -136,16 +138,16 @@ def _repairs(
 ) -> tuple[tuple[RecordChange, ...], list[str]]:
     changes, notes = [], []
     for name in names:
-        held, wanted = current_set(fleet, name), _decided(fleet, application, name)
-        if refusal := unwritable(fleet, application.name, name):
+        held, wanted = current_set(fleet, name), _last_written(fleet, application, name)
+        if refusal := unwritable_refusal(fleet, application.name, name):
             notes.append(refusal.sentence)
             continue
-        if held is not None and switches(name, held):
-            wanted = _switched(fleet, application, name, held, wanted)
+        if held is not None and is_steered_by_weight(name, held):
+            wanted = _repaired_weights(fleet, application, name, held, wanted)
         elif fleet.request.members_only:
             continue
         elif fleet.request.by_person or (wanted is not None and not wanted.same_data(held)):
-            wanted = _as_intended(fleet, application, name, wanted)
+            wanted = _desired_record_set(fleet, application, name, wanted)
         if wanted is None:
             notes.append(
                 f"{name.label}: the desired content is unknown, because no run wrote this record, no "
@@ -156,7 +158,7 @@ def _repairs(
     return tuple(changes), notes
 
 
-def _switched(
+def _repaired_weights(
     fleet: FleetView, application: Application, name: DNSName, held: RecordSet, written: RecordSet | None
 ) -> RecordSet:
     """Returns the repaired record set with the owner's weights. With `weights: true`, also reverts values that somebody added or
@@ -165,11 +167,11 @@ def _switched(
     duties, after = duties_of(fleet, application), held
     if not (name.steered or fleet.request.members_only or written is None or not written.weights):
         for value in set(written.values) - set(held.values):
-            after = with_weights(after, {value: written.weight_of(value)}, written.resting_weight(value))
+            after = with_weights(after, {value: written.weight_of(value)}, written.baseline_weight(value))
         after = without(after, set(cluster_values(fleet, held)) - set(written.values))
-    off = switched_off_again(fleet, application, after, duties)
+    off = disable_again(fleet, application, after, duties)
     if fleet.request.by_person:
-        after = intended_set(fleet, application, name, off, duties)
+        after = desired_record_set(fleet, application, name, off, duties)
     elif _may_switch_off(fleet, application, name.zone, after, off, duties):
         after = off
     return after if fleet.request.members_only else with_policy_ttl(name, after)
@@ -190,7 +192,7 @@ def _may_switch_off(
     own = cluster_values(fleet, held)
     staying = {cluster for value in after.answered for cluster in own.get(value, ())}
     leaving = {cluster for value in held.answered for cluster in own.get(value, ())} - staying
-    failing = all(duties.get(one, Duty.EITHER).leaves for one in leaving)
+    failing = all(duties.get(one, TrafficDuty.EITHER).leaves for one in leaving)
     if not leaving or (failing and application.on_shortage is not OnShortage.HOLD):
         return True
     idle = standby_clusters(fleet, application) - staying
@@ -221,19 +223,19 @@ def _may_switch_off(
     )
 
 
-def _as_intended(
+def _desired_record_set(
     fleet: FleetView, application: Application, name: DNSName, written: RecordSet | None
 ) -> RecordSet | None:
     """Returns the desired record set, starting from the one written last."""
     key = (name.zone, absolute_name(name.name), name.record_type.value)
     as_written = replace(fleet, record_sets={} if written is None else {key: written})
-    if written is not None and switches(name, written):
-        return intended_set(as_written, application, name, written, duties_of(fleet, application))
-    values = intended_values(as_written, name, duties_of(fleet, application))
+    if written is not None and is_steered_by_weight(name, written):
+        return desired_record_set(as_written, application, name, written, duties_of(fleet, application))
+    values = desired_values(as_written, name, duties_of(fleet, application))
     return written if values == values_of(name, written) else record_set(name, values)
 
 
-def _decided(fleet: FleetView, application: Application, name: DNSName) -> RecordSet | None:
+def _last_written(fleet: FleetView, application: Application, name: DNSName) -> RecordSet | None:
     """Returns the record set last written by a run, or else the one at another provider or in this zone, with the policy's TTL.
 
     Returns None if there is none of these.
@@ -268,24 +270,24 @@ def _apex(fleet: FleetView, name: DNSName) -> str:
     return fleet.policy.zone(name.zone).apex
 
 
-def _steps(
+def _with_steps(
     fleet: FleetView,
     part: ApplicationPlan,
     zone: ZoneName,
     changes: tuple[RecordChange, ...],
     reason: str,
     notes: tuple[str, ...],
-) -> _Part:
+) -> _ZoneRepairPart:
     part = replace(part, records=changes, record_zones=(zone,) * len(changes), notes=notes)
     if not changes:
-        return _Part(plan=part)
+        return _ZoneRepairPart(plan=part)
     build = Builder(application=part.application)
     adopt = fleet.request.run_kind is RunKind.ADOPTION
     steps = build.change_records_in_parts(fleet, zone, changes, reason=reason, adopt=adopt)
-    return _Part(plan=part, steps=steps)
+    return _ZoneRepairPart(plan=part, steps=steps)
 
 
-def _leaving(fleet: FleetView, steps: Sequence[ChangeRecordsStep]) -> tuple[ClusterName, ...]:
+def _removed_clusters(fleet: FleetView, steps: Sequence[ChangeRecordsStep]) -> tuple[ClusterName, ...]:
     """Clusters that the repair takes out of record sets, as earlier runs did. They are the plan's sources."""
     found: set[ClusterName] = set()
     for step in steps:

@@ -63,7 +63,7 @@ def assumptions_of(
         if isinstance(step, ChangeRecordsStep):
             for change in step.changes:
                 what = f"{step.zone} {change.after.name} {change.after.record_type}"
-                records.setdefault(what, _text(change.before))
+                records.setdefault(what, _format_record_set(change.before))
     for step in steps:  # its UID is checked when it is deleted
         if isinstance(step, ObjectStep) and step.action is ObjectAction.REPLACE:
             replicas.pop(f"{step.cluster} {step.object.workload}", None)
@@ -92,10 +92,10 @@ def check_assumptions(plan: Plan, snapshot: Snapshot, policy: Policy) -> Refusal
         for verdict in snapshot.judgement.verdicts
         if verdict.subject.application is None
     }
-    replicas, reached = _replicas(plan, snapshot), _reached(plan)
+    replicas, reached = _current_replicas(plan, snapshot), _allowed_counts(plan)
     zones = {zone.zone: zone for zone in snapshot.zones}
     records = {
-        f"{zone.zone} {absolute_name(item.name)} {item.record_type}": _text(item)
+        f"{zone.zone} {absolute_name(item.name)} {item.record_type}": _format_record_set(item)
         for zone in zones.values()
         for item in zone.record_sets
     }
@@ -114,7 +114,7 @@ def check_assumptions(plan: Plan, snapshot: Snapshot, policy: Policy) -> Refusal
             return Refusal(
                 code="stale-plan",
                 sentence=(
-                    f"the plan is stale: {_word(assumption)} {assumption.what} changed from {assumption.value} to {found}; "
+                    f"the plan is stale: {_assumption_label(assumption)} {assumption.what} changed from {assumption.value} to {found}; "
                     "make a new plan"
                 ),
                 evidence=(f"expected={assumption.value}", f"found={found}"),
@@ -123,7 +123,7 @@ def check_assumptions(plan: Plan, snapshot: Snapshot, policy: Policy) -> Refusal
     return None
 
 
-def _reached(plan: Plan) -> dict[str, set[str]]:
+def _allowed_counts(plan: Plan) -> dict[str, set[str]]:
     """Returns every count between `before` and `after` of each scale-up. Pre-scaling may reach these without making the plan
     stale.
     """
@@ -136,7 +136,7 @@ def _reached(plan: Plan) -> dict[str, set[str]]:
     return found
 
 
-def _replicas(plan: Plan, snapshot: Snapshot) -> dict[str, str]:
+def _current_replicas(plan: Plan, snapshot: Snapshot) -> dict[str, str]:
     touched = {step.cluster for step in plan.steps if isinstance(step, ScaleStep)}
     found: dict[str, str] = {}
     for inventory in snapshot.inventories:
@@ -156,7 +156,7 @@ def _counts(cluster: ClusterName, state: WorkloadState) -> dict[str, str]:
     return counts
 
 
-def _text(held: RecordSet | None) -> str:
+def _format_record_set(held: RecordSet | None) -> str:
     """Formats a record set as one line, including its TTL."""
     if held is None:
         return ABSENT
@@ -164,7 +164,7 @@ def _text(held: RecordSet | None) -> str:
     return f"{held.ttl} {' '.join(sorted(held.values))}{weights}"
 
 
-def _word(assumption: Assumption) -> str:
+def _assumption_label(assumption: Assumption) -> str:
     match assumption.about:
         case AssumptionKind.GENERATION:
             return "the generation of the"

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field, replace
 
 from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.codec import digest
+from failover.model.dns_batches import split_changes
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, StepId, ZoneName
 from failover.model.inventory import Autoscaler, WorkloadState
-from failover.model.parts import in_parts
 from failover.model.plan import ApplicationPlan, Shed
 from failover.model.policy import WorkloadRef
 from failover.model.records import CAPABILITIES, RecordChange
@@ -30,7 +30,7 @@ from failover.planner.fleet_view import FleetView
 WAIT_MARGIN_S = 5.0
 """Added to the old TTL before a source is emptied: each resolver counts from its own last answer (I15)."""
 
-OLD_ANSWER = (
+TTL_WAIT_REASON = (
     "resolvers may use the old answer for its TTL of {ttl:g} s; the wait adds a margin of {margin:g} s"
 )
 
@@ -86,7 +86,7 @@ class Builder:
     def scale(self, row: Resize, phase: Phase, needs: Iterable[StepId] = ()) -> ScaleStep:
         """Set a workload's `replicas`."""
         return ScaleStep(
-            id=StepId(f"scale:{self.application}:{row.cluster}:{_text(row.workload)}:{row.after}"),
+            id=StepId(f"scale:{self.application}:{row.cluster}:{_workload_id(row.workload)}:{row.after}"),
             application=self.application,
             phase=phase,
             cluster=row.cluster,
@@ -100,7 +100,7 @@ class Builder:
     def shed(self, shed: Shed, *, needs: Iterable[StepId] = (), reason: str) -> ScaleStep:
         """Take replicas from another application. The id holds no number, so it stays the same if less has to be taken."""
         return ScaleStep(
-            id=StepId(f"shed:{self.application}:{shed.cluster}:{_text(shed.workload)}:all"),
+            id=StepId(f"shed:{self.application}:{shed.cluster}:{_workload_id(shed.workload)}:all"),
             application=self.application,
             phase=Phase.SHED,
             cluster=shed.cluster,
@@ -114,7 +114,7 @@ class Builder:
 
     def regain(self, shed: Shed, *, needs: Iterable[StepId] = (), reason: str) -> ScaleStep:
         """Return replicas to the application that gave them up."""
-        name = StepId(f"regain:{self.application}:{shed.cluster}:{_text(shed.workload)}:{shed.after}")
+        name = StepId(f"regain:{self.application}:{shed.cluster}:{_workload_id(shed.workload)}:{shed.after}")
         return replace(self.shed(shed, needs=needs, reason=reason), id=name, phase=Phase.RELEASE)
 
     def scale_minimum(
@@ -130,7 +130,7 @@ class Builder:
             maximum = row.after
         return replace(
             self.scale(row, phase, needs),
-            id=StepId(f"scale-min:{self.application}:{row.cluster}:{_text(row.workload)}:{row.after}"),
+            id=StepId(f"scale-min:{self.application}:{row.cluster}:{_workload_id(row.workload)}:{row.after}"),
             field=ScaleField.AUTOSCALER_MIN,
             before=autoscaler.min_replicas,
             autoscaler=autoscaler.name,
@@ -177,7 +177,7 @@ class Builder:
         for row in stops:
             stop = [self.scale(row, Phase.CAPACITY, needs)] if row.before else []
             proof = ProveGoneStep(
-                id=StepId(f"gone:{self.application}:{row.cluster}:{_text(row.workload)}"),
+                id=StepId(f"gone:{self.application}:{row.cluster}:{_workload_id(row.workload)}"),
                 application=self.application,
                 phase=Phase.CAPACITY,
                 cluster=row.cluster,
@@ -256,14 +256,14 @@ class Builder:
         last.
         """
         entry = fleet.policy.zone(zone)
-        parts = in_parts(changes, CAPABILITIES[entry.provider], absolute_name(entry.apex))
+        parts = split_changes(changes, CAPABILITIES[entry.provider], absolute_name(entry.apex))
         steps: list[ChangeRecordsStep] = []
         for number, part in enumerate(parts, start=1):
             counted = f" (part {number} of {len(parts)}: too large for one atomic change)"
             steps.append(
                 ChangeRecordsStep(
                     id=StepId(
-                        f"records:{self.application}:{zone}:{_short([change.after for change in part])}"
+                        f"records:{self.application}:{zone}:{_short_digest([change.after for change in part])}"
                     ),
                     application=self.application,
                     phase=Phase.DNS_CHANGE,
@@ -282,7 +282,7 @@ class Builder:
         """Wait for some time after the steps in `needs` are done."""
         needs = tuple(needs)
         return WaitStep(
-            id=StepId(f"wait:{self.application}:{seconds:g}:{_short(needs)}"),
+            id=StepId(f"wait:{self.application}:{seconds:g}:{_short_digest(needs)}"),
             application=self.application,
             phase=Phase.DNS_EFFECTIVE,
             seconds=seconds,
@@ -296,7 +296,7 @@ class Builder:
         *,
         needs: Iterable[StepId] = (),
         then_shrinks: bool = True,
-        reason: str = OLD_ANSWER,
+        reason: str = TTL_WAIT_REASON,
     ) -> WaitStep:
         """Wait, after `steps` and `needs`, until no resolver holds an answer that the DNS changes among `steps` replaced (I15).
 
@@ -315,15 +315,15 @@ def ids(steps: Iterable[Step]) -> tuple[StepId, ...]:
     return tuple(step.id for step in steps)
 
 
-def _text(workload: WorkloadRef) -> str:
+def _workload_id(workload: WorkloadRef) -> str:
     return str(workload).replace("/", ".")
 
 
-def _short(value: object) -> str:
+def _short_digest(value: object) -> str:
     return digest(value)[:10]
 
 
-def with_their_needs(names: Iterable[StepId], steps: Sequence[Step]) -> set[StepId]:
+def with_dependencies(names: Iterable[StepId], steps: Sequence[Step]) -> set[StepId]:
     """These steps, and all that must be done before them."""
     needs, found, open_ = {step.id: step.needs for step in steps}, set[StepId](), list(names)
     while open_:

@@ -6,7 +6,7 @@ from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest
-from failover.planner.moves.stuck import quoted, replicas_in
+from failover.planner.moves.stuck import replicas_in, waiting_reason
 from failover.planner.target.cluster_replicas import cluster_replicas
 
 
@@ -42,16 +42,18 @@ def stuck_to_release(fleet: FleetView, case: PlacementRequest, capacity: int) ->
         if state.autoscaler is not None:
             continue
         replicas = min(
-            replicas_in(rows) - missing, added_there(fleet, case, cluster), state.wanted - case.least
+            replicas_in(rows) - missing, added_by_runs(fleet, case, cluster), state.wanted - case.least
         )
         if replicas > 0:
             found.append(
-                StuckRelease(cluster=cluster, state=state, after=state.wanted - replicas, why=quoted(rows[0]))
+                StuckRelease(
+                    cluster=cluster, state=state, after=state.wanted - replicas, why=waiting_reason(rows[0])
+                )
             )
     return tuple(found)
 
 
-def added_there(fleet: FleetView, case: PlacementRequest, cluster: ClusterName) -> int:
+def added_by_runs(fleet: FleetView, case: PlacementRequest, cluster: ClusterName) -> int:
     """Returns how many replicas failover's runs have added to the workload in the cluster."""
     seen, now = fleet.inventories.get(cluster), fleet.snapshot.now
     found = cluster_replicas(fleet.moves, case.application.name, case.workload, cluster, seen, now)

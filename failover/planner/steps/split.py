@@ -6,7 +6,7 @@ The last step of a chain keeps the original id, so steps that need it wait for t
 from dataclasses import replace
 
 from failover.model.ids import StepId
-from failover.model.step_share import movable, running
+from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ScaleStep, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import ApplicationSteps
@@ -14,7 +14,7 @@ from failover.planner.steps.builder import ApplicationSteps
 RULE = "share-per-step"
 
 
-def within_share(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
+def split_large_steps(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """Splits the scale steps that move more replicas at once than `sharePerStep` allows. Other steps stay as they are."""
     share = fleet.policy.guards.share_per_step
     if share >= 1 or part.plan.left_out is not None or not part.steps:
@@ -32,11 +32,13 @@ def _split(part: ApplicationSteps, share: float) -> ApplicationSteps:
         if not isinstance(step, ScaleStep) or step.after == step.before:
             steps.append(step)
             continue
-        steps += chain(step, movable(running((part.plan,), step.workload), share))
+        steps += split_scale_step(
+            step, movable_replicas(running_replicas((part.plan,), step.workload), share)
+        )
     return replace(part, steps=tuple(steps))
 
 
-def chain(step: ScaleStep, limit: int) -> list[ScaleStep]:
+def split_scale_step(step: ScaleStep, limit: int) -> list[ScaleStep]:
     """Steps of at most `limit` replicas, each of which needs the one before.
 
     A failback raises an autoscaler's minimum and lowers it again, past the same numbers. So the ids tell the direction.

@@ -3,14 +3,14 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
+from failover.model.baseline_records import BaselineReplicas
 from failover.model.ids import ClusterName, StepId, ZoneName
 from failover.model.plan import ApplicationPlan, Placement, Plan
 from failover.model.policy import WorkloadRef
 from failover.model.records import RecordChange
-from failover.model.resting import RestingReplicas
-from failover.model.step_share import movable, running
+from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step
-from failover.planner.steps.split import chain
+from failover.planner.steps.split import split_scale_step
 
 Scaled = tuple[ClusterName, WorkloadRef, ScaleField]
 
@@ -35,13 +35,13 @@ def widen(former: Plan, kept: frozenset[StepId], latest: Plan, *, share: float =
     split = (link for step in latest.steps for link in _split(step, applications, share))
     return replace(
         latest,
-        steps=(*old, *(_after(step, steps) for step in split)),
+        steps=(*old, *(_after_kept_steps(step, steps) for step in split)),
         applications=applications,
-        resting=_first_resting(former, latest),
+        resting=_original_baseline(former, latest),
     )
 
 
-def _first_resting(former: Plan, latest: Plan) -> tuple[RestingReplicas, ...] | None:
+def _original_baseline(former: Plan, latest: Plan) -> tuple[BaselineReplicas, ...] | None:
     """Returns the baseline replicas recorded when the run began. Only an edit of the placement divides them again."""
     if former.resting is None:
         return None
@@ -63,21 +63,23 @@ def _first_resting(former: Plan, latest: Plan) -> tuple[RestingReplicas, ...] | 
 def _split(step: Step, applications: tuple[ApplicationPlan, ...], share: float) -> list[Step]:
     if share >= 1 or not isinstance(step, ScaleStep):
         return [step]
-    limit = movable(running(applications, step.workload), share)
-    return [*chain(step, limit)] if limit else [step]
+    limit = movable_replicas(running_replicas(applications, step.workload), share)
+    return [*split_scale_step(step, limit)] if limit else [step]
 
 
-def _after(step: Step, kept: Sequence[Step]) -> Step:
+def _after_kept_steps(step: Step, kept: Sequence[Step]) -> Step:
     """The step, made to wait for kept steps that change the same object."""
     if isinstance(step, ScaleStep):
-        earlier = [item.id for item in kept if isinstance(item, ScaleStep) and _scaled(item) == _scaled(step)]
+        earlier = [
+            item.id for item in kept if isinstance(item, ScaleStep) and _scale_key(item) == _scale_key(step)
+        ]
         return replace(step, needs=(*step.needs, *earlier[-1:]))
     if isinstance(step, ChangeRecordsStep):
         return _after_records(step, [item for item in kept if isinstance(item, ChangeRecordsStep)])
     return step
 
 
-def _scaled(step: ScaleStep) -> Scaled:
+def _scale_key(step: ScaleStep) -> Scaled:
     return (step.cluster, step.workload, step.field)
 
 
@@ -98,8 +100,10 @@ def _merged(former: ApplicationPlan, latest: ApplicationPlan) -> ApplicationPlan
     if latest.left_out is not None:
         return latest
     starts = {(row.workload, row.cluster): row.before for row in former.placements if row.after != row.before}
-    rows = tuple(_from(row, starts.get((row.workload, row.cluster), row.before)) for row in latest.placements)
-    records = _from_the_start(former, latest)
+    rows = tuple(
+        _counted_from(row, starts.get((row.workload, row.cluster), row.before)) for row in latest.placements
+    )
+    records = _merged_record_changes(former, latest)
     done = sum(
         start.before - then.before
         for start, then in zip(latest.placements, rows, strict=True)
@@ -121,7 +125,7 @@ def _zones(records: Sequence[tuple[ZoneName | None, RecordChange]]) -> tuple[Zon
     return found if len(found) == len(records) else ()
 
 
-def _from_the_start(
+def _merged_record_changes(
     former: ApplicationPlan, latest: ApplicationPlan
 ) -> tuple[tuple[ZoneName | None, RecordChange], ...]:
     """Record changes of both plans, counted from the former plan's start. Each provider is taken separately: one may
@@ -141,6 +145,6 @@ def _from_the_start(
     return (*carried, *changed)
 
 
-def _from(row: Placement, start: int) -> Placement:
+def _counted_from(row: Placement, start: int) -> Placement:
     """The row, counted from the former plan's start if the workload has grown since."""
     return replace(row, before=start) if start < row.before else row

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from failover.model.baseline_records import FormerLimits, WorkloadAt
 from failover.model.ids import ClusterName, StepId
 from failover.model.inventory import Autoscaler, WorkloadState
-from failover.model.resting import FormerLimits, WorkloadAt
 from failover.model.steps import Phase, Step
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import Builder, Resize, ids
-from failover.planner.target.target import Target, Targets, homes_of, may_change
+from failover.planner.target.target import Target, Targets, failback_clusters, may_change
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,21 +36,21 @@ def changes_of(fleet: FleetView, target: Target) -> Iterator[TargetChange]:
     """The clusters in which a number differs from the target. For an autoscaler the target is a minimum."""
     for cluster, goal in sorted(target.goal.items()):
         row = target.replicas.at(cluster)
-        if goal == row.current and row.limits is None and cluster not in homes_of(fleet):
+        if goal == row.current and row.limits is None and cluster not in failback_clusters(fleet):
             continue
         state = fleet.state(cluster, target.ref)
         if state is None:
             continue
-        returns = cluster in homes_of(fleet) or goal > row.current
+        returns = cluster in failback_clusters(fleet) or goal > row.current
         if state.autoscaler is not None and state.wanted < goal and returns:
-            yield _held_until_served(fleet, target, cluster, state, state.autoscaler)
+            yield _scale_up_by_minimum(fleet, target, cluster, state, state.autoscaler)
         elif state.autoscaler is not None:
-            yield from _of_autoscaler(fleet, target, cluster, state, state.autoscaler)
+            yield from _autoscaler_changes(fleet, target, cluster, state, state.autoscaler)
         elif goal != state.wanted:
             yield TargetChange(cluster=cluster, state=state, after=goal)
 
 
-def _held_until_served(
+def _scale_up_by_minimum(
     fleet: FleetView, target: Target, cluster: ClusterName, state: WorkloadState, autoscaler: Autoscaler
 ) -> TargetChange:
     """Returns a scale-up that temporarily raises the autoscaler's minimum. Otherwise the replicas would be removed before clients
@@ -68,7 +68,7 @@ def _held_until_served(
     )
 
 
-def _of_autoscaler(
+def _autoscaler_changes(
     fleet: FleetView, target: Target, cluster: ClusterName, state: WorkloadState, autoscaler: Autoscaler
 ) -> Iterator[TargetChange]:
     row, goal = target.replicas.at(cluster), target.goal[cluster]

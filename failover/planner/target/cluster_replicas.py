@@ -9,24 +9,24 @@ from datetime import datetime
 
 from msgspec import Struct, structs
 
-from failover.model.ids import ApplicationName, ClusterName
-from failover.model.inventory import Autoscaler, ClusterInventory, WorkloadState
-from failover.model.policy import Application, Workload
-from failover.model.replica_owner import Owner, SeenNumber, is_set_by_us, owner_of
-from failover.model.resting import (
+from failover.model.baseline_records import (
     OUTSIDE,
+    BaselineRecord,
     FormerLimits,
-    RestingRecord,
     RestingRecords,
     SpareReplicas,
     Spares,
     WorkloadAt,
 )
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.inventory import Autoscaler, ClusterInventory, WorkloadState
+from failover.model.policy import Application, Workload
+from failover.model.replica_owner import Owner, SeenNumber, is_set_by_failover, owner_of
 from failover.model.time import Now
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OpenMoves:
+class MovesAwaitingFailback:
     """The moves that await failback. `away`: clusters that an application has left, where its replicas are duplicates (I27)."""
 
     away: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
@@ -35,7 +35,7 @@ class OpenMoves:
 
 class ClusterReplicas(Struct, frozen=True, kw_only=True):
     """`resting`: the baseline. `current`: the baseline plus failover's changes, but not an autoscaler's. `found`: see
-    `RestingReplicas`.
+    `BaselineReplicas`.
     """
 
     resting: int
@@ -55,7 +55,7 @@ class ClusterReplicas(Struct, frozen=True, kw_only=True):
 
 
 def cluster_replicas(
-    moves: OpenMoves,
+    moves: MovesAwaitingFailback,
     application: ApplicationName,
     workload: Workload,
     cluster: ClusterName,
@@ -71,7 +71,7 @@ def cluster_replicas(
     kept = ClusterReplicas(
         resting=record.resting.replicas,
         current=record.standing,
-        found=_only_found(record),
+        found=_previously_found(record),
         waived=record.resting.waived,
         limits=record.limits,
     )
@@ -90,14 +90,14 @@ def cluster_replicas(
 
 
 def _owner_of_replicas(
-    record: RestingRecord, state: WorkloadState, read_at: datetime, *, away: bool
+    record: BaselineRecord, state: WorkloadState, read_at: datetime, *, away: bool
 ) -> Owner:
     seen, drained_from = SeenNumber.replicas_of(state, read_at), record.resting.replicas if away else 0
     return owner_of(seen, record.set_to, record.replicas_write, drained_from=drained_from)
 
 
 def _without_autoscaler(
-    kept: ClusterReplicas, record: RestingRecord, state: WorkloadState, owner: Owner, *, away: bool
+    kept: ClusterReplicas, record: BaselineRecord, state: WorkloadState, owner: Owner, *, away: bool
 ) -> ClusterReplicas:
     """Returns the counts of a workload without an autoscaler.
 
@@ -121,14 +121,14 @@ def _without_autoscaler(
     return structs.replace(kept, resting=state.wanted, found=state.wanted, waived=waived, by_person=True)
 
 
-def _only_found(record: RestingRecord) -> int | None:
+def _previously_found(record: BaselineRecord) -> int | None:
     """Returns the count that an earlier plan found, if no change followed. Each plan repeats the count: the earlier run may leave
     no record.
     """
     return record.resting.found if record.since is None and not record.resting.autoscaled else None
 
 
-def _with_minimum(kept: ClusterReplicas, record: RestingRecord, seen: SeenNumber) -> ClusterReplicas:
+def _with_minimum(kept: ClusterReplicas, record: BaselineRecord, seen: SeenNumber) -> ClusterReplicas:
     """Updates the recorded autoscaler limits. A minimum set by a person replaces the one that failover would restore."""
     if kept.limits is None:
         return kept
@@ -143,7 +143,7 @@ def _with_minimum(kept: ClusterReplicas, record: RestingRecord, seen: SeenNumber
 
 
 def _autoscaled(
-    kept: ClusterReplicas, record: RestingRecord, state: WorkloadState, autoscaler: Autoscaler, *, away: bool
+    kept: ClusterReplicas, record: BaselineRecord, state: WorkloadState, autoscaler: Autoscaler, *, away: bool
 ) -> ClusterReplicas:
     """Returns the counts of an autoscaled workload. Only a raised minimum, or a start from a baseline of 0, counts as failover's
     change.
@@ -157,12 +157,12 @@ def _autoscaled(
         return structs.replace(kept, current=state.wanted)
     if record.set_to and not kept.resting:
         return structs.replace(kept, current=max(min(record.set_to, state.wanted), autoscaler.min_replicas))
-    resting = (kept.resting if away else 0) or state.wanted
-    return structs.replace(kept, resting=resting, current=resting, found=state.wanted)
+    baseline = (kept.resting if away else 0) or state.wanted
+    return structs.replace(kept, resting=baseline, current=baseline, found=state.wanted)
 
 
 def replicas_by_cluster(
-    moves: OpenMoves,
+    moves: MovesAwaitingFailback,
     application: ApplicationName,
     workload: Workload,
     inventories: Mapping[ClusterName, ClusterInventory],
@@ -181,8 +181,8 @@ def replicas_by_cluster(
     return {name: one for name, one in found if one is not None}
 
 
-def unexplained(
-    records: Mapping[ClusterName, RestingRecord],
+def has_unrecorded_count(
+    records: Mapping[ClusterName, BaselineRecord],
     workload: Workload,
     inventories: Mapping[ClusterName, ClusterInventory],
     now: Now,
@@ -198,7 +198,7 @@ def unexplained(
         if seen is None or state is None or state.autoscaler is not None:
             continue
         if record is None:
-            if workload.released is not None and state.wanted and is_set_by_us(state):
+            if workload.released is not None and state.wanted and is_set_by_failover(state):
                 return True
         elif record.resting.placement == OUTSIDE:
             return state.wanted == record.set_to and (record.set_to != 0 or record.resting.derived)
@@ -210,7 +210,7 @@ def unexplained(
 
 
 def spare_replicas(
-    moves: OpenMoves,
+    moves: MovesAwaitingFailback,
     applications: Iterable[Application],
     inventories: Mapping[ClusterName, ClusterInventory],
     now: Now,

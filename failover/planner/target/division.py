@@ -27,7 +27,7 @@ def placement_digest(workload: Workload) -> str:
     )
 
 
-def divided(
+def divide_replicas(
     total: int, workload: Workload, former: Mapping[ClusterName, int], least: Mapping[ClusterName, int]
 ) -> dict[ClusterName, int]:
     """Divides `total` among the clusters: minimums, then standby replicas, then by group and weight. Each cluster keeps its
@@ -51,7 +51,7 @@ def divided(
             )
             for rule in rules
         ]
-    found = filled(total, rules, found)
+    found = fill_by_weight(total, rules, found)
     kept = {name: former.get(name, 0) for name in found}
     rounded = all(
         abs(kept[name] - count) <= 1 and bool(kept[name]) == bool(count) for name, count in found.items()
@@ -73,7 +73,7 @@ def _is_rounding(counts: Mapping[ClusterName, int], rules: Iterable[PlacementRul
     return all(abs(counts[name] * whole - total * weight) < whole for name, weight in weights.items())
 
 
-def filled(
+def fill_by_weight(
     total: int, rules: Iterable[PlacementRule], start: Mapping[ClusterName, int]
 ) -> dict[ClusterName, int]:
     """Adds replicas up to the total, one by one where a cluster is furthest below its weight. Maximums hold."""

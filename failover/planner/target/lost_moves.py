@@ -6,7 +6,7 @@ from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
-from failover.planner.target.resting import resting_of
+from failover.planner.target.baseline import baseline_of
 
 
 def stranded_writers(fleet: FleetView, application: Application) -> Iterator[tuple[WorkloadRef, ClusterName]]:
@@ -36,9 +36,9 @@ def _emptied(
     moved = (part.application for one in fleet.snapshot.displacements for part in one.plan.applications)
     if not workloads or application.name in moved:
         return
-    resting = resting_of(fleet, application)
+    baseline = baseline_of(fleet, application)
     for workload in workloads:
         for name in (rule.cluster for rule in workload.placement):
-            row, state = resting[workload.ref].at(name), fleet.state(name, workload.ref)
+            row, state = baseline[workload.ref].at(name), fleet.state(name, workload.ref)
             if row.resting and state is not None and not (row.current or state.wanted):
                 yield workload.ref, name

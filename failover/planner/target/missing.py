@@ -5,16 +5,16 @@ from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
-from failover.planner.clients.harm import LEAST_READY
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import candidates
-from failover.planner.target.division import filled
-from failover.planner.target.room import Room
+from failover.planner.target.division import fill_by_weight
+from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.target.target import Target, Targets, client_weights, may_change
 from failover.planner.together.groups import group_by_workload, runs_in_each
 
 
-def is_divided(fleet: FleetView, application: Application, target: Target) -> bool:
+def may_redistribute(fleet: FleetView, application: Application, target: Target) -> bool:
     """Whether a `sync` may decide how many replicas of this workload each cluster runs."""
     states = (fleet.state(name, target.ref) for name in target.goal)
     return (
@@ -26,23 +26,30 @@ def is_divided(fleet: FleetView, application: Application, target: Target) -> bo
     )
 
 
-def place_missing(fleet: FleetView, application: Application, targets: Targets, room: Room) -> None:
+def place_missing(
+    fleet: FleetView, application: Application, targets: Targets, capacity: FleetCapacity
+) -> None:
     """Adds replacement replicas until each workload has its total. Replicas that were shed for a move wait for that move's
     failback.
     """
     for target in targets.values():
         missing = target.needed - sum(target.goal.values())
-        if missing > 0 and is_divided(fleet, application, target):
-            missing -= _add(fleet, application, targets, target, missing, room)
+        if missing > 0 and may_redistribute(fleet, application, target):
+            missing -= _add_replicas(fleet, application, targets, target, missing, capacity)
             shed = (
-                min(count, room.held_by_substitutes(name, target.workload, fleet.states[name, target.ref]))
+                min(
+                    count,
+                    capacity.held_by_replacements(name, target.workload, fleet.states[name, target.ref]),
+                )
                 for name, count in target.no_room.items()
                 if fleet.snapshot.away
             )
             target.unplaced = max(0, missing - sum(shed))
 
 
-def move_stuck(fleet: FleetView, application: Application, targets: Targets, room: Room) -> Targets:
+def move_stuck(
+    fleet: FleetView, application: Application, targets: Targets, capacity: FleetCapacity
+) -> Targets:
     """Returns targets that move stuck replicas, and their baseline, to other clusters. If not all fit, returns `targets`
     unchanged.
 
@@ -50,19 +57,19 @@ def move_stuck(fleet: FleetView, application: Application, targets: Targets, roo
     """
     if not any(one.stuck for one in targets.values()):
         return targets
-    found, savepoint = {ref: one.copy() for ref, one in targets.items()}, room.savepoint()
+    found, savepoint = {ref: one.copy() for ref, one in targets.items()}, capacity.savepoint()
     given_up = {
         name
         for one in targets.values()
         for name, stuck in one.stuck.items()
-        if application.dns and is_divided(fleet, application, one) and may_change(fleet, name)
-        if one.replicas.at(name).current - stuck < LEAST_READY * one.replicas.at(name).resting
+        if application.dns and may_redistribute(fleet, application, one) and may_change(fleet, name)
+        if one.replicas.at(name).current - stuck < MIN_READY_SHARE * one.replicas.at(name).resting
         if not any(
             other.single and other.goal.get(name) for other in targets.values() if application.together
         )
     }
     for target in (one for one in found.values() if not one.single):
-        divided, before = is_divided(fleet, application, target), dict(target.goal)
+        divided, before = may_redistribute(fleet, application, target), dict(target.goal)
         for name in filter(lambda name: may_change(fleet, name), before):
             running = target.replicas.at(name).current - target.stuck.get(name, 0)
             if name in given_up and (name, target.ref) not in fleet.keep_one:
@@ -70,36 +77,36 @@ def move_stuck(fleet: FleetView, application: Application, targets: Targets, roo
             elif name in target.stuck and divided:
                 target.goal[name] = min(before[name], max(running, 1))
         moved = sum(before.values()) - sum(target.goal.values()) if divided else 0
-        if _add(fleet, application, found, target, moved, room, given_up) < moved:
-            room.rollback(savepoint)
+        if _add_replicas(fleet, application, found, target, moved, capacity, given_up) < moved:
+            capacity.rollback(savepoint)
             return targets
-        _rest_there(target, before)
+        _move_baseline(target, before)
     return found
 
 
-def _rest_there(target: Target, before: dict[ClusterName, int]) -> None:
+def _move_baseline(target: Target, before: dict[ClusterName, int]) -> None:
     """Moves the baseline along with the replicas. Otherwise the next `sync` would move the replicas back."""
-    resting = target.replicas.resting
+    baseline = target.replicas.resting
     lowered = {
-        name: goal for name, goal in target.goal.items() if goal < min(before[name], resting.get(name, 0))
+        name: goal for name, goal in target.goal.items() if goal < min(before[name], baseline.get(name, 0))
     }
-    moved = sum(min(before[name], resting[name]) - goal for name, goal in lowered.items())
-    resting |= {
-        name: resting[name] - min(before[name], resting[name]) + goal for name, goal in lowered.items()
+    moved = sum(min(before[name], baseline[name]) - goal for name, goal in lowered.items())
+    baseline |= {
+        name: baseline[name] - min(before[name], baseline[name]) + goal for name, goal in lowered.items()
     }
     for name, goal in target.goal.items():
         more = min(moved, max(0, goal - before[name]))
-        resting[name], moved = resting.get(name, 0) + more, moved - more
-    target.replicas = target.replicas.with_resting(resting)
+        baseline[name], moved = baseline.get(name, 0) + more, moved - more
+    target.replicas = target.replicas.with_baseline(baseline)
 
 
-def _add(
+def _add_replicas(
     fleet: FleetView,
     application: Application,
     targets: Targets,
     target: Target,
     replicas: int,
-    room: Room,
+    capacity: FleetCapacity,
     closed: Collection[ClusterName] = (),
 ) -> int:
     """Adds replicas in clusters that get clients and run the rest of the workload's group. Returns how many fit.
@@ -113,11 +120,11 @@ def _add(
     weights = client_weights(fleet, application, target)
     open_to = {
         name: (rule, state)
-        for name, (rule, state) in candidates(fleet, application, workload, room.refusals, {}).items()
+        for name, (rule, state) in candidates(fleet, application, workload, capacity.refusals, {}).items()
         if name in goal and name not in target.stuck and name not in closed
         if group is None or any(targets[ref].goal.get(name) for ref in group.least)
     }
-    places = room.places if target.others_away else room.unclaimed_places
+    places = capacity.places if target.has_absent_baseline else capacity.unclaimed_places
     rules = [
         replace(
             rule,
@@ -130,7 +137,7 @@ def _add(
         for name, (rule, state) in open_to.items()
     ]
     before = sum(goal.values())
-    for name, number in filled(before + replicas, rules, goal).items():
+    for name, number in fill_by_weight(before + replicas, rules, goal).items():
         if number > goal[name]:
-            goal[name] += room.take(name, workload, open_to[name][1], number - goal[name])
+            goal[name] += capacity.take(name, workload, open_to[name][1], number - goal[name])
     return sum(goal.values()) - before

@@ -7,13 +7,13 @@ from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
-from failover.planner.clients.harm import LEAST_READY
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import Service, service_at
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import candidates
-from failover.planner.target.room import Room
-from failover.planner.target.target import Target, Targets, homes_of
+from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.target.target import Target, Targets, failback_clusters
 from failover.planner.together.groups import published_in
 
 
@@ -21,13 +21,13 @@ def service_of(
     fleet: FleetView, application: Application, target: Target, reached: Collection[ClusterName]
 ) -> Service:
     """Returns how well the target's replicas serve clients if DNS gives the `reached` clusters their baseline weights."""
-    clients, resting = clients_in(fleet, application), target.replicas.resting
-    need = need_of(fleet, application, target.workload, resting=resting)
+    clients, baseline = clients_in(fleet, application), target.replicas.resting
+    need = need_of(fleet, application, target.workload, resting=baseline)
     need = replace(need, demand=min(need.demand, target.replicas.total))
     ready = {name: goal - min(goal, target.stuck.get(name, 0)) for name, goal in target.goal.items()}
-    present = {name: resting.get(name, 0) for name in reached}
+    present = {name: baseline.get(name, 0) for name in reached}
     return service_at(
-        clients, need, ready, clients.resting_shares(present, beside=reached), floor=application.floor
+        clients, need, ready, clients.baseline_shares(present, beside=reached), floor=application.floor
     )
 
 
@@ -45,33 +45,49 @@ def unlisted_but_needed(fleet: FleetView, application: Application, target: Targ
     ):
         return frozenset()
     listed = sum(count for name, count in target.replicas.resting.items() if name in clients.listed)
-    return unlisted if listed < LEAST_READY * min(sum(usual.values()), target.replicas.total) else frozenset()
+    return (
+        unlisted
+        if listed < MIN_READY_SHARE * min(sum(usual.values()), target.replicas.total)
+        else frozenset()
+    )
 
 
-def follow_clients(
-    fleet: FleetView, application: Application, targets: Targets, reached: Collection[ClusterName], room: Room
+def scale_to_client_share(
+    fleet: FleetView,
+    application: Application,
+    targets: Targets,
+    reached: Collection[ClusterName],
+    capacity: FleetCapacity,
 ) -> None:
     """While other clusters are lost or drained, gives a returning or overloaded cluster its share of the replacement replicas."""
-    for target in (one for one in targets.values() if one.others_away and not one.single):
-        if not (target.counted or homes_of(fleet)) or application.name in fleet.unproven:
+    for target in (one for one in targets.values() if one.has_absent_baseline and not one.single):
+        if not (target.counted or failback_clusters(fleet)) or application.name in fleet.unproven:
             continue
         found = service_of(fleet, application, target, [name for name in reached if target.goal.get(name)])
         starved = found.starved()
-        able = candidates(fleet, application, target.workload, room.refusals, {}) if starved else {}
-        shares = {name: int(found.needed[name]) for name in homes_of(fleet) & found.needed.keys()}
+        able = candidates(fleet, application, target.workload, capacity.refusals, {}) if starved else {}
+        shares = {name: int(found.needed[name]) for name in failback_clusters(fleet) & found.needed.keys()}
         for name, least in starved.items():
             shares[name] = max(least, min(int(found.needed[name]), ceil(least * 3 / 2)))
         for name, wanted in sorted(shares.items()):
             state = fleet.state(name, target.ref)
-            if state is None or name in target.stuck or not (name in able or name in homes_of(fleet)):
+            if (
+                state is None
+                or name in target.stuck
+                or not (name in able or name in failback_clusters(fleet))
+            ):
                 continue
             limit = next(rule.max_replicas for rule in target.workload.placement if rule.cluster == name)
             more = min(wanted, wanted if limit is None else limit) - target.goal[name]
-            target.goal[name] += room.take(name, target.workload, state, max(0, more))
+            target.goal[name] += capacity.take(name, target.workload, state, max(0, more))
 
 
-def hold_autoscalers(
-    fleet: FleetView, application: Application, targets: Targets, reached: Collection[ClusterName], room: Room
+def prescale_autoscaled(
+    fleet: FleetView,
+    application: Application,
+    targets: Targets,
+    reached: Collection[ClusterName],
+    capacity: FleetCapacity,
 ) -> None:
     """Scales an autoscaled workload up to its share in each cluster that a `sync` adds to DNS, where it has shrunk without
     clients.
@@ -83,8 +99,8 @@ def hold_autoscalers(
             if state is None or state.autoscaler is None or target.replicas.at(name).added:
                 continue
             needed = service_of(fleet, application, target, reached).needed.get(name, Fraction())
-            able = name in candidates(fleet, application, target.workload, room.refusals, {})
+            able = name in candidates(fleet, application, target.workload, capacity.refusals, {})
             if able and target.goal[name] < int(needed):
                 more = min(ceil(needed), state.autoscaler.max_replicas) - target.goal[name]
-                target.goal[name] += room.take(name, target.workload, state, max(0, more))
-                target.replicas = target.replicas.with_resting({name: target.goal[name]})
+                target.goal[name] += capacity.take(name, target.workload, state, max(0, more))
+                target.replicas = target.replicas.with_baseline({name: target.goal[name]})

@@ -14,15 +14,15 @@ from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.planner.clients.floor import floor_replicas
-from failover.planner.clients.harm import LEAST_READY
 from failover.planner.clients.needs import clients_in
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
+from failover.planner.desired.names import has_current_inventory
 from failover.planner.fleet_view import FleetView
-from failover.planner.intended.names import is_known
 from failover.planner.moves.losses import candidates, is_single_writer
 from failover.planner.moves.stuck import replicas_in, stuck_in
 from failover.planner.presence import Presence, presence_in
-from failover.planner.target.resting import WorkloadReplicas, resting_of
-from failover.planner.target.room import Room
+from failover.planner.target.baseline import WorkloadReplicas, baseline_of
+from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.together.groups import Group, group_by_workload, runs_in_each
 
 
@@ -53,7 +53,7 @@ class Target:
         return self.replicas.workload.ref
 
     @property
-    def others_away(self) -> bool:
+    def has_absent_baseline(self) -> bool:
         """Whether some cluster with baseline replicas does not serve."""
         return any(self.replicas.at(name).resting for name in self.absent)
 
@@ -68,7 +68,7 @@ class Target:
     def at_rest(self) -> bool:
         """Whether every cluster runs its baseline replicas, and none is stuck."""
         rows = self.replicas.clusters.values()
-        return not (self.stuck or self.others_away or any(one.added or one.limits for one in rows))
+        return not (self.stuck or self.has_absent_baseline or any(one.added or one.limits for one in rows))
 
     def change(self, cluster: ClusterName) -> int:
         """The replicas to add there; below 0 for those to remove."""
@@ -81,7 +81,7 @@ class Target:
 Targets = dict[WorkloadRef, Target]
 
 
-def homes_of(fleet: FleetView) -> frozenset[ClusterName]:
+def failback_clusters(fleet: FleetView) -> frozenset[ClusterName]:
     """Returns the clusters that the plan fails back to."""
     return fleet.sources if fleet.request.run_kind is RunKind.FAILBACK else frozenset()
 
@@ -90,17 +90,17 @@ def may_change(fleet: FleetView, cluster: ClusterName) -> bool:
     """Whether the cluster can be scaled. A failback needs no recent inventory, because it reads each workload again before
     changing it.
     """
-    return fleet.control_is_up(cluster) and (bool(homes_of(fleet)) or fleet.fresh(cluster))
+    return fleet.control_is_up(cluster) and (bool(failback_clusters(fleet)) or fleet.fresh(cluster))
 
 
-def as_it_runs(fleet: FleetView, application: Application, homes: frozenset[ClusterName]) -> Targets:
+def current_targets(fleet: FleetView, application: Application, homes: frozenset[ClusterName]) -> Targets:
     """Returns targets equal to the current replica counts. `homes`: the clusters that count as failed back."""
     found = {}
     presence = {name: presence_in(fleet, application, name) for name in application.clusters}
     left = {name for name, value in presence.items() if value is not Presence.PRESENT} - homes
     lost = {name for name in application.clusters if fleet.kind(name).no_longer_serves} - homes
-    unknown = {name for name in application.clusters if not is_known(fleet, application, name)}
-    for ref, item in resting_of(fleet, application).items():
+    unknown = {name for name in application.clusters if not has_current_inventory(fleet, application, name)}
+    for ref, item in baseline_of(fleet, application).items():
         placed = {rule.cluster for rule in item.workload.placement}
         gone = {name for name in left if not presence[name].counts(has_replicas=bool(item.at(name).current))}
         absent = frozenset((gone | lost) & placed | (item.clusters.keys() - placed))
@@ -120,35 +120,41 @@ def as_it_runs(fleet: FleetView, application: Application, homes: frozenset[Clus
     return found
 
 
-def return_to_rest(fleet: FleetView, application: Application, targets: Targets, room: Room) -> None:
+def restore_baseline(
+    fleet: FleetView, application: Application, targets: Targets, capacity: FleetCapacity
+) -> None:
     """Gives each cluster its baseline replicas, as far as they fit. A cluster gets all workloads that stay together, or none."""
-    homes, groups = homes_of(fleet), group_by_workload(fleet, application)
+    homes, groups = failback_clusters(fleet), group_by_workload(fleet, application)
     short = {name for one in targets.values() for name in one.goal if one.replicas.at(name).added < 0}
     for cluster in sorted(short, key=lambda name: (name not in homes, name)):
-        savepoint, grown = room.savepoint(), []
+        savepoint, grown = capacity.savepoint(), []
         for target in targets.values():
             state, lacking = fleet.state(cluster, target.ref), -target.replicas.at(cluster).added
             if state is None or lacking <= 0 or cluster not in target.goal:
                 continue
-            if cluster in homes or _may_grow(fleet, application, target, cluster, room):
+            if cluster in homes or _may_grow(fleet, application, target, cluster, capacity):
                 usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(cluster)
                 allowed = lacking
                 if cluster not in homes and usual is not None and usual < target.goal[cluster] + lacking:
                     # A baseline that has grown since must not take the room that another workload has only lent.
-                    unclaimed = room.unclaimed_places(cluster, target.workload, state)
+                    unclaimed = capacity.unclaimed_places(cluster, target.workload, state)
                     allowed = min(lacking, max(usual - target.goal[cluster], unclaimed))
-                fits = room.take(cluster, target.workload, state, allowed)
+                fits = capacity.take(cluster, target.workload, state, allowed)
                 target.goal[cluster] += fits
                 target.no_room |= {cluster: lacking - fits} if fits < lacking else {}
                 grown.append((target, fits))
-        if any(would_be_torn(groups.get(one.ref), targets, cluster) for one, _ in grown if one.goal[cluster]):
-            room.rollback(savepoint)
+        if any(
+            would_run_partially(groups.get(one.ref), targets, cluster)
+            for one, _ in grown
+            if one.goal[cluster]
+        ):
+            capacity.rollback(savepoint)
             for target, fits in grown:
                 target.goal[cluster] -= fits
                 target.no_room[cluster] = target.no_room.get(cluster, 0) + fits
 
 
-def would_be_torn(group: Group | None, targets: Targets, cluster: ClusterName) -> bool:
+def would_run_partially(group: Group | None, targets: Targets, cluster: ClusterName) -> bool:
     """Whether the cluster would lack a workload that has a baseline there and must run together with the rest of its group."""
     needed = (
         (*group.carried, *(one.ref for one in group.writers)) if group and group.application.together else ()
@@ -159,7 +165,7 @@ def would_be_torn(group: Group | None, targets: Targets, cluster: ClusterName) -
 
 
 def _may_grow(
-    fleet: FleetView, application: Application, target: Target, cluster: ClusterName, room: Room
+    fleet: FleetView, application: Application, target: Target, cluster: ClusterName, capacity: FleetCapacity
 ) -> bool:
     """Whether the workload may grow in the cluster. Only a failback moves a single writer, and only a deploy spreads an unproven
     version.
@@ -168,31 +174,31 @@ def _may_grow(
         target.single
         or application.name in fleet.unproven
         or cluster in target.stuck
-        or not (target.counted or homes_of(fleet))
+        or not (target.counted or failback_clusters(fleet))
     ):
         return False
-    return cluster in candidates(fleet, application, target.workload, room.refusals, {})
+    return cluster in candidates(fleet, application, target.workload, capacity.refusals, {})
 
 
-def give_back(
+def remove_replacements(
     fleet: FleetView,
     application: Application,
     target: Target,
     reached: Collection[ClusterName],
     idle: Collection[ClusterName],
-    making_room: Collection[ClusterName] = (),
+    making_capacity: Collection[ClusterName] = (),
 ) -> None:
     """Removes the replacement replicas that the total does not need.
 
-    `reached`: clusters that get clients. `idle`: clusters that should get clients but get none. `making_room`: clusters where
+    `reached`: clusters that get clients. `idle`: clusters that should get clients but get none. `making_capacity`: clusters where
     another workload waits for capacity; there this workload shrinks as far as its floor allows, and waits in turn.
     """
     rows, goal = target.replicas, target.goal
-    ours = [name for name in goal if goal[name] > rows.at(name).resting and may_change(fleet, name)]
-    if target.single or not ours:
+    managed = [name for name in goal if goal[name] > rows.at(name).resting and may_change(fleet, name)]
+    if target.single or not managed:
         return
     if runs_in_each(fleet, target.workload):
-        goal |= {} if target.others_away else {name: rows.at(name).resting for name in ours}
+        goal |= {} if target.has_absent_baseline else {name: rows.at(name).resting for name in managed}
         return
     useless = {
         name: goal[name] if name in idle else min(goal[name], target.stuck.get(name, 0)) for name in goal
@@ -202,22 +208,22 @@ def give_back(
     needed = rows.total - sum(rows.at(name).resting for name in goal if name in idle)
     excess = serving - max(needed, min(rows.total, demand.replicas if demand is not None else 0))
     # Resting replicas that cannot start keep their substitutes.
-    for name in ours if excess >= 0 or not (target.others_away or target.no_room) else ():
+    for name in managed if excess >= 0 or not (target.has_absent_baseline or target.no_room) else ():
         goal[name] -= min(useless[name], goal[name] - rows.at(name).resting)
-    ours = [name for name in ours if name not in idle]
+    managed = [name for name in managed if name not in idle]
     weights = client_weights(fleet, application, target)
-    excess = _empty_opened(target, ours, excess, reached)
-    _remove(target, ours, excess, weights)
-    if making_room:
+    excess = _empty_extra_clusters(target, managed, excess, reached)
+    _remove_replicas(target, managed, excess, weights)
+    if making_capacity:
         least = (
             0
             if "capacity-floor" in fleet.request.overrides
-            else max(floor_replicas(demand=rows.total, floor=application.floor), LEAST_READY * rows.total)
+            else max(floor_replicas(demand=rows.total, floor=application.floor), MIN_READY_SHARE * rows.total)
         )
         spare = min(serving, rows.total) - max(1, ceil(least))
-        _remove(
+        _remove_replicas(
             target,
-            [name for name in ours if name in making_room],
+            [name for name in managed if name in making_capacity],
             min(spare, sum(target.no_room.values())),
             weights,
         )
@@ -230,7 +236,7 @@ def client_weights(fleet: FleetView, application: Application, target: Target) -
     clients = clients_in(fleet, application)
     present = {name: target.replicas.at(name).resting for name in target.goal}
     shares = (
-        clients.resting_shares(present, [name for name in present if target.goal[name]])
+        clients.baseline_shares(present, [name for name in present if target.goal[name]])
         if clients.known
         else {}
     )
@@ -238,7 +244,7 @@ def client_weights(fleet: FleetView, application: Application, target: Target) -
     return {name: float(share) for name, share in shares.items()} or by_placement
 
 
-def _empty_opened(
+def _empty_extra_clusters(
     target: Target, clusters: Collection[ClusterName], excess: int, reached: Collection[ClusterName]
 ) -> int:
     """Empties each cluster without baseline replicas whose count is within `excess`. Returns the remaining excess.
@@ -256,7 +262,7 @@ def _empty_opened(
     return excess
 
 
-def _remove(
+def _remove_replicas(
     target: Target, clusters: Collection[ClusterName], replicas: int, weights: Mapping[ClusterName, float]
 ) -> None:
     goal = target.goal

@@ -7,27 +7,29 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.volumes import refusal_for_data
-from failover.planner.target.target import Target, Targets, homes_of
+from failover.planner.target.target import Target, Targets, failback_clusters
 
 
-def writer_homes(fleet: FleetView, target: Target) -> list[ClusterName]:
+def writer_failback_clusters(fleet: FleetView, target: Target) -> list[ClusterName]:
     """Returns the clusters being failed back to that get the single writer."""
     return [
-        name for name in sorted(homes_of(fleet)) if target.goal.get(name) and target.replicas.at(name).resting
+        name
+        for name in sorted(failback_clusters(fleet))
+        if target.goal.get(name) and target.replicas.at(name).resting
     ]
 
 
-def runs_elsewhere(fleet: FleetView, target: Target) -> tuple[list[ClusterName], list[ClusterName]]:
+def other_writer_clusters(fleet: FleetView, target: Target) -> tuple[list[ClusterName], list[ClusterName]]:
     """Returns (clusters where the single writer must stop first, unreachable clusters where it may still run).
 
     A cluster that has left the policy counts as still running the writer if a run started the writer there.
     """
-    homes = writer_homes(fleet, target)
+    homes = writer_failback_clusters(fleet, target)
     named = {rule.cluster for rule in target.workload.placement}
     records = fleet.moves.records.get(target.ref, {})
-    ours = {name for name, one in records.items() if one.set_to > one.resting.replicas}
+    managed = {name for name, one in records.items() if one.set_to > one.resting.replicas}
     stopping, unreachable = list[ClusterName](), list[ClusterName]()
-    for cluster in sorted((named | ours).difference(homes)) if homes else ():
+    for cluster in sorted((named | managed).difference(homes)) if homes else ():
         state = fleet.state(cluster, target.ref)
         if cluster not in named or not fleet.was_inspected(cluster, target.ref):
             unreachable.append(cluster)
@@ -38,14 +40,16 @@ def runs_elsewhere(fleet: FleetView, target: Target) -> tuple[list[ClusterName],
     return stopping, unreachable
 
 
-def bring_writers_home(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
+def fail_back_writers(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:
     """Sets each returning single writer's target to 0 in the other clusters. Refuses if two instances could write."""
     sentences, moving = {}, []
     for target in (one for one in targets.values() if one.single):
-        stopping, unreachable = runs_elsewhere(fleet, target)
+        stopping, unreachable = other_writer_clusters(fleet, target)
         target.goal |= dict.fromkeys(stopping, 0)
         moving += [target.workload] if stopping or unreachable else []
-        if (stopping or unreachable) and (sentence := _why_not(fleet, target, stopping, unreachable)):
+        if (stopping or unreachable) and (
+            sentence := _describe_refusal(fleet, target, stopping, unreachable)
+        ):
             sentences[target.ref] = sentence
     staying = refusal_for_data(fleet, application, moving)
     if not sentences:
@@ -60,10 +64,10 @@ def bring_writers_home(fleet: FleetView, application: Application, targets: Targ
     return None if fleet.overridden(refusal) else refusal
 
 
-def _why_not(
+def _describe_refusal(
     fleet: FleetView, target: Target, stopping: list[ClusterName], unreachable: list[ClusterName]
 ) -> str:
-    homes = writer_homes(fleet, target)
+    homes = writer_failback_clusters(fleet, target)
     if unreachable and any(target.change(name) > 0 for name in homes):
         return (
             f"{target.ref} has a single writer, which may still run in {', '.join(unreachable)} (unreachable). "

@@ -111,9 +111,9 @@ def groups_of(
     active = [
         one
         for one in application.workloads
-        if (_runs(fleet, application, one) if deployed is None else one.ref in deployed)
+        if (_is_active(fleet, application, one) if deployed is None else one.ref in deployed)
     ]
-    groups = (_group(fleet, application, members) for members in by_clusters(active))
+    groups = (_build_group(fleet, application, members) for members in by_clusters(active))
     return tuple(one for one in groups if one.each or (application.together and len(one.workloads) > 1))
 
 
@@ -136,7 +136,7 @@ def _states(fleet: FleetView, workload: Workload) -> list[WorkloadState]:
     ]
 
 
-def _runs(fleet: FleetView, application: Application, workload: Workload) -> bool:
+def _is_active(fleet: FleetView, application: Application, workload: Workload) -> bool:
     if workload.released is not None and workload.released.replicas == 0:
         return any(
             wanted(fleet, rule.cluster, workload.ref)
@@ -147,7 +147,7 @@ def _runs(fleet: FleetView, application: Application, workload: Workload) -> boo
     return any(state.wanted for state in _states(fleet, workload)) or bool(demand and demand.replicas)
 
 
-def _group(fleet: FleetView, application: Application, members: tuple[Workload, ...]) -> Group:
+def _build_group(fleet: FleetView, application: Application, members: tuple[Workload, ...]) -> Group:
     together = application.together and len(members) > 1
     writers = (
         one
@@ -157,13 +157,13 @@ def _group(fleet: FleetView, application: Application, members: tuple[Workload, 
     return Group(
         application=application,
         workloads=members,
-        least={one.ref: _least(fleet, one, together=together) for one in members},
+        least={one.ref: _minimum_replicas(fleet, one, together=together) for one in members},
         each=frozenset(one.ref for one in members if runs_in_each(fleet, one)),
         writers=tuple(writers),
     )
 
 
-def _least(fleet: FleetView, workload: Workload, *, together: bool) -> int:
+def _minimum_replicas(fleet: FleetView, workload: Workload, *, together: bool) -> int:
     states = _states(fleet, workload)
     if is_single_writer(fleet, workload) or any(map(scales_to_zero, states)):
         return 0

@@ -16,17 +16,17 @@ from failover.planner.moves.losses import (
     Eligibility,
     Loss,
     PlacementRequest,
-    asked_by,
     candidates,
     may_move_writers,
     measure_loss,
+    replica_requests,
 )
 from failover.planner.moves.stuck import replicas_in
 from failover.planner.placement.adapter import JointPlacement, place_jointly
 from failover.planner.placement.eligibility import last_resorts
 from failover.planner.placement.free_capacity import FreeCapacity
-from failover.planner.steps.release_stuck import added_there
-from failover.planner.target.resting import resting_of
+from failover.planner.steps.release_stuck import added_by_runs
+from failover.planner.target.baseline import baseline_of
 from failover.planner.together.groups import Group, groups_of, published_in, wanted
 
 Cases = Mapping[ApplicationName, Sequence[PlacementRequest]]
@@ -66,7 +66,7 @@ class _GroupPlan:
 
     `_whole` clusters already run the group. `_opened` clusters get their missing workloads. `_unopened` clusters could be
     opened, best first. `_lead` is the one workload that may use unopened clusters; the group follows wherever the engine puts
-    it. `_torn` clusters run only part of the group, and do not count unless opened.
+    it. `_incomplete` clusters run only part of the group, and do not count unless opened.
     """
 
     def __init__(
@@ -81,22 +81,22 @@ class _GroupPlan:
         self._deploys = fleet.request.run_kind is RunKind.DEPLOY
         members = [case for case in cases if case.workload.ref in group.least]
         self._failed = _failed_to_start(fleet, group, members)
-        self._cases = members if self._deploys else [self._widened(case, targets) for case in members]
+        self._cases = members if self._deploys else [self._with_candidates(case, targets) for case in members]
         away = {name for name, of in fleet.snapshot.away if of == group.application.name}
         self._ran = (group.running_in(fleet) & fleet.sources) - away
         gone = self._failed | (away if self._deploys else set())
         self._whole = frozenset(name for name in group.whole_in(fleet) - gone if fleet.carries(name))
         partly = group.running_in(fleet) - group.whole_in(fleet) if group.application.together else ()
-        self._torn = frozenset(filter(fleet.carries, partly))
+        self._incomplete = frozenset(filter(fleet.carries, partly))
         self._refused: dict[ClusterName, WorkloadRef] = {}
         self._opened: list[ClusterName] = []
         self._lead: PlacementRequest | None = None
         self._have_led: set[str] = set()
         self._stays = self._writer_stays()
         self._unopened = self._openable(free, away)
-        self._begin(away, free)
+        self._open_initial_clusters(away, free)
 
-    def _widened(self, case: PlacementRequest, targets: Eligibility) -> PlacementRequest:
+    def _with_candidates(self, case: PlacementRequest, targets: Eligibility) -> PlacementRequest:
         """Returns the case with candidate clusters even if it lost nothing, discounting clusters where part of the group cannot
         start.
         """
@@ -137,12 +137,14 @@ class _GroupPlan:
             names = {name for name in names if name in case.candidates or not self._lacks(case, name)}
         sheds = fleet.may_shed and group.application.on_shortage is OnShortage.SHED
         if not sheds:
-            self._refused = {name: ref for name in names if (ref := self._misfit(name, free)) is not None}
+            self._refused = {
+                name: ref for name in names if (ref := self._first_not_fitting(name, free)) is not None
+            }
         return sorted(
             names - self._refused.keys(),
             key=lambda name: (
                 # Writers bind the group to one cluster, so that one should have room for all that it lost.
-                bool(group.writers) and self._misfit(name, free, with_losses=True) is not None,
+                bool(group.writers) and self._first_not_fitting(name, free, with_losses=True) is not None,
                 rules[name].group,
                 name not in running or name in away,
                 -rules[name].weight,
@@ -157,12 +159,12 @@ class _GroupPlan:
             return 0 if has else case.loss.replicas
         return max(0, self._group.least[case.workload.ref] - has)
 
-    def _misfit(
+    def _first_not_fitting(
         self, cluster: ClusterName, free: FreeCapacity, *, with_losses: bool = False
     ) -> WorkloadRef | None:
         """The workload whose lacking replicas do not fit beside those of the larger ones; None if all do."""
         lacking = [
-            (asked_by(case.workload, state := case.candidates[cluster][1]), state, number)
+            (replica_requests(case.workload, state := case.candidates[cluster][1]), state, number)
             for case in self._cases
             if cluster in case.candidates
             and (number := max(self._lacks(case, cluster), case.loss.replicas if with_losses else 0))
@@ -176,7 +178,7 @@ class _GroupPlan:
         free.rollback(savepoint)
         return found
 
-    def _begin(self, away: Collection[ClusterName], free: FreeCapacity) -> None:
+    def _open_initial_clusters(self, away: Collection[ClusterName], free: FreeCapacity) -> None:
         """Opens the first clusters: for a deploy those that the placement prefers, for a move those that run only part of the
         group.
         """
@@ -186,14 +188,18 @@ class _GroupPlan:
             self._open([name for name in self._unopened if name in wished])
         else:
             if running & self._fleet.sources and (self._stays or not group.writers):
-                self._open([name for name in self._unopened if name in self._torn and name not in away])
+                self._open([name for name in self._unopened if name in self._incomplete and name not in away])
             self._lead = self._next_lead(
-                [case for case in self._cases if case.loss.replicas and self._looks_further(case, free)]
+                [
+                    case
+                    for case in self._cases
+                    if case.loss.replicas and self._may_prefer_new_cluster(case, free)
+                ]
             )
         if self._lead is None:
             self._open_a_first_cluster()
 
-    def _looks_further(self, case: PlacementRequest, free: FreeCapacity) -> bool:
+    def _may_prefer_new_cluster(self, case: PlacementRequest, free: FreeCapacity) -> bool:
         """Whether opening another cluster may be better although the clusters that run the group can take all replicas.
 
         The reason may be an earlier placement group, a spread or standby rule, or the need for new nodes.
@@ -212,7 +218,7 @@ class _GroupPlan:
     def _open_a_first_cluster(self) -> bool:
         """Opens the best cluster if the group, or one of the application's DNS names, would otherwise have no cluster."""
         fleet, application = self._fleet, self._group.application
-        if not (self._deploys or self._ran or self._failed or self._is_unseen()):
+        if not (self._deploys or self._ran or self._failed or self._has_unread_source()):
             return False
         unpublished = frozenset[ClusterName]().union(*(case.without_traffic for case in self._cases))
         left = {name for name in self._whole - unpublished if not fleet.application_broken(application, name)}
@@ -233,7 +239,7 @@ class _GroupPlan:
                 return True
         return False
 
-    def _is_unseen(self) -> bool:
+    def _has_unread_source(self) -> bool:
         """Whether a source was never read, so that it may have run the group."""
         return any(case.loss.unknown for case in self._cases)
 
@@ -288,21 +294,23 @@ class _GroupPlan:
             f"free capacity for {ref} in addition to the other workloads"
             for name, ref in sorted(self._refused.items())
         )
-        torn = frozenset[ClusterName]() if self._deploys else self._torn.difference(self._opened)
+        incomplete = frozenset[ClusterName]() if self._deploys else self._incomplete.difference(self._opened)
         notes += tuple(
             f"{name} runs only some workloads of {self._group.application.name}, so its replicas do not count as serving"
-            for name in sorted(torn)
+            for name in sorted(incomplete)
         )
         cases = [
-            replace(case, without_traffic=case.without_traffic | torn, notes=(*case.notes, *notes))
+            replace(case, without_traffic=case.without_traffic | incomplete, notes=(*case.notes, *notes))
             for case in self._cases
         ]
         return [
-            self._each(case) if case.workload.ref in self._group.each else self._divided(case)
+            self._per_cluster_request(case)
+            if case.workload.ref in self._group.each
+            else self._divided_request(case)
             for case in cases
         ]
 
-    def _divided(self, case: PlacementRequest) -> PlacementRequest:
+    def _divided_request(self, case: PlacementRequest) -> PlacementRequest:
         further = self._unopened if self._lead is not None and self._lead.key == case.key else ()
         case = self._group.restrict(case, {*self._whole, *self._opened, *further})
         lacking = {name: number for name in self._opened if (number := self._lacks(case, name))}
@@ -327,7 +335,7 @@ class _GroupPlan:
             )
         return replace(case, candidates=found, loss=replace(case.loss, replicas=replicas))
 
-    def _each(self, case: PlacementRequest) -> PlacementRequest:
+    def _per_cluster_request(self, case: PlacementRequest) -> PlacementRequest:
         """Returns the request for a `replicas: each` workload. Its demand is the total in the clusters that will serve or, without
         any, one cluster's count.
         """
@@ -360,7 +368,7 @@ def _loss_without(fleet: FleetView, case: PlacementRequest, useless: frozenset[C
     The demand counts both their ready replicas and the replacement replicas, so it is capped at the baseline total.
     """
     found = measure_loss(fleet, case.application, case.workload, useless)
-    ran = resting_of(fleet, case.application)[case.workload.ref].total
+    ran = baseline_of(fleet, case.application)[case.workload.ref].total
     replicas = max(case.loss.replicas, min(found.replicas, ran - found.kept))
     return replace(found, replicas=replicas, demand=min(found.demand, max(ran, found.kept + replicas)))
 
@@ -384,7 +392,7 @@ def _failed_to_start(
         if group.least[case.workload.ref]
         and replicas_in(rows) >= (replicas := wanted(fleet, name, case.workload.ref))
         and (
-            added_there(fleet, case, name) >= replicas
+            added_by_runs(fleet, case, name) >= replicas
             or (case.application.dns and name not in published_in(fleet, case.application))
         )
         and fleet.has_run(case.application.name, case.workload)

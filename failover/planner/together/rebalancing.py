@@ -18,9 +18,9 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import (
     Eligibility,
     PlacementRequest,
-    asked_by,
     candidates,
     is_single_writer,
+    replica_requests,
 )
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.together.groups import Group, Replicas, wanted
@@ -103,14 +103,14 @@ def _start_group(
     savepoint = free.savepoint()
     for workload, number in lacking.items():
         state = fleet.states[cluster, workload.ref]
-        if free.places(cluster, asked_by(workload, state), state.scheduling) < number:
+        if free.places(cluster, replica_requests(workload, state), state.scheduling) < number:
             free.rollback(savepoint)
             notes.append(
                 f"{cluster} cannot run all workloads of {name}: it has no free capacity for "
                 f"{workload.ref} in addition to the other workloads"
             )
             return False
-        free.take(cluster, asked_by(workload, state), number, state.scheduling)
+        free.take(cluster, replica_requests(workload, state), number, state.scheduling)
     for workload, number in lacking.items():
         opening.replicas[cluster, workload.ref] = group.least[workload.ref]
         opening.moves += number

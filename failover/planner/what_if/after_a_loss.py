@@ -27,7 +27,7 @@ def client_shares(fleet: FleetView, lost: frozenset[ClusterName]) -> ClientShare
         if not clients.known or lost.isdisjoint(before := clients.shares(replicas)):
             continue
         shares = {name: share for name, share in before.items() if name not in lost}
-        shares = shares or _of_standbys(fleet, application, lost)
+        shares = shares or _standby_shares(fleet, application, lost)
         if whole := sum(shares.values()):
             found[application.name] = {name: round(100 * one / whole) for name, one in sorted(shares.items())}
     return found
@@ -39,7 +39,7 @@ def _replicas(fleet: FleetView, application: Application, cluster: ClusterName) 
     )
 
 
-def _of_standbys(
+def _standby_shares(
     fleet: FleetView, application: Application, lost: frozenset[ClusterName]
 ) -> dict[ClusterName, Fraction]:
     """Returns the shares of the next placement group, which takes over when every cluster with clients is lost."""
@@ -56,16 +56,16 @@ def _of_standbys(
     return {name: share for name, share in shares.items() if name not in lost}
 
 
-Doubts = list[tuple[frozenset[ClusterName], ClusterName, str]]
+SchedulingRisks = list[tuple[frozenset[ClusterName], ClusterName, str]]
 """The clusters that run a workload, one that could take its replicas, and why they may not start there."""
 
 
-def uncounted_rules(fleet: FleetView) -> Doubts:
+def uncounted_rules(fleet: FleetView) -> SchedulingRisks:
     """Returns the scheduling rules that capacity counts ignore and that may keep replicas from starting.
 
     Single writers are skipped, because only a person moves them.
     """
-    found: Doubts = []
+    found: SchedulingRisks = []
     for workload in (one for application in fleet.policy.applications for one in application.workloads):
         states = {
             rule.cluster: one
@@ -76,11 +76,11 @@ def uncounted_rules(fleet: FleetView) -> Doubts:
             continue
         running = frozenset(name for name, state in states.items() if state.wanted)
         for name in states if not is_single_writer(fleet, workload) else ():
-            found += ((running, name, why) for why in _of_workload(fleet, workload, name, states))
+            found += ((running, name, why) for why in _scheduling_risks(fleet, workload, name, states))
     return found
 
 
-def _of_workload(
+def _scheduling_risks(
     fleet: FleetView, workload: Workload, cluster: ClusterName, states: Mapping[ClusterName, WorkloadState]
 ) -> Iterator[str]:
     state, seen = states[cluster], fleet.inventories.get(cluster)
@@ -102,7 +102,7 @@ def _of_workload(
         )
 
 
-def doubts_for(doubts: Doubts, lost: frozenset[ClusterName]) -> tuple[str, ...]:
+def risks_for_loss(doubts: SchedulingRisks, lost: frozenset[ClusterName]) -> tuple[str, ...]:
     """The reasons why the replicas of the lost clusters may not start in the others."""
     return tuple(
         dict.fromkeys(why for running, target, why in doubts if target not in lost and running & lost)

@@ -2,15 +2,15 @@
 
 from collections.abc import Collection, Iterator, Sequence
 
-from failover.model.fitness import CLUSTER, ZONE, LivingController, zone_gaps
+from failover.model.fitness import CLUSTER, ZONE, LiveControllerState, zone_gaps
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Policy
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.planner.what_if.unmoved_names import UnmovedName
 
 
-def left_undone(
-    policy: Policy, controllers: Sequence[LivingController], lost: Collection[ClusterName]
+def takeover_obstacles(
+    policy: Policy, controllers: Sequence[LiveControllerState], lost: Collection[ClusterName]
 ) -> Iterator[UnmovedName]:
     """Yields, for each application in the lost clusters, why the next leader would not or might not move it.
 
@@ -25,10 +25,10 @@ def left_undone(
         or sum(one.controller for one in policy.fleet.vantages) < 2
     ):
         return
-    heirs = _heirs([one for one in controllers if one.region not in gone and not one.barred])
+    heirs = _possible_leaders([one for one in controllers if one.region not in gone and not one.barred])
     begins = f"controller {leader.name} would be lost with {leader.region}, and "
     for application in (one for one in policy.applications if any(name in lost for name in one.clusters)):
-        found = [why for heir in heirs if (why := _hindrance(heir, leader, application, lost))]
+        found = [why for heir in heirs if (why := _takeover_obstacle(heir, leader, application, lost))]
         if found or not heirs:
             yield UnmovedName(
                 application=application.name,
@@ -38,7 +38,7 @@ def left_undone(
             )
 
 
-def _heirs(standbys: Sequence[LivingController]) -> list[LivingController]:
+def _possible_leaders(standbys: Sequence[LiveControllerState]) -> list[LiveControllerState]:
     """Returns the standby controllers that may end up leading. A controller steps down for another that can use more DNS zones."""
     return [
         one
@@ -47,8 +47,11 @@ def _heirs(standbys: Sequence[LivingController]) -> list[LivingController]:
     ]
 
 
-def _hindrance(
-    heir: LivingController, leader: LivingController, application: Application, lost: Collection[ClusterName]
+def _takeover_obstacle(
+    heir: LiveControllerState,
+    leader: LiveControllerState,
+    application: Application,
+    lost: Collection[ClusterName],
 ) -> tuple[str, bool] | None:
     """Returns (why this controller might not move the application, whether that is certain), or None.
 
@@ -63,10 +66,10 @@ def _hindrance(
             providers.setdefault((name.name, name.record_type), set()).add(name.zone)
     for zones in providers.values():
         if all((ZONE, zone) in own for zone in zones):
-            return f"controller {heir.name} cannot use zone {some(sorted(zones))}", True
+            return f"controller {heir.name} cannot use zone {join_abbreviated(sorted(zones))}", True
     targets = [name for name in application.clusters if name not in lost]
     if unusable := [name for name in targets if (CLUSTER, name) in own]:
-        return f"controller {heir.name} cannot use cluster {some(unusable)}", unusable == targets
+        return f"controller {heir.name} cannot use cluster {join_abbreviated(unusable)}", unusable == targets
     return (
         None
         if heir.checked

@@ -14,30 +14,30 @@ from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from itertools import combinations
 
-from failover.model.fitness import LivingController
+from failover.model.fitness import LiveControllerState
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, OnShortage, Policy, WorkloadRef
 from failover.model.snapshot import Snapshot, cordoned_vantages
 from failover.planner.databases.surviving import LostWriter, lost_writers
+from failover.planner.desired.missing_workloads import uncertain_after_loss
 from failover.planner.fleet_view import FleetView, view_fleet
-from failover.planner.intended.missing_workloads import doubts_after_loss
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
-from failover.planner.placement.adapter import held_there
+from failover.planner.placement.adapter import kept_replicas
 from failover.planner.placement.eligibility import last_resorts, target_refusals
 from failover.planner.placement.engine import problem as joint
-from failover.planner.placement.free_room import free_room
+from failover.planner.placement.plan_capacity import usable_capacity
 from failover.planner.records.record_changes import clusters_behind
-from failover.planner.together.surveying import Surveyed, survey
+from failover.planner.together.loss_simulation import SimulatedLoss, simulate_losses
 from failover.planner.what_if.after_a_loss import (
     ClientShares,
     client_shares,
-    doubts_for,
     provider_notes,
+    risks_for_loss,
     uncounted_rules,
 )
-from failover.planner.what_if.successors import left_undone
+from failover.planner.what_if.successors import takeover_obstacles
 from failover.planner.what_if.unmoved_names import UnmovedName, unmoved_names
 from failover.planner.what_if.witnesses import (
     BlindVantages,
@@ -49,7 +49,7 @@ from failover.planner.what_if.witnesses import (
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Short:
+class ReplicaShortfall:
     """A workload that would end with `missing` replicas less than it has."""
 
     application: ApplicationName
@@ -76,7 +76,7 @@ class LossOutcome:
     tightest: str
     headroom_percent: float
     waiting: int = 0
-    short: tuple[Short, ...] = ()
+    short: tuple[ReplicaShortfall, ...] = ()
     waits: tuple[ApplicationName, ...] = ()
     unseen: tuple[ClusterName, ...] = ()
     broken: tuple[ApplicationName, ...] = ()
@@ -107,7 +107,7 @@ class LossOutcome:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Idle:
+class IdleWorkload:
     """A workload that has no replica in any cluster. `promised`: its application has a `survives` objective."""
 
     application: ApplicationName
@@ -124,7 +124,7 @@ class Survivability:
     outcomes: tuple[LossOutcome, ...]
     unknown: tuple[str, ...] = ()
     witnesses: tuple[Witnesses, ...] = ()
-    idle: tuple[Idle, ...] = ()
+    idle: tuple[IdleWorkload, ...] = ()
     notes: tuple[str, ...] = ()
 
     @property
@@ -150,7 +150,7 @@ def survivability(
     *,
     pairs: bool = False,
     clients: bool = False,
-    controllers: Sequence[LivingController] = (),
+    controllers: Sequence[LiveControllerState] = (),
 ) -> Survivability:
     """Simulates the loss of each of these domains, by default all. `pairs`: also of every two domains of one kind.
 
@@ -198,14 +198,14 @@ def _with_details(fleet: FleetView, found: Survivability, *, clients: bool) -> S
         lost = frozenset(
             entry.name for domain in one.domains for entry in fleet.policy.fleet.clusters_in(domain)
         )
-        return replace(one, uncertain=doubts_for(doubts, lost), clients=shares(lost) if clients else {})
+        return replace(one, uncertain=risks_for_loss(doubts, lost), clients=shares(lost) if clients else {})
 
     outcomes = tuple(map(detailed, found.outcomes)) if doubts or clients else found.outcomes
     return replace(found, outcomes=outcomes, notes=tuple(provider_notes(fleet)))
 
 
 def _survivability(
-    fleet: FleetView, asked: Sequence[tuple[Domain, ...]], controllers: Sequence[LivingController]
+    fleet: FleetView, asked: Sequence[tuple[Domain, ...]], controllers: Sequence[LiveControllerState]
 ) -> Survivability:
     snapshot, policy = fleet.snapshot, fleet.policy
     targets = target_refusals(fleet)
@@ -213,43 +213,50 @@ def _survivability(
         policy.fleet, snapshot.judgement, cordoned_vantages(snapshot.cordons), snapshot.now
     )
     witnesses = witnesses_by_region(policy.fleet, blind)
-    cases = {case.key: case for case in _cases(fleet, targets)}
+    cases = {case.key: case for case in _placement_requests(fleet, targets)}
     unknown = tuple(f"{refusal.sentence}" for refusal in targets.values() if refusal is not None)
     if not cases:
-        outcomes = [_with_names(fleet, _nothing_runs(item), controllers) for item in asked]
+        outcomes = [_with_dns_and_databases(fleet, _empty_outcome(item), controllers) for item in asked]
         return Survivability(outcomes=tuple(outcomes), unknown=unknown, witnesses=witnesses)
-    free, losses = free_room(fleet, ()), [_loss(item, policy) for item in asked]
-    found = survey(fleet, cases, free, targets, losses)
+    free, losses = usable_capacity(fleet, ()), [_site_group(item, policy) for item in asked]
+    found = simulate_losses(fleet, cases, free, targets, losses)
     outcomes = [
-        _with_names(fleet, _outcome(fleet, item, one, cases, blind), controllers)
+        _with_dns_and_databases(fleet, _outcome(fleet, item, one, cases, blind), controllers)
         for item, one in zip(asked, found, strict=True)
     ]
     if any(entry.assumed_free for entry in policy.fleet.clusters):
         with free.existing_nodes_only():
-            without = survey(fleet, cases, free, targets, losses)
+            without = simulate_losses(fleet, cases, free, targets, losses)
         outcomes = [
             _with_new_nodes(outcome, {*one.on_new_nodes, *dict(other.survival.victims)}, cases)
             for outcome, one, other in zip(outcomes, found, without, strict=True)
         ]
     return Survivability(
-        outcomes=tuple(outcomes), unknown=unknown, witnesses=witnesses, idle=tuple(_idle(fleet))
+        outcomes=tuple(outcomes), unknown=unknown, witnesses=witnesses, idle=tuple(_idle_workloads(fleet))
     )
 
 
-def _with_names(
-    fleet: FleetView, outcome: LossOutcome, controllers: Sequence[LivingController]
+def _with_dns_and_databases(
+    fleet: FleetView, outcome: LossOutcome, controllers: Sequence[LiveControllerState]
 ) -> LossOutcome:
     """Adds the DNS names that might not move, the databases that lose their writer, and the objectives that these break or make
     uncertain.
     """
     lost = {entry.name for domain in outcome.domains for entry in fleet.policy.fleet.clusters_in(domain)}
     whole = any(domain.kind in (DomainKind.PROVIDER, DomainKind.REGION) for domain in outcome.domains)
-    names = (*unmoved_names(fleet, lost, whole_region=whole), *left_undone(fleet.policy, controllers, lost))
-    names += (*_unsized(fleet, lost), *doubts_after_loss(fleet, lost), *_sent_to_unable(fleet, lost))
+    names = (
+        *unmoved_names(fleet, lost, whole_region=whole),
+        *takeover_obstacles(fleet.policy, controllers, lost),
+    )
+    names += (
+        *_unknown_request_warnings(fleet, lost),
+        *uncertain_after_loss(fleet, lost),
+        *_sent_to_failing_cluster(fleet, lost),
+    )
     databases = tuple(lost_writers(fleet, lost))
     if not names and not databases:
         return outcome
-    promised = [one.name for one in fleet.policy.applications if promises(one, outcome.domains)]
+    promised = [one.name for one in fleet.policy.applications if objective_covers(one, outcome.domains)]
     broken = {*outcome.broken, *(one.application for one in names if one.certain)}
     broken |= {name for one in databases if not one.automatic for name in one.applications}
     unshown = {*outcome.unshown, *(one.application for one in names)} - broken
@@ -262,7 +269,7 @@ def _with_names(
     )
 
 
-def _sent_to_unable(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[UnmovedName]:
+def _sent_to_failing_cluster(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[UnmovedName]:
     """Yields the DNS names whose clients would go from the lost clusters to a cluster that cannot serve the application.
 
     That happens if the DNS name already points to such a cluster, or has no other cluster left.
@@ -280,7 +287,7 @@ def _sent_to_unable(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable
                     yield UnmovedName(application=application.name, sentence=sentence, certain=True)
 
 
-def _unsized(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[UnmovedName]:
+def _unknown_request_warnings(fleet: FleetView, lost: Collection[ClusterName]) -> Iterable[UnmovedName]:
     """Yields a warning for each workload in the lost clusters whose resource requests are unknown."""
     for application in fleet.policy.applications:
         for one in (
@@ -307,21 +314,21 @@ def _with_new_nodes(
     return replace(outcome, need_new_nodes=tuple(sorted(short)))
 
 
-def _idle(fleet: FleetView) -> Iterable[Idle]:
+def _idle_workloads(fleet: FleetView) -> Iterable[IdleWorkload]:
     """Workloads that no cluster runs, as far as every cluster of their placement was read."""
     for application in fleet.policy.applications:
         for workload in application.workloads:
             clusters = [rule.cluster for rule in workload.placement]
             states = [fleet.state(cluster, workload.ref) for cluster in clusters]
             if all(map(fleet.fresh, clusters)) and not any(state and state.wanted for state in states):
-                yield Idle(
+                yield IdleWorkload(
                     application=application.name,
                     workload=workload.ref,
                     promised=application.survives is not None,
                 )
 
 
-def _cases(fleet: FleetView, targets: Eligibility) -> Iterable[PlacementRequest]:
+def _placement_requests(fleet: FleetView, targets: Eligibility) -> Iterable[PlacementRequest]:
     for application in fleet.policy.applications:
         for workload in application.workloads:
             yield PlacementRequest(
@@ -333,7 +340,7 @@ def _cases(fleet: FleetView, targets: Eligibility) -> Iterable[PlacementRequest]
             )
 
 
-def _loss(domains: tuple[Domain, ...], policy: Policy) -> joint.SiteGroup:
+def _site_group(domains: tuple[Domain, ...], policy: Policy) -> joint.SiteGroup:
     sites: dict[ClusterName, None] = {}
     for domain in domains:
         sites |= dict.fromkeys(entry.name for entry in policy.fleet.clusters_in(domain))
@@ -341,7 +348,7 @@ def _loss(domains: tuple[Domain, ...], policy: Policy) -> joint.SiteGroup:
     return joint.SiteGroup(kind=kind, name="+".join(domain.name for domain in domains), sites=tuple(sites))
 
 
-def _nothing_runs(domains: tuple[Domain, ...]) -> LossOutcome:
+def _empty_outcome(domains: tuple[Domain, ...]) -> LossOutcome:
     return LossOutcome(
         domains=domains, lost=0, replaced=0, unplaced=0, shed=0, tightest="", headroom_percent=100.0
     )
@@ -350,25 +357,27 @@ def _nothing_runs(domains: tuple[Domain, ...]) -> LossOutcome:
 def _outcome(
     fleet: FleetView,
     domains: tuple[Domain, ...],
-    surveyed: Surveyed,
+    surveyed: SimulatedLoss,
     cases: Mapping[str, PlacementRequest],
     blind: BlindVantages,
 ) -> LossOutcome:
     found = surveyed.survival
     sites = frozenset(ClusterName(site) for site in found.domain.sites)
     short = tuple(
-        Short(application=cases[key].application.name, workload=cases[key].workload.ref, missing=missing)
+        ReplicaShortfall(
+            application=cases[key].application.name, workload=cases[key].workload.ref, missing=missing
+        )
         for key, missing in found.victims
     )
-    waits = _waits(fleet, sites, cases)
-    waiting = _waiting(found, waits, cases)
-    unseen = _unseen(fleet, sites)
+    waits = _apps_with_lost_writer(fleet, sites, cases)
+    waiting = _count_waiting_replicas(found, waits, cases)
+    unseen = _without_recent_inventory(fleet, sites)
     regions = {entry.region for entry in fleet.policy.fleet.clusters if entry.name in sites}
     witnessed = loss_is_seen(fleet.policy.fleet, regions, blind)
     harmed = {item.application for item in short} | waits
     if not witnessed:
         harmed |= {one.name for one in fleet.policy.applications if sites.intersection(one.clusters)}
-    promised = [one for one in fleet.policy.applications if promises(one, domains)]
+    promised = [one for one in fleet.policy.applications if objective_covers(one, domains)]
     return LossOutcome(
         domains=domains,
         lost=found.lost,
@@ -392,7 +401,7 @@ def _outcome(
     )
 
 
-def _waits(
+def _apps_with_lost_writer(
     fleet: FleetView, sites: frozenset[ClusterName], cases: Mapping[str, PlacementRequest]
 ) -> frozenset[ApplicationName]:
     """Applications with a single writer there. A run moves the rest of them and leaves the writer to a person."""
@@ -401,13 +410,13 @@ def _waits(
         for case in cases.values()
         if case.single
         and any(
-            rule.cluster in sites and held_there(fleet, case, rule.cluster, survey=True)
+            rule.cluster in sites and kept_replicas(fleet, case, rule.cluster, survey=True)
             for rule in case.workload.placement
         )
     )
 
 
-def _waiting(
+def _count_waiting_replicas(
     found: joint.Survival, waits: frozenset[ApplicationName], cases: Mapping[str, PlacementRequest]
 ) -> int:
     """Counts the lost single-writer replicas that would fit elsewhere."""
@@ -419,7 +428,7 @@ def _waiting(
     )
 
 
-def _unseen(fleet: FleetView, sites: frozenset[ClusterName]) -> tuple[ClusterName, ...]:
+def _without_recent_inventory(fleet: FleetView, sites: frozenset[ClusterName]) -> tuple[ClusterName, ...]:
     """Clusters that may run something and have no recent inventory."""
     named = {cluster for application in fleet.policy.applications for cluster in application.clusters}
     return tuple(sorted(cluster for cluster in sites & named if not fleet.fresh(cluster)))
@@ -441,7 +450,7 @@ def _may_be_harmed(
     )
 
 
-def promises(application: Application, domains: tuple[Domain, ...]) -> bool:
+def objective_covers(application: Application, domains: tuple[Domain, ...]) -> bool:
     """Whether the application's `survives` objective covers this loss: one domain, of that kind or a smaller one."""
     if application.survives is None or len(domains) != 1:
         return False

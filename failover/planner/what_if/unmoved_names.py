@@ -8,14 +8,14 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.members import Member, Routing
 from failover.model.policy import Application
 from failover.model.records import RecordSet
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.record_changes import (
     clusters_behind,
     current_set,
-    unreadable_beside,
-    unwritable,
+    unreadable_zone_note,
+    unwritable_refusal,
     zone_unreadable,
 )
 
@@ -42,25 +42,25 @@ def unmoved_names(
         for name in (one for one in application.dns if any(cluster in lost for cluster in one.clusters)):
             found = partial(UnmovedName, application=application.name)
             if name.zone not in fleet.zones:
-                if unreadable_beside(fleet, application, name) is None:
+                if unreadable_zone_note(fleet, application, name) is None:
                     yield found(sentence=zone_unreadable(application.name, name.zone).sentence, certain=False)
-            elif refusal := unwritable(fleet, application.name, name):
+            elif refusal := unwritable_refusal(fleet, application.name, name):
                 yield found(sentence=refusal.sentence, certain=True)
-            elif all(one in lost for one in _able(fleet, name)) and clusters_behind(fleet, name):
+            elif all(one in lost for one in _usable_clusters(fleet, name)) and clusters_behind(fleet, name):
                 held = current_set(fleet, name)
                 others = [
                     one.value
                     for one in (held.members if held else ())
                     if one.foreign and held and held.weight_of(one.value)
                 ]
-                rest = f", only {some(others)}, which no probe checks" if others else ""
-                sentence = f"without {some([one for one in name.clusters if one in lost])}, {name.label} of {application.name} has no cluster left{rest}"
+                rest = f", only {join_abbreviated(others)}, which no probe checks" if others else ""
+                sentence = f"without {join_abbreviated([one for one in name.clusters if one in lost])}, {name.label} of {application.name} has no cluster left{rest}"
                 yield found(sentence=sentence, certain=not others)
-            elif whole_region and (sentence := _without_api(fleet, application, name, lost)):
+            elif whole_region and (sentence := _describe_api_outage_risk(fleet, application, name, lost)):
                 yield found(sentence=sentence, certain=False)
 
 
-def _able(fleet: FleetView, name: DNSName) -> list[ClusterName]:
+def _usable_clusters(fleet: FleetView, name: DNSName) -> list[ClusterName]:
     """Returns the DNS name's clusters, except those whose load balancer pool or routing control cannot serve."""
     held = current_set(fleet, name)
     members = held.members if held is not None and held.routing is Routing.SWITCHED else ()
@@ -68,7 +68,7 @@ def _able(fleet: FleetView, name: DNSName) -> list[ClusterName]:
     return [one for one in name.clusters if one not in unable]
 
 
-def _without_api(
+def _describe_api_outage_risk(
     fleet: FleetView, application: Application, name: DNSName, lost: Collection[ClusterName]
 ) -> str:
     """Why nothing would move the clients of a lost cluster that lies in the region of the provider's API."""
@@ -77,8 +77,8 @@ def _without_api(
     if region is None or held is None or (name.weighted and zone.prepare):
         return ""
     for cluster in sorted(clusters_behind(fleet, name).intersection(lost)):
-        member = _member(held, cluster)
-        if _lies_in(fleet, cluster, member, region) and not (
+        member = _routing_record(held, cluster)
+        if _is_in_region(fleet, cluster, member, region) and not (
             member and all(one.watched for one in member.records)
         ):
             remedy = (
@@ -93,11 +93,11 @@ def _without_api(
     return ""
 
 
-def _member(held: RecordSet, cluster: ClusterName) -> Member | None:
+def _routing_record(held: RecordSet, cluster: ClusterName) -> Member | None:
     return next((one for one in held.members if one.value == cluster), None)
 
 
-def _lies_in(fleet: FleetView, cluster: ClusterName, member: Member | None, region: str) -> bool:
+def _is_in_region(fleet: FleetView, cluster: ClusterName, member: Member | None, region: str) -> bool:
     """Whether the cluster is in this cloud region, by its region name, a label, its latency region or its load balancer's host
     name.
     """

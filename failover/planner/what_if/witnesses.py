@@ -50,11 +50,11 @@ def blind_vantages(
     )
     found: dict[RegionName, dict[VantageName, str]] = {region: {} for region in fleet.regions()}
     if judgement.warm_up is None:
-        _by_votes(fleet, judgement, now, found)
+        _add_blind_by_votes(fleet, judgement, now, found)
     return {region: {**blind, **away} for region, blind in found.items()} if away else found
 
 
-def _by_votes(
+def _add_blind_by_votes(
     fleet: Fleet, judgement: Judgement, now: Now, found: dict[RegionName, dict[VantageName, str]]
 ) -> None:
     """Add the vantages that see no cluster of a region."""
@@ -123,22 +123,22 @@ def loss_is_seen(fleet: Fleet, regions: Collection[RegionName], blind: BlindVant
 # -- sentences ---------------------------------------------------------------------------------------------------------
 
 
-def unseen_losses(found: Iterable[Witnesses]) -> tuple[str, ...]:
+def undetectable_losses(found: Iterable[Witnesses]) -> tuple[str, ...]:
     """Returns messages such as `the loss of north could not be detected: ...`, one for all regions with the same reason."""
     groups: dict[tuple[object, ...], list[Witnesses]] = {}
     for item in found:
         if not item.enough:
             groups.setdefault((len(item.seeing), item.quorum, item.blind), []).append(item)
-    return tuple(_unseen(items) for items in groups.values())
+    return tuple(_describe_undetectable(items) for items in groups.values())
 
 
-def _unseen(items: Sequence[Witnesses]) -> str:
+def _describe_undetectable(items: Sequence[Witnesses]) -> str:
     first = items[0]
     why = f" ({'; '.join(f'{name}: {reason}' for name, reason in first.blind)})" if first.blind else ""
     seeing = len(first.seeing)
     count = f"only {seeing} vantage{'s' if seeing > 1 else ''}" if seeing else "no vantage"
     return (
-        f"the loss of {_listed(items)} could not be detected: {count} outside the "
+        f"the loss of {_region_names(items)} could not be detected: {count} outside the "
         f"region would vote, and the quorum is {first.quorum}{why}"
     )
 
@@ -150,12 +150,12 @@ def needed_vantages(found: Iterable[Witnesses]) -> tuple[str, ...]:
         if item.none_to_spare:
             groups.setdefault(item.seeing, []).append(item)
     return tuple(
-        f"if vantage {_any_of(seeing)} were unavailable, the loss of {_listed(items)} could not be detected"
+        f"if vantage {_join_with_or(seeing)} were unavailable, the loss of {_region_names(items)} could not be detected"
         for seeing, items in groups.items()
     )
 
 
-def lost_by_cordon(fleet: Fleet, blind: BlindVantages, vantage: VantageName) -> tuple[str, ...]:
+def cordon_warnings(fleet: Fleet, blind: BlindVantages, vantage: VantageName) -> tuple[str, ...]:
     """Returns warnings for the regions whose loss becomes undetectable, or needs every other vantage, once this vantage is
     cordoned.
     """
@@ -166,15 +166,15 @@ def lost_by_cordon(fleet: Fleet, blind: BlindVantages, vantage: VantageName) -> 
         if any(name == vantage for name, _ in item.blind) and vantage not in blind.get(item.region, {})
     ]
     tight = [item for item in found if item.none_to_spare]
-    told = list(unseen_losses(found))
+    told = list(undetectable_losses(found))
     if tight:
-        told.append(f"detecting the loss of {_listed(tight)} would need all remaining vantages")
+        told.append(f"detecting the loss of {_region_names(tight)} would need all remaining vantages")
     return tuple(told)
 
 
-def _any_of(names: Sequence[str]) -> str:
+def _join_with_or(names: Sequence[str]) -> str:
     return f"{', '.join(names[:-1])} or {names[-1]}" if len(names) > 1 else names[0]
 
 
-def _listed(items: Sequence[Witnesses]) -> str:
-    return _any_of([item.region for item in items])
+def _region_names(items: Sequence[Witnesses]) -> str:
+    return _join_with_or([item.region for item in items])

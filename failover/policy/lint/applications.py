@@ -5,42 +5,42 @@ from typing import Any
 
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
-from failover.policy.documents import workloads_alike
-from failover.policy.lint.known_names import Known, placed_in
-from failover.policy.lint.names import check_atomic, check_name
-from failover.policy.lint.paths import check_probe
-from failover.policy.lint.placement import check_placement, check_promise
+from failover.policy.documents import build_workload_entry
+from failover.policy.lint.dns_names import check_atomic, check_dns_name
+from failover.policy.lint.known_names import KnownNames, placement_clusters
+from failover.policy.lint.paths import check_ca_bundle
+from failover.policy.lint.placement import check_placement, check_survives
 from failover.policy.lint.windows import check_windows
 
 
-def check_applications(items: Sequence[Parsed], known: Known) -> Iterator[Problem]:
+def check_applications(items: Sequence[Parsed], known: KnownNames) -> Iterator[Problem]:
     """Every problem of all applications."""
     last = max((item.document.spec.tier for item in items), default=0)
     owners: dict[tuple[str, str], tuple[str, str]] = {}
     workloads: dict[tuple[str, str, str], str] = {}
     bundles: dict[str, str] = {}
     for item in items:
-        yield from _mode(item, known)
+        yield from _check_auto_fences(item, known)
         for number, one in enumerate(item.document.spec.workloads):
-            yield from _workload(item, number, one, known, workloads)
+            yield from _check_workload(item, number, one, known, workloads)
         for number, one in enumerate(item.document.spec.dns):
-            yield from check_name(item, number, one, known, owners)
-        yield from _manifests(item, known)
+            yield from check_dns_name(item, number, one, known, owners)
+        yield from _check_manifest_fields(item, known)
         yield from check_atomic(item, known)
-        yield from _whole(item)
+        yield from _check_spec(item)
         if item.document.spec.on_shortage == "shed" and item.document.spec.tier == last:
             sentence = (
                 "`shed` frees capacity by scaling down lower-priority applications, but "
                 f"no application has a tier number above {last}"
             )
             yield item.marked.problem(("spec", "onShortage"), sentence, warning=True)
-        yield from check_promise(item, known)
+        yield from check_survives(item, known)
         yield from check_windows(item, known)
         if item.document.spec.probe is not None:
-            yield from check_probe(item, ("spec", "probe"), item.document.spec.probe, bundles)
+            yield from check_ca_bundle(item, ("spec", "probe"), item.document.spec.probe, bundles)
 
 
-def _whole(item: Parsed) -> Iterator[Problem]:
+def _check_spec(item: Parsed) -> Iterator[Problem]:
     spec = item.document.spec
     if not spec.workloads and not spec.dns and not spec.has_manifests:
         sentence = "has neither manifests nor workloads nor dns: there is nothing to protect"
@@ -64,11 +64,11 @@ def _whole(item: Parsed) -> Iterator[Problem]:
         yield item.marked.problem(("spec", "failbackSteps"), "must increase and end with 100")
 
 
-def _mode(item: Parsed, known: Known) -> Iterator[Problem]:
+def _check_auto_fences(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     spec = item.document.spec
     if spec.mode != "auto":
         return
-    used = placed_in(spec, known)
+    used = placement_clusters(spec, known)
     for name in sorted(used & set(known.fences)):
         if known.fences[name] is None:
             sentence = (
@@ -78,8 +78,8 @@ def _mode(item: Parsed, known: Known) -> Iterator[Problem]:
             yield item.marked.problem(("spec", "mode"), sentence)
 
 
-def _workload(
-    item: Parsed, number: int, one: Any, known: Known, seen: dict[tuple[str, str, str], str]
+def _check_workload(
+    item: Parsed, number: int, one: Any, known: KnownNames, seen: dict[tuple[str, str, str], str]
 ) -> Iterator[Problem]:
     path = ("spec", "workloads", number)
     owner = item.document.metadata.name
@@ -107,14 +107,14 @@ def _workload(
         )
 
 
-def _manifests(item: Parsed, known: Known) -> Iterator[Problem]:
+def _check_manifest_fields(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     """Checks the policy fields about manifests. The manifests are read separately, so errors in them never block the policy."""
     spec = item.document.spec
     if not spec.has_manifests:
         used = any(one.placement is spec.placement for one in spec.workloads)
         if used and spec.placement:
             yield from check_placement(
-                item, ("spec",), workloads_alike("Deployment", "", [], spec.placement), known
+                item, ("spec",), build_workload_entry("Deployment", "", [], spec.placement), known
             )
         for field in (*(() if used else ("placement",)), "overrides", "namespace", "values", "jobs"):
             if getattr(spec, field):
@@ -136,5 +136,5 @@ def _manifests(item: Parsed, known: Known) -> Iterator[Problem]:
     if spec.placement:
         yield from check_placement(item, ("spec",), spec.placed[-1], known)
     for at, one in enumerate(spec.overrides):
-        if sentence := known.no_domain(one.where):
+        if sentence := known.domain_problem(one.where):
             yield item.marked.problem(("spec", "overrides", at, "where"), sentence)

@@ -17,17 +17,17 @@ from failover.policy.lint.databases import check_databases
 from failover.policy.lint.drills import check_drills
 from failover.policy.lint.fleet import check_fleet
 from failover.policy.lint.guards import check_guards
-from failover.policy.lint.health_checks import check_prepared
-from failover.policy.lint.known_names import Known
+from failover.policy.lint.health_checks import check_route53_health_checks
+from failover.policy.lint.known_names import KnownNames
 from failover.policy.lint.notifiers import check_notifiers
 from failover.policy.lint.schedules import check_schedule
 from failover.policy.lint.teams import check_teams
 from failover.policy.lint.users import check_users
 from failover.policy.lint.zones import check_zones
-from failover.policy.marked import Marked
+from failover.policy.marked import MarkedDocument
 
 NO_FLEET = "no document of kind Fleet was found, here or in any other file"
-KINDS_BESIDE_FLEET = (
+NON_FLEET_KINDS = (
     "Cluster",
     "DNSZone",
     "Application",
@@ -41,27 +41,27 @@ KINDS_BESIDE_FLEET = (
 
 
 def check_all(
-    parsed: Sequence[Parsed], broken: Sequence[Marked] = (), *, vantages_follow: bool = False
+    parsed: Sequence[Parsed], broken: Sequence[MarkedDocument] = (), *, vantages_follow: bool = False
 ) -> Iterator[Problem]:
     """Every problem and warning that no single document shows by itself.
 
     `broken`: invalid documents; the names that they define still count as known. Problems that only follow from these
     are left out. `vantages_follow`: too few vantages or references for mode `auto` are only warnings.
     """
-    yield from _duplicates(parsed)
+    yield from _check_duplicates(parsed)
     fleets = documents_of(parsed, FleetDocument)
     zones = documents_of(parsed, DNSZoneDocument)
     applications = documents_of(parsed, ApplicationDocument)
     fleet = fleets[0] if fleets else None
     if fleet is None:
-        yield from _no_fleet(parsed, broken)
+        yield from _report_missing_fleet(parsed, broken)
     for extra in fleets[1:]:
         yield extra.marked.problem(
             ("kind",), "there is a Fleet already: an installation manages only one fleet"
         )
     for extra in documents_of(parsed, GuardsDocument)[1:]:
         yield extra.marked.problem(("kind",), "there is a Guards document already")
-    known = Known.of(fleet, zones, broken)
+    known = KnownNames.of(fleet, zones, broken)
     if fleet is not None:
         auto = any(item.document.spec.mode == "auto" for item in applications)
         yield from check_fleet(fleet, known, auto=auto and not vantages_follow)
@@ -70,7 +70,7 @@ def check_all(
     yield from check_zones(zones)
     yield from check_applications(applications, known)
     yield from check_teams(applications)
-    yield from check_prepared(zones, applications, known)
+    yield from check_route53_health_checks(zones, applications, known)
     for item in documents_of(parsed, GuardsDocument)[:1]:
         yield from check_guards(item, known)
     for item in documents_of(parsed, ScheduleDocument):
@@ -81,16 +81,16 @@ def check_all(
     yield from check_users(parsed, broken)
 
 
-def _no_fleet(parsed: Sequence[Parsed], broken: Sequence[Marked]) -> Iterator[Problem]:
+def _report_missing_fleet(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) -> Iterator[Problem]:
     """Reports a missing Fleet, unless one of the broken documents may be it."""
-    others = all(marked.get("kind") in KINDS_BESIDE_FLEET for marked in broken)
+    others = all(marked.get("kind") in NON_FLEET_KINDS for marked in broken)
     documents = [*(item.marked for item in parsed), *broken]
     if others and documents:
         first = min(documents, key=lambda marked: (marked.file, marked.place(())))
         yield first.problem((), NO_FLEET)
 
 
-def _duplicates(parsed: Sequence[Parsed]) -> Iterator[Problem]:
+def _check_duplicates(parsed: Sequence[Parsed]) -> Iterator[Problem]:
     seen: dict[tuple[str, str], Parsed] = {}
     for item in parsed:
         key = (item.document.kind, item.document.metadata.name)

@@ -13,20 +13,20 @@ from failover.policy.compile import Parsed, documents_of
 from failover.policy.database_document import DatabaseSpec, MemberDocument
 from failover.policy.documents import KINDS, ApplicationDocument, DatabaseDocument
 from failover.policy.fields import Document
-from failover.policy.lint.known_names import Known, placed_in, unknown
+from failover.policy.lint.known_names import KnownNames, describe_unknown_name, placement_clusters
 from failover.policy.lint.paths import check_path
-from failover.policy.marked import Marked
+from failover.policy.marked import MarkedDocument
 
 PolicyPath = tuple[str | int, ...]
 DriverFields = Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]]
 """For each driver, the required fields and the optional fields."""
-OF_SPEC: DriverFields = {
+SPEC_FIELDS_BY_DRIVER: DriverFields = {
     "cloudnative-pg": ((), ()),
     "patroni": (("fence",), ("credentials_file", "ca_file")),
     "aurora-global": (("fence", "global_cluster"), ("credentials_file", "profile", "endpoint")),
     "manual": ((), ()),
 }
-OF_MEMBER: DriverFields = {
+MEMBER_FIELDS_BY_DRIVER: DriverFields = {
     "cloudnative-pg": (("namespace", "name"), ("host",)),
     "patroni": (("host",), ("namespace", "name", "port", "urls", "stateful_set", "api_port", "api_scheme")),
     "aurora-global": (("name", "region"), ("host",)),
@@ -35,27 +35,29 @@ OF_MEMBER: DriverFields = {
 MAX_LAG_MIN_S, AFTER_MIN_S, TTL_MAX_S = 5.0, 30.0, 3600.0
 
 
-def check_databases(parsed: Sequence[Parsed], broken: Sequence[Marked], known: Known) -> Iterator[Problem]:
+def check_databases(
+    parsed: Sequence[Parsed], broken: Sequence[MarkedDocument], known: KnownNames
+) -> Iterator[Problem]:
     """Every problem of all databases, and of the applications' entries for them."""
     items, applications = documents_of(parsed, DatabaseDocument), documents_of(parsed, ApplicationDocument)
     names = {one.name: item.document.metadata.name for item in applications for one in item.document.spec.dns}
     members: dict[tuple[str, ...], str] = {}
     for item in items:
         spec = item.document.spec
-        yield from _fields(item, ("spec",), spec, OF_SPEC)
-        yield from _access(item, spec)
-        yield from _promotion(item, spec)
-        yield from _name(item, spec, known, names)
+        yield from _check_driver_fields(item, ("spec",), spec, SPEC_FIELDS_BY_DRIVER)
+        yield from _check_access(item, spec)
+        yield from _check_promotion(item, spec)
+        yield from _check_dns_name(item, spec, known, names)
         for number in range(len(spec.members)):
-            yield from _member(item, number, known, members)
+            yield from _check_member(item, number, known, members)
     specs = {item.document.metadata.name: item.document.spec for item in items}
     others = [kind for kind in KINDS if kind != "Database"]
     all_known = all(marked.get("kind") in others for marked in broken)
     for item in applications:
-        yield from _uses(item, specs, known, all_known=all_known)
+        yield from _check_database_uses(item, specs, known, all_known=all_known)
 
 
-def members_among_workloads(parsed: Sequence[Parsed], policy: Policy) -> Iterator[Problem]:
+def check_database_workloads(parsed: Sequence[Parsed], policy: Policy) -> Iterator[Problem]:
     """Reports database members that are also workloads of an application.
 
     A plan would scale them like any workload, and could stop a standby database or restart a fenced primary.
@@ -74,7 +76,9 @@ def members_among_workloads(parsed: Sequence[Parsed], policy: Policy) -> Iterato
                     yield item.marked.problem(("spec", "members", number, "statefulSet"), sentence)
 
 
-def _fields(item: Parsed, path: PolicyPath, part: Document, table: DriverFields) -> Iterator[Problem]:
+def _check_driver_fields(
+    item: Parsed, path: PolicyPath, part: Document, table: DriverFields
+) -> Iterator[Problem]:
     driver = item.document.spec.driver
     needed, allowed = table[driver]
     for name in needed:
@@ -91,7 +95,7 @@ def _fields(item: Parsed, path: PolicyPath, part: Document, table: DriverFields)
         yield item.marked.problem((*path, to_camel(name)), f"does not apply to the driver {driver}", key=True)
 
 
-def _access(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
+def _check_access(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
     yield from check_path(item, ("spec", "credentialsFile"), spec.credentials_file)
     yield from check_path(item, ("spec", "caFile"), spec.ca_file)
     if spec.endpoint and not _is_url(spec.endpoint.replace("{region}", "region")):
@@ -118,7 +122,7 @@ def _access(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
             )
 
 
-def _promotion(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
+def _check_promotion(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
     place, problem = ("spec", "promote"), item.marked.problem
     if spec.max_lag < MAX_LAG_MIN_S:
         yield problem(("spec", "maxLag"), "must be at least 5s: the writer is sampled every 2 s")
@@ -128,7 +132,7 @@ def _promotion(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
         yield problem(
             place, "the driver `manual` cannot promote a standby database: only `person` is possible"
         )
-    elif spec.promote == "when-fenced" and (why := _no_fence(spec)):
+    elif spec.promote == "when-fenced" and (why := _why_cannot_fence(spec)):
         yield problem(
             place,
             f"the old primary cannot be fenced before a promotion: {why}. Choose `person` or `unfenced`",
@@ -146,7 +150,7 @@ def _promotion(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
         yield problem(place, sentence, warning=True)
 
 
-def _no_fence(spec: DatabaseSpec) -> str:
+def _why_cannot_fence(spec: DatabaseSpec) -> str:
     if spec.driver == "aurora-global":
         return "Aurora fences only after the failover has begun, and continues even if fencing fails"
     lacking = [one.cluster for one in spec.members if spec.driver == "patroni" and not one.stateful_set]
@@ -157,11 +161,13 @@ def _no_fence(spec: DatabaseSpec) -> str:
     )
 
 
-def _name(item: Parsed, spec: DatabaseSpec, known: Known, names: dict[str, str]) -> Iterator[Problem]:
+def _check_dns_name(
+    item: Parsed, spec: DatabaseSpec, known: KnownNames, names: dict[str, str]
+) -> Iterator[Problem]:
     if (dns := spec.dns) is None:
         return
     path, apex = ("spec", "dns"), known.zones.get(dns.zone)
-    if sentence := known.no_zone(dns.zone):
+    if sentence := known.zone_problem(dns.zone):
         yield item.marked.problem((*path, "zone"), sentence)
     elif apex and not absolute_name(dns.name).endswith(f".{apex}"):
         yield item.marked.problem((*path, "name"), f"a CNAME must be a subdomain of the zone's apex {apex}")
@@ -182,11 +188,13 @@ def _name(item: Parsed, spec: DatabaseSpec, known: Known, names: dict[str, str])
             yield item.marked.problem(("spec", "members", number, "host"), sentence)
 
 
-def _member(item: Parsed, number: int, known: Known, seen: dict[tuple[str, ...], str]) -> Iterator[Problem]:
+def _check_member(
+    item: Parsed, number: int, known: KnownNames, seen: dict[tuple[str, ...], str]
+) -> Iterator[Problem]:
     spec, name, path = item.document.spec, item.document.metadata.name, ("spec", "members", number)
     one = spec.members[number]
-    yield from _fields(item, path, one, OF_MEMBER)
-    if sentence := known.no_cluster(one.cluster) or known.only_witnesses([one.cluster]):
+    yield from _check_driver_fields(item, path, one, MEMBER_FIELDS_BY_DRIVER)
+    if sentence := known.cluster_problem(one.cluster) or known.witness_problem([one.cluster]):
         yield item.marked.problem((*path, "cluster"), sentence)
     if any(other.cluster == one.cluster for other in spec.members[:number]):
         sentence = (
@@ -199,10 +207,10 @@ def _member(item: Parsed, number: int, known: Known, seen: dict[tuple[str, ...],
     if key[-1] and (seen.setdefault(key, name) != name or twice):
         yield item.marked.problem(path, f"is a member of the database {seen[key]} already")
     if spec.driver == "patroni":
-        yield from _patroni(item, path, one)
+        yield from _check_patroni_member(item, path, one)
 
 
-def _patroni(item: Parsed, path: PolicyPath, one: MemberDocument) -> Iterator[Problem]:
+def _check_patroni_member(item: Parsed, path: PolicyPath, one: MemberDocument) -> Iterator[Problem]:
     if not one.urls and not one.stateful_set:
         yield item.marked.problem(
             path, "urls or statefulSet is missing: one of them is required to reach Patroni's REST API"
@@ -225,14 +233,14 @@ def _is_url(text: str) -> bool:
         return False
 
 
-def _uses(
-    item: Parsed, specs: Mapping[str, DatabaseSpec], known: Known, *, all_known: bool
+def _check_database_uses(
+    item: Parsed, specs: Mapping[str, DatabaseSpec], known: KnownNames, *, all_known: bool
 ) -> Iterator[Problem]:
     uses = item.document.spec.databases
     for number, use in enumerate(uses):
         path = ("spec", "databases", number)
         if use.name not in specs and all_known:
-            yield item.marked.problem((*path, "name"), unknown("database", use.name, specs))
+            yield item.marked.problem((*path, "name"), describe_unknown_name("database", use.name, specs))
         if any(other.name == use.name for other in uses[:number]):
             yield item.marked.problem((*path, "name"), "is listed twice")
         elif use.beside and any(other.beside for other in uses[:number]):
@@ -242,7 +250,7 @@ def _uses(
             )
             yield item.marked.problem((*path, "beside"), sentence)
         elif use.beside and use.name in specs:
-            yield from _beside(item, (*path, "beside"), specs[use.name], known)
+            yield from _check_beside(item, (*path, "beside"), specs[use.name], known)
         if use.restart and any(one.kind == "ReplicaSet" for one in item.document.spec.workloads):
             yield item.marked.problem(
                 (*path, "restart"),
@@ -251,11 +259,11 @@ def _uses(
             )
 
 
-def _beside(item: Parsed, path: PolicyPath, spec: DatabaseSpec, known: Known) -> Iterator[Problem]:
+def _check_beside(item: Parsed, path: PolicyPath, spec: DatabaseSpec, known: KnownNames) -> Iterator[Problem]:
     if known.fleet is None:
         return
     region_of, application = known.fleet.region_of, item.document.spec
-    places = {"placement": placed_in(application, known)} if application.placed else {}
+    places = {"placement": placement_clusters(application, known)} if application.placed else {}
     places |= {f"cluster for {one.name}": one.clusters for one in application.dns if one.clusters}
     for member in spec.members:
         for what, clusters in places.items():

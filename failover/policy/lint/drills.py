@@ -9,10 +9,10 @@ from failover.model.ids import Domain, DomainKind
 from failover.model.reasons import Problem
 from failover.model.text import short_duration
 from failover.policy.compile import Parsed, documents_of
-from failover.policy.cron import CronError, translated, trigger_of, zone_of
+from failover.policy.cron import CronError, parse_cron, trigger_of, zone_of
 from failover.policy.documents import KINDS, ApplicationDocument, DatabaseDocument, DrillDocument
-from failover.policy.lint.known_names import Known, unknown
-from failover.policy.marked import Marked
+from failover.policy.lint.known_names import KnownNames, describe_unknown_name
+from failover.policy.marked import MarkedDocument
 
 FIRST, LAST = datetime(2024, 1, 1, tzinfo=UTC), datetime(2052, 1, 1, tzinfo=UTC)
 """Days and weekdays repeat after 28 years. The span is fixed, so that a policy is valid on every day or on none."""
@@ -20,31 +20,33 @@ STARTS_MAX = 400
 SECOND = timedelta(seconds=1)
 
 
-def check_drills(parsed: Sequence[Parsed], broken: Sequence[Marked], known: Known) -> Iterator[Problem]:
+def check_drills(
+    parsed: Sequence[Parsed], broken: Sequence[MarkedDocument], known: KnownNames
+) -> Iterator[Problem]:
     timed = []
     for item in documents_of(parsed, DrillDocument):
-        yield from _domains(item, known)
-        yield from _how(item)
+        yield from _check_domains(item, known)
+        yield from _check_how(item)
         applications, databases = (
             {one.document.metadata.name: one.document.spec for one in documents_of(parsed, kind)}
             for kind in (ApplicationDocument, DatabaseDocument)
         )
-        yield from _exist(item, "Application", applications, broken)
-        yield from _exist(item, "Database", databases, broken)
-        yield from _can_move(item, applications, databases)
-        wrong, spec = list(_times(item)), item.document.spec
+        yield from _check_names_exist(item, "Application", applications, broken)
+        yield from _check_names_exist(item, "Database", databases, broken)
+        yield from _check_movable(item, applications, databases)
+        wrong, spec = list(_check_schedule(item)), item.document.spec
         yield from wrong
         if spec.cron and not (wrong or spec.suspended or item.repaired):
             timed.append(
                 (item, trigger_of(spec.cron, spec.timezone), _connection_drain_s(item, applications))
             )
-    yield from _overlaps(timed)
+    yield from _check_overlaps(timed)
 
 
-def _domains(item: Parsed, known: Known) -> Iterator[Problem]:
+def _check_domains(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     seen = set[Domain]()
     for number, text in enumerate(item.document.spec.domains):
-        sentence = known.no_domain(text)
+        sentence = known.domain_problem(text)
         for domain in () if sentence else known.called.get(text, ()):
             if domain.kind is DomainKind.FLEET:
                 sentence = "a drill of the whole fleet would leave no cluster to move to: name a provider, region, datacenter or cluster"
@@ -55,7 +57,7 @@ def _domains(item: Parsed, known: Known) -> Iterator[Problem]:
             yield item.marked.problem(("spec", "domains", number), sentence)
 
 
-def _how(item: Parsed) -> Iterator[Problem]:
+def _check_how(item: Parsed) -> Iterator[Problem]:
     spec = item.document.spec
     if spec.how == "application" and not spec.applications and not item.repaired:
         yield item.marked.problem(
@@ -69,17 +71,21 @@ def _how(item: Parsed) -> Iterator[Problem]:
         yield item.marked.problem(("spec", "applications"), sentence)
 
 
-def _exist(item: Parsed, kind: str, valid: Mapping[str, Any], broken: Sequence[Marked]) -> Iterator[Problem]:
+def _check_names_exist(
+    item: Parsed, kind: str, valid: Mapping[str, Any], broken: Sequence[MarkedDocument]
+) -> Iterator[Problem]:
     if not all(one.get("kind") in tuple(KINDS) for one in broken):
         return
     names = {*valid, *(str(one.get("metadata", "name")) for one in broken if one.get("kind") == kind)}
     field = f"{kind.lower()}s"
     for number, name in enumerate(getattr(item.document.spec, field)):
         if name not in names:
-            yield item.marked.problem(("spec", field, number), unknown(kind.lower(), name, names))
+            yield item.marked.problem(
+                ("spec", field, number), describe_unknown_name(kind.lower(), name, names)
+            )
 
 
-def _can_move(
+def _check_movable(
     item: Parsed, applications: Mapping[str, Any], databases: Mapping[str, Any]
 ) -> Iterator[Problem]:
     spec = item.document.spec
@@ -99,9 +105,9 @@ def _can_move(
                 yield item.marked.problem(("spec", "applications", number), sentence)
 
 
-def _times(item: Parsed) -> Iterator[Problem]:
+def _check_schedule(item: Parsed) -> Iterator[Problem]:
     spec = item.document.spec
-    for field, read in (("cron", translated), ("timezone", zone_of)):
+    for field, read in (("cron", parse_cron), ("timezone", zone_of)):
         try:
             if field != "cron" or spec.cron:
                 read(getattr(spec, field))
@@ -118,15 +124,15 @@ def _connection_drain_s(item: Parsed, applications: Mapping[str, Any]) -> float:
     return max((one.connection_drain for one in moving), default=0.0)
 
 
-def _overlaps(timed: Sequence[tuple[Parsed, Any, float]]) -> Iterator[Problem]:
+def _check_overlaps(timed: Sequence[tuple[Parsed, Any, float]]) -> Iterator[Problem]:
     """Reports drills whose schedules overlap. `timed` lists each drill with its trigger and its wait for open connections."""
     for (at, (item, own, wait_s)), (other_at, (other, theirs, _)) in product(enumerate(timed), repeat=2):
         spec, name = item.document.spec, other.document.metadata.name
-        if other_at < at and (met := _meeting(own, theirs, timedelta(0), SECOND)):
+        if other_at < at and (met := _find_close_starts(own, theirs, timedelta(0), SECOND)):
             sentence = f"is due at the same time as drill {name}, for example on {met[0]:%d %B, %H:%M} UTC; only one drill runs at a time"
             yield item.marked.problem(("spec", "cron"), sentence)
         elif spec.how != "plan" and (
-            met := _meeting(own, theirs, SECOND, timedelta(seconds=wait_s + spec.hold) + SECOND)
+            met := _find_close_starts(own, theirs, SECOND, timedelta(seconds=wait_s + spec.hold) + SECOND)
         ):
             whose = "this drill's next run" if other is item else f"drill {name}"
             waits = f", after {short_duration(wait_s)} of `connectionDrain`," * bool(wait_s)
@@ -137,15 +143,17 @@ def _overlaps(timed: Sequence[tuple[Parsed, Any, float]]) -> Iterator[Problem]:
             )
 
 
-def _meeting(first: Any, second: Any, least: timedelta, below: timedelta) -> tuple[datetime, datetime] | None:
+def _find_close_starts(
+    first: Any, second: Any, least: timedelta, below: timedelta
+) -> tuple[datetime, datetime] | None:
     """Returns start times at which `second` fires at least `least` and less than `below` after `first`, or None.
 
     The search skips start times that cannot match.
     """
     at = FIRST
     for _ in range(STARTS_MAX):
-        one = _next(first, at)
-        other = _next(second, one + least) if one is not None else None
+        one = _next_start(first, at)
+        other = _next_start(second, one + least) if one is not None else None
         if one is None or other is None:
             return None
         if other - one < below:
@@ -154,6 +162,6 @@ def _meeting(first: Any, second: Any, least: timedelta, below: timedelta) -> tup
     return None
 
 
-def _next(trigger: Any, at: datetime) -> datetime | None:
+def _next_start(trigger: Any, at: datetime) -> datetime | None:
     found: datetime | None = trigger.get_next_fire_time(None, at) if at < LAST else None
     return found and found.astimezone(UTC)

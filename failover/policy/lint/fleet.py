@@ -6,47 +6,47 @@ import ipaddress
 from collections import Counter
 from collections.abc import Iterator
 
-from failover.model.addresses import DOCUMENTATION
+from failover.model.addresses import DOCUMENTATION_NETWORKS
 from failover.model.reasons import Problem
 from failover.model.timing import Timing
 from failover.policy.compile import Parsed, timing_of
-from failover.policy.fields import shown
-from failover.policy.files import folder_beside
+from failover.policy.fields import quote_value
+from failover.policy.files import find_subfolder
 from failover.policy.fleet_document import ReferenceDocument
 from failover.policy.lint.amounts import check_amounts
-from failover.policy.lint.known_names import Known, clusters_with_paths, unknown
-from failover.policy.lint.paths import check_path, check_probe
+from failover.policy.lint.known_names import KnownNames, clusters_with_paths, describe_unknown_name
+from failover.policy.lint.paths import check_ca_bundle, check_path
 
 VANTAGES_FOR_AUTO = 3
 REFERENCES_NEEDED = 2
 INTERVAL_MAX_S = 600.0
 CONFIRM_MAX_S = 3600.0
-SHARES_BELOW = 0.5
+HEADROOM_FRACTION_LIMIT = 0.5
 """A headroom below this percentage is assumed to be a fraction written by mistake, such as 0.05 for 5 %."""
-PRICES_APART = 100.0
+PRICE_RATIO_MAX = 100.0
 """Prices of the same resource that differ by more than this factor are probably of different units."""
 
 
-def check_fleet(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
+def check_fleet(item: Parsed, known: KnownNames, *, auto: bool) -> Iterator[Problem]:
     """Every problem of the fleet. `auto`: some application lets automation act."""
     if not item.document.spec.providers:
         yield item.marked.problem(
             ("spec", "providers"), "the fleet has no clusters (add them with `failover join`)"
         )
-    yield from _domains(item)
-    yield from _clusters(item)
+    yield from _check_unique_domains(item)
+    yield from _check_clusters(item)
     for number, name in enumerate(item.document.spec.witnesses):
-        if sentence := known.no_cluster(name):
+        if sentence := known.cluster_problem(name):
             yield item.marked.problem(("spec", "witnesses", number), sentence)
-    yield from _prices(item, known)
-    yield from _headroom(item)
-    yield from _folders(item)
-    yield from _timing(item, timing_of(item.document.spec))
-    yield from _vantages(item, known, auto=auto)
-    yield from _references(item, known, auto=auto)
+    yield from _check_prices(item, known)
+    yield from _check_headroom(item)
+    yield from _check_folders(item)
+    yield from _check_timing(item, timing_of(item.document.spec))
+    yield from _check_vantages(item, known, auto=auto)
+    yield from _check_references(item, known, auto=auto)
 
 
-def _domains(item: Parsed) -> Iterator[Problem]:
+def _check_unique_domains(item: Parsed) -> Iterator[Problem]:
     seen: dict[tuple[str, str], str] = {}
 
     def once(kind: str, name: str, path: tuple[str | int, ...]) -> Iterator[Problem]:
@@ -69,25 +69,25 @@ def _domains(item: Parsed) -> Iterator[Problem]:
                     yield from once("cluster", one.name, (*here, "clusters", c))
 
 
-def _headroom(item: Parsed) -> Iterator[Problem]:
+def _check_headroom(item: Parsed) -> Iterator[Problem]:
     """Warns of a share (0.05) where a percentage (5) is asked for, and refuses an implausible one."""
     percent = item.document.spec.headroom
     if 0 < percent < 1:
         sentence = f"is in percent: {percent:g} leaves almost no capacity free; write {percent * 100:g} for {percent * 100:g} %"
-        yield item.marked.problem(("spec", "headroom"), sentence, warning=percent >= SHARES_BELOW)
+        yield item.marked.problem(("spec", "headroom"), sentence, warning=percent >= HEADROOM_FRACTION_LIMIT)
 
 
-def _folders(item: Parsed) -> Iterator[Problem]:
+def _check_folders(item: Parsed) -> Iterator[Problem]:
     for number, name in enumerate(item.document.spec.folders):
         beside = item.marked.source.folder
-        if folder_beside(beside, name) is None and not item.marked.source.pushed:
+        if find_subfolder(beside, name) is None and not item.marked.source.pushed:
             yield item.marked.problem(
-                ("spec", "folders", number), f"there is no folder {shown(name)} in {beside}"
+                ("spec", "folders", number), f"there is no folder {quote_value(name)} in {beside}"
             )
 
 
-def _prices(item: Parsed, known: Known) -> Iterator[Problem]:
-    """Warns of a price over `PRICES_APART` times the cheapest, which may be per month or per machine instead of per core-hour."""
+def _check_prices(item: Parsed, known: KnownNames) -> Iterator[Problem]:
+    """Warns of a price over `PRICE_RATIO_MAX` times the cheapest, which may be per month or per machine instead of per core-hour."""
     cheapest: dict[str, tuple[float, str]] = {}
     entries = known.fleet.clusters if known.fleet is not None else ()
     for entry in entries:
@@ -97,7 +97,7 @@ def _prices(item: Parsed, known: Known) -> Iterator[Problem]:
     for (path, _), entry in zip(clusters_with_paths(item), entries, strict=False):
         for resource, price in entry.price:
             least, other = cheapest.get(resource, (price, entry.name))
-            if price > least * PRICES_APART:
+            if price > least * PRICE_RATIO_MAX:
                 sentence = (
                     f"{resource} costs {price:g} an hour in {entry.name} and {least:g} in {other}, "
                     f"{price / least:.0f} times less: check that both prices use the same unit"
@@ -105,7 +105,7 @@ def _prices(item: Parsed, known: Known) -> Iterator[Problem]:
                 yield item.marked.problem(path, sentence, warning=True)
 
 
-def _clusters(item: Parsed) -> Iterator[Problem]:
+def _check_clusters(item: Parsed) -> Iterator[Problem]:
     addresses: dict[str, str] = {}
     bundles: dict[str, str] = {}
     tokens: dict[str, str] = {}
@@ -132,10 +132,10 @@ def _clusters(item: Parsed) -> Iterator[Problem]:
                         here, f"{address} is the endpoint of {addresses[address]} already"
                     )
                 addresses[address] = one.name
-                sentence = _may_probe(address, allowed)
+                sentence = _probe_address_problem(address, allowed)
                 if sentence:
                     yield item.marked.problem(here, sentence)
-        if one.probe.address and (sentence := _may_probe(one.probe.address, allowed)):
+        if one.probe.address and (sentence := _probe_address_problem(one.probe.address, allowed)):
             yield item.marked.problem((*path, "probe", "address"), sentence)
         access = one.access
         if access.in_cluster == bool(access.kubeconfig):
@@ -148,10 +148,10 @@ def _clusters(item: Parsed) -> Iterator[Problem]:
                 yield item.marked.problem((*path, "heartbeatSHA256"), sentence)
         yield from check_amounts(item, (*path, "assumedFree"), one.assumed_free, of_a_pod=False)
         yield from check_path(item, (*path, "access", "kubeconfig"), access.kubeconfig)
-        yield from check_probe(item, (*path, "probe"), one.probe, bundles)
+        yield from check_ca_bundle(item, (*path, "probe"), one.probe, bundles)
 
 
-def _may_probe(address: str, allowed: list[ipaddress.IPv4Network | ipaddress.IPv6Network]) -> str:
+def _probe_address_problem(address: str, allowed: list[ipaddress.IPv4Network | ipaddress.IPv6Network]) -> str:
     """Returns why an address may not be probed, or "". Vantages check a host name's addresses when they resolve the name."""
     try:
         ip = ipaddress.ip_address(address)
@@ -159,18 +159,20 @@ def _may_probe(address: str, allowed: list[ipaddress.IPv4Network | ipaddress.IPv
         return ""
     if ip.is_link_local or ip.is_multicast or ip.is_unspecified:
         return f"{address} is a link-local, multicast or unspecified address, so clients cannot reach a cluster there"
-    if (ip.is_private or ip.is_loopback) and not any(ip in net for net in (*DOCUMENTATION, *allowed)):
+    if (ip.is_private or ip.is_loopback) and not any(
+        ip in net for net in (*DOCUMENTATION_NETWORKS, *allowed)
+    ):
         return f"{address} is private or loopback; to allow probes to this address, add its range to spec.probes.allowCidrs"
     return ""
 
 
-def _timing(item: Parsed, timing: Timing) -> Iterator[Problem]:
+def _check_timing(item: Parsed, timing: Timing) -> Iterator[Problem]:
     """Checks that the timings are consistent with each other, as Patroni enforces `loop_wait + 2 * retry_timeout <= ttl`."""
     rules = (
         (0.1 <= timing.interval_s <= INTERVAL_MAX_S, "interval", "interval must be between 100ms and 10m"),
-        (timing.timeout_s <= timing.interval_s, "timeout", f"timeout ({timing.timeout_s:g} s) must not exceed the interval " f"({timing.interval_s:g} s): each probe must end before the next one starts"),
+        (timing.timeout_s <= timing.interval_s, "timeout", (f"timeout ({timing.timeout_s:g} s) must not exceed the interval " f"({timing.interval_s:g} s): each probe must end before the next one starts")),
         (timing.timeout_s > 0, "timeout", "timeout must be longer than 0s"),
-        (timing.rise >= timing.fall, "rise", f"rise ({timing.rise}) must be at least fall ({timing.fall}): a cluster " "must not be marked up faster than it is marked down"),
+        (timing.rise >= timing.fall, "rise", (f"rise ({timing.rise}) must be at least fall ({timing.fall}): a cluster " "must not be marked up faster than it is marked down")),
         (timing.lease_renew_s + timing.lease_margin_s < timing.lease_s, "lease", f"leaseRenew ({timing.lease_renew_s:g} s) and leaseMargin ({timing.lease_margin_s:g} s) together must be less than lease ({timing.lease_s:g} s)"),
         (timing.lease_margin_s > 0 and timing.lease_renew_s > 0, "leaseMargin", "leaseRenew and leaseMargin must be longer than 0s"),
         (timing.inventory_interval_s > 0, "inventoryInterval", "inventoryInterval must be longer than 0s"),
@@ -187,7 +189,7 @@ def _timing(item: Parsed, timing: Timing) -> Iterator[Problem]:
         yield item.marked.problem(("spec", "timing", "confirm"), sentence, warning=True)
 
 
-def _vantages(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
+def _check_vantages(item: Parsed, known: KnownNames, *, auto: bool) -> Iterator[Problem]:
     spec, fleet = item.document.spec, known.fleet
     assert fleet is not None
     names: set[str] = set()
@@ -199,7 +201,7 @@ def _vantages(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
             yield item.marked.problem((*path, "name"), f"the vantage {one.name!r} is listed twice")
         names.add(one.name)
         if one.region is not None and one.region not in regions:
-            yield item.marked.problem((*path, "region"), unknown("region", one.region, regions))
+            yield item.marked.problem((*path, "region"), describe_unknown_name("region", one.region, regions))
         if one.controller == bool(one.token_sha256):
             sentence = (
                 "the controller's own vantage needs no token"
@@ -236,16 +238,18 @@ def _vantages(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
             yield item.marked.problem(("spec", "vantages"), sentence, warning=True)
 
 
-def _references(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
+def _check_references(item: Parsed, known: KnownNames, *, auto: bool) -> Iterator[Problem]:
     """Checks that each vantage keeps at least two references when any two regions are lost together."""
     assert known.fleet is not None
     regions = known.fleet.regions()
     for number, one in enumerate(item.document.spec.vantages):
         path = ("spec", "vantages", number, "references")
-        yield from _same_references(item, path, one.references)
+        yield from _check_unique_references(item, path, one.references)
         for at, reference in enumerate(one.references):
             if reference.region is not None and reference.region not in regions:
-                yield item.marked.problem((*path, at, "region"), unknown("region", reference.region, regions))
+                yield item.marked.problem(
+                    (*path, at, "region"), describe_unknown_name("region", reference.region, regions)
+                )
         inside = Counter(reference.region for reference in one.references)
         lost = sorted((inside[region] for region in regions), reverse=True)[:2]
         worst = len(one.references) - sum(lost)
@@ -258,7 +262,7 @@ def _references(item: Parsed, known: Known, *, auto: bool) -> Iterator[Problem]:
             yield item.marked.problem(path, sentence, warning=not auto)
 
 
-def _same_references(
+def _check_unique_references(
     item: Parsed, path: tuple[str | int, ...], references: list[ReferenceDocument]
 ) -> Iterator[Problem]:
     """Reports references with the same name, or with the same address and port, which would fail together."""

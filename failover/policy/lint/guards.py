@@ -7,12 +7,12 @@ from failover.model.ids import RegionName
 from failover.model.policy import Fleet, Policy
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
-from failover.policy.lint.known_names import Known
+from failover.policy.lint.known_names import KnownNames
 
 LIMITS = (("regions_at_once", "regionsAtOnce"), ("per_hour", "perHour"), ("per_day", "perDay"))
 
 
-def check_guards(item: Parsed, known: Known) -> Iterator[Problem]:
+def check_guards(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     """Warns of written limits that are tighter than the defaults of a fleet of this size."""
     if known.fleet is None:
         return
@@ -21,49 +21,45 @@ def check_guards(item: Parsed, known: Known) -> Iterator[Problem]:
     for name, field in LIMITS:
         limit = getattr(spec, name)
         if name in spec.model_fields_set and limit < getattr(usual, name):
-            sentence = (
-                f"{_waits(regions, field, limit)}; the default for this fleet is {getattr(usual, name)}"
-            )
+            sentence = f"{_describe_successive_loss(regions, field, limit)}; the default for this fleet is {getattr(usual, name)}"
             yield item.marked.problem(("spec", field), sentence, warning=True)
     usual_at_once = Policy(generation="", fleet=known.fleet).correlated_limit
     if spec.correlated_limit is not None and spec.correlated_limit < usual_at_once:
-        sentence = (
-            f"{_waits_at_once(regions, spec.correlated_limit)}; the default for this fleet is {usual_at_once}"
-        )
+        sentence = f"{_describe_correlated_loss(regions, spec.correlated_limit)}; the default for this fleet is {usual_at_once}"
         yield item.marked.problem(("spec", "correlatedLimit"), sentence, warning=True)
 
 
-def losses_left_to_people(policy: Policy) -> tuple[str, ...]:
+def manual_failover_cases(policy: Policy) -> tuple[str, ...]:
     """Returns messages for `failover validate` that describe the smallest outages that require a manual failover."""
-    return tuple(_left_to_people(policy.fleet, policy.guards, policy.correlated_limit))
+    return tuple(_describe_manual_cases(policy.fleet, policy.guards, policy.correlated_limit))
 
 
-def _left_to_people(fleet: Fleet, guards: GuardSettings, correlated_limit: int) -> Iterator[str]:
+def _describe_manual_cases(fleet: Fleet, guards: GuardSettings, correlated_limit: int) -> Iterator[str]:
     regions = fleet.regions()
     if correlated_limit + 1 < len(regions):
-        yield _waits_at_once(regions, correlated_limit)
+        yield _describe_correlated_loss(regions, correlated_limit)
     name, field = min(LIMITS, key=lambda pair: int(getattr(guards, pair[0])))
     limit = getattr(guards, name)
     if limit + 1 < len(regions):
-        yield _waits(regions, field, limit)
+        yield _describe_successive_loss(regions, field, limit)
 
 
-def _waits(regions: tuple[RegionName, ...], field: str, limit: int) -> str:
+def _describe_successive_loss(regions: tuple[RegionName, ...], field: str, limit: int) -> str:
     """Describes an example loss that exceeds `limit`. `regions` must have more than `limit` entries."""
     when = {"perHour": " within an hour", "perDay": " within a day"}.get(field, "")
     return (
-        f"the loss of {regions[limit]} after {_listed(regions[:limit])}{when} would require a "
+        f"the loss of {regions[limit]} after {_join_regions(regions[:limit])}{when} would require a "
         "manual failover while "
         f"{'the earlier region is' if limit == 1 else 'the earlier regions are'} still "
         f"unhealthy: {field} is {limit}"
     )
 
 
-def _waits_at_once(regions: tuple[RegionName, ...], limit: int) -> str:
-    lost = _listed(regions[: limit + 1])
+def _describe_correlated_loss(regions: tuple[RegionName, ...], limit: int) -> str:
+    lost = _join_regions(regions[: limit + 1])
     return f"the loss of {lost} at the same time would require a manual failover: correlatedLimit is {limit}"
 
 
-def _listed(regions: tuple[RegionName, ...]) -> str:
+def _join_regions(regions: tuple[RegionName, ...]) -> str:
     *most, last = regions
     return f"{', '.join(most)} and {last}" if most else last

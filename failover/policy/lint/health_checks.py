@@ -7,20 +7,20 @@ from failover.model.observation import ProbeKind
 from failover.model.policy import ClusterEntry
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed, zones_of
-from failover.policy.lint.known_names import Known, placed_in
+from failover.policy.lint.known_names import KnownNames, placement_clusters
 
-ACCEPTED = range(200, 400)
+HEALTHY_STATUSES = range(200, 400)
 """Statuses with which an endpoint passes an HTTP or HTTPS health check."""
 
 PATH_MAX = 255
-UNREACHABLE = tuple(
+PRIVATE_NETWORKS = tuple(
     ip_network(one) for one in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")
 )
 """Networks that checkers on the internet do not reach."""
 
 
-def check_prepared(
-    zones: Sequence[Parsed], applications: Sequence[Parsed], known: Known
+def check_route53_health_checks(
+    zones: Sequence[Parsed], applications: Sequence[Parsed], known: KnownNames
 ) -> Iterator[Problem]:
     """Reports where Route 53 health checks would differ from the clusters' probes, for weighted DNS names in `prepare` zones."""
     for zone in zones:
@@ -32,24 +32,24 @@ def check_prepared(
             for item in applications
             for one in item.document.spec.dns
             if one.weights and name in zones_of(one)
-            for cluster in (one.clusters or placed_in(item.document.spec, known))
+            for cluster in (one.clusters or placement_clusters(item.document.spec, known))
         }
         found: dict[tuple[str, bool], list[str]] = {}
         for entry in known.fleet.clusters if known.fleet else ():
-            for difference in _differences(entry) if entry.name in used else ():
+            for difference in _probe_mismatches(entry) if entry.name in used else ():
                 found.setdefault(difference, []).append(entry.name)
         for (sentence, warning), clusters in found.items():
             told = f"Route 53 cannot check {', '.join(clusters)} the same way as failover's probe: {sentence}"
             yield zone.marked.problem(("spec", "prepare"), told, warning=warning)
 
 
-def _differences(entry: ClusterEntry) -> Iterator[tuple[str, bool]]:
+def _probe_mismatches(entry: ClusterEntry) -> Iterator[tuple[str, bool]]:
     """Yields (message, whether it is only a warning) for each way a health check would differ from the cluster's probe."""
     probe = entry.data_probe
     hidden = [
         value
         for value in (*entry.ipv4, *entry.ipv6)
-        if any(ip_address(value) in network for network in UNREACHABLE)
+        if any(ip_address(value) in network for network in PRIVATE_NETWORKS)
     ]
     if hidden:
         yield f"Route 53's health checkers cannot reach private addresses ({', '.join(hidden)})", False
@@ -60,7 +60,7 @@ def _differences(entry: ClusterEntry) -> Iterator[tuple[str, bool]]:
         )
     if probe.probe not in (ProbeKind.HTTP, ProbeKind.HTTPS):
         return
-    other = [str(status) for status in probe.statuses if status not in ACCEPTED]
+    other = [str(status) for status in probe.statuses if status not in HEALTHY_STATUSES]
     if other:
         sentence = (
             f"status {', '.join(other)} counts as a failure in Route 53, and the healthy cluster would "

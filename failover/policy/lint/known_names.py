@@ -10,10 +10,10 @@ from failover.model.ids import ClusterName, Domain, DomainKind
 from failover.model.policy import Fleet
 from failover.policy.compile import Parsed, compile_fleet
 from failover.policy.documents import KINDS
-from failover.policy.fields import closest, shown
-from failover.policy.fleet_index import WHOLE_FLEET, FleetIndex, by_name
-from failover.policy.marked import Marked
-from failover.policy.placing import placed_of
+from failover.policy.fields import closest_name, quote_value
+from failover.policy.fleet_index import WHOLE_FLEET, FleetIndex, domains_by_name
+from failover.policy.marked import MarkedDocument
+from failover.policy.placing import resolve_placement
 
 LEVELS = (
     (DomainKind.PROVIDER, "providers"),
@@ -23,21 +23,21 @@ LEVELS = (
 )
 
 
-def unknown(what: str, name: str, known: Iterable[str]) -> str:
+def describe_unknown_name(what: str, name: str, known: Iterable[str]) -> str:
     """Returns the error message for an unknown name, with the closest known name or else a list of known names."""
-    return _unknown(what, name, tuple(sorted(known)))
+    return _unknown_name_message(what, name, tuple(sorted(known)))
 
 
 @lru_cache(maxsize=256)
-def _unknown(what: str, name: str, names: tuple[str, ...]) -> str:
+def _unknown_name_message(what: str, name: str, names: tuple[str, ...]) -> str:
     """Builds the message for `unknown`. Cached, because thousands of applications may refer to the same removed cluster."""
-    if close := closest(name, names):
-        return f"there is no {what} {shown(name)}; did you mean {close!r}?"
-    return f"there is no {what} {shown(name)} (there are: {', '.join(names[:12]) or 'none'})"
+    if close := closest_name(name, names):
+        return f"there is no {what} {quote_value(name)}; did you mean {close!r}?"
+    return f"there is no {what} {quote_value(name)} (there are: {', '.join(names[:12]) or 'none'})"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Known:
+class KnownNames:
     """Names of the fleet and its zones. `index`: of the fleet, only if its document is valid.
 
     `domains`: None if some may be missing because the Fleet could not be read; then no name is reported as unknown.
@@ -55,7 +55,9 @@ class Known:
     called: dict[str, list[Domain]] = field(default_factory=dict)
 
     @classmethod
-    def of(cls, fleet: Parsed | None, zones: Iterable[Parsed], broken: Sequence[Marked]) -> "Known":
+    def of(
+        cls, fleet: Parsed | None, zones: Iterable[Parsed], broken: Sequence[MarkedDocument]
+    ) -> "KnownNames":
         """Collects names from valid and broken documents."""
         domains, zones = _domains(fleet, broken), list(zones)
         named = [marked.get("metadata", "name") for marked in broken if marked.get("kind") == "DNSZone"]
@@ -64,7 +66,7 @@ class Known:
         return cls(
             index=FleetIndex(compile_fleet(fleet)) if fleet is not None else None,
             domains=domains,
-            called={WHOLE_FLEET: [Domain(kind=DomainKind.FLEET, name="")]} | by_name(domains or ()),
+            called={WHOLE_FLEET: [Domain(kind=DomainKind.FLEET, name="")]} | domains_by_name(domains or ()),
             clusters=frozenset(one.name for one in domains or () if one.kind is DomainKind.CLUSTER),
             zones=apexes,
             all_zones=all(isinstance(name, str) for name in named)
@@ -78,23 +80,23 @@ class Known:
         """The fleet, only if its document is valid."""
         return self.index.fleet if self.index is not None else None
 
-    def no_domain(self, text: str) -> str:
+    def domain_problem(self, text: str) -> str:
         """Returns an error message if the domain name is unknown or ambiguous, else "". Also "" if the known names are incomplete."""
         if self.domains is None:
             return ""
         found = self.called.get(text, [])
         if not found:
-            return unknown("domain", text, [str(domain) for domain in self.domains])
+            return describe_unknown_name("domain", text, [str(domain) for domain in self.domains])
         if len(found) > 1:
-            return f"{shown(text)} may mean {' or '.join(map(str, found))}: write the full name, including the kind"
+            return f"{quote_value(text)} may mean {' or '.join(map(str, found))}: write the full name, including the kind"
         return ""
 
-    def no_cluster(self, name: str) -> str:
+    def cluster_problem(self, name: str) -> str:
         """Returns an error message if the cluster does not exist, else "". Also "" if the known names are incomplete."""
         told = self.domains is None or name in self.clusters
-        return "" if told else unknown("cluster", name, self.clusters)
+        return "" if told else describe_unknown_name("cluster", name, self.clusters)
 
-    def only_witnesses(self, names: Iterable[str]) -> str:
+    def witness_problem(self, names: Iterable[str]) -> str:
         """Returns an error message if all of these clusters are witnesses, else ""."""
         found = sorted(names)
         if self.fleet is None or not found or not set(found) <= set(self.fleet.witnesses):
@@ -104,23 +106,23 @@ class Known:
             f"cluster, or remove {found[0]} from the Fleet's `witnesses`"
         )
 
-    def no_zone(self, name: str) -> str:
+    def zone_problem(self, name: str) -> str:
         """Returns an error message if the zone does not exist, else "". Also "" if the known names are incomplete."""
         told = not self.all_zones or name in self.zones
-        return "" if told else unknown("zone", name, self.zones)
+        return "" if told else describe_unknown_name("zone", name, self.zones)
 
 
-def _domains(fleet: Parsed | None, broken: Sequence[Marked]) -> tuple[Domain, ...] | None:
+def _domains(fleet: Parsed | None, broken: Sequence[MarkedDocument]) -> tuple[Domain, ...] | None:
     """Every domain of the fleet, or None where one may be missing."""
     if fleet is not None:
         return tuple(compile_fleet(fleet).domains())
     roots = [marked.get("spec") for marked in broken if marked.get("kind") == "Fleet"]
-    found = dict.fromkeys(_named(roots[0])) if roots else {None: None}
+    found = dict.fromkeys(_declared_domains(roots[0])) if roots else {None: None}
     named = tuple(domain for domain in found if domain is not None)
     return named if len(named) == len(found) else None
 
 
-def _named(spec: Any) -> Iterator[Domain | None]:
+def _declared_domains(spec: Any) -> Iterator[Domain | None]:
     """The domains that a Fleet names, valid or not; None for a part that cannot be read."""
     nodes = [spec]
     for kind, key in LEVELS:
@@ -149,10 +151,12 @@ def clusters_with_paths(item: Parsed) -> list[tuple[tuple[str | int, ...], Any]]
     return found
 
 
-def placed_in(spec: Any, known: Known) -> frozenset[ClusterName]:
+def placement_clusters(spec: Any, known: KnownNames) -> frozenset[ClusterName]:
     """Clusters in which a workload may run. If the fleet cannot be read: only those that are named directly."""
     if known.index is not None:
-        first, *others = [placed_of(known.index, one).clusters for one in spec.placed] or [frozenset()]
+        first, *others = [resolve_placement(known.index, one).clusters for one in spec.placed] or [
+            frozenset()
+        ]
         return first.union(*others) if others else first
     return frozenset(
         rule.cluster for one in spec.placed for rule in one.placement if rule.cluster is not None

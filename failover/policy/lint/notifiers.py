@@ -8,18 +8,20 @@ from failover.model.reasons import Problem
 from failover.policy.compile import Parsed, compile_notifier, documents_of
 from failover.policy.documents import FleetDocument, NotifierDocument
 from failover.policy.endpoints import read_endpoint, url_problem
-from failover.policy.lint.known_names import unknown
-from failover.policy.lint.paths import check_path, check_probe
-from failover.policy.marked import Marked
+from failover.policy.lint.known_names import describe_unknown_name
+from failover.policy.lint.paths import check_ca_bundle, check_path
+from failover.policy.marked import MarkedDocument
 
 HEARTBEAT_MIN_S, HEARTBEAT_MAX_S = 1.0, 86_400.0
 SECRET_IN_URL = ("slack", "apprise")
 
 
-def check_notifiers(parsed: Sequence[Parsed], broken: Sequence[Marked]) -> Iterator[Problem]:
+def check_notifiers(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) -> Iterator[Problem]:
     """Every problem and warning of the notifiers, and of the address that their messages link."""
     for fleet in documents_of(parsed, FleetDocument):
-        if (url := fleet.document.spec.dashboard_url) and (problem := url_problem(url) or _credentials(url)):
+        if (url := fleet.document.spec.dashboard_url) and (
+            problem := url_problem(url) or _credentials_problem(url)
+        ):
             yield fleet.marked.problem(("spec", "dashboardUrl"), problem)
     items = documents_of(parsed, NotifierDocument)
     every = [*(item.marked for item in parsed), *broken] if items else []
@@ -31,20 +33,22 @@ def check_notifiers(parsed: Sequence[Parsed], broken: Sequence[Marked]) -> Itera
     for item in items:
         spec, problem_at = item.document.spec, item.marked.problem
         if not item.repaired:
-            yield from _address(item)
-            yield from _heartbeat(item)
+            yield from _check_endpoint(item)
+            yield from _check_heartbeat(item)
         for field, text in (("urlFile", spec.url_file), ("secretFile", spec.secret_file)):
             yield from check_path(item, ("spec", field), text)
-        yield from check_probe(item, ("spec",), spec, {})
+        yield from check_ca_bundle(item, ("spec",), spec, {})
         for number, name in enumerate(spec.applications):
             if (
                 name not in names["Application"]
             ):  # no error: an application that leaves must not invalidate the policy
-                sentence = unknown("application", name, names["Application"])
+                sentence = describe_unknown_name("application", name, names["Application"])
                 yield problem_at(("spec", "applications", number), sentence, warning=True)
         if spec.otherwise and spec.otherwise not in names["Notifier"]:
-            yield problem_at(("spec", "otherwise"), unknown("notifier", spec.otherwise, names["Notifier"]))
-        elif circle := _circle(item.document.metadata.name, following):
+            yield problem_at(
+                ("spec", "otherwise"), describe_unknown_name("notifier", spec.otherwise, names["Notifier"])
+            )
+        elif circle := _find_fallback_cycle(item.document.metadata.name, following):
             yield problem_at(
                 ("spec", "otherwise"),
                 f"forms a cycle ({' -> '.join(circle)}): remove `otherwise` from the last notifier",
@@ -56,7 +60,7 @@ def check_notifiers(parsed: Sequence[Parsed], broken: Sequence[Marked]) -> Itera
         yield items[0].marked.problem(("spec",), sentence, warning=True)
 
 
-def _credentials(url: str) -> str:
+def _credentials_problem(url: str) -> str:
     return (
         "must not contain a user name or password, because notifications show this URL"
         if "@" in urlsplit(url).netloc
@@ -64,7 +68,7 @@ def _credentials(url: str) -> str:
     )
 
 
-def _address(item: Parsed) -> Iterator[Problem]:
+def _check_endpoint(item: Parsed) -> Iterator[Problem]:
     spec, problem_at = item.document.spec, item.marked.problem
     if spec.url and spec.url_file:
         yield problem_at(("spec", "urlFile"), "cannot be combined with `url`: keep one of them")
@@ -72,7 +76,7 @@ def _address(item: Parsed) -> Iterator[Problem]:
         yield problem_at(("spec",), f"a notifier of type {spec.type} needs `url` or `urlFile`")
     elif spec.url and (problem := url_problem(spec.url, any_scheme=spec.type == "apprise")):
         yield problem_at(("spec", "url"), problem)
-    elif spec.url and (spec.type in SECRET_IN_URL or _credentials(spec.url)):
+    elif spec.url and (spec.type in SECRET_IN_URL or _credentials_problem(spec.url)):
         yield problem_at(
             ("spec", "url"),
             "is a secret: put the URL in a file, and set `urlFile` to that file",
@@ -94,7 +98,7 @@ def _address(item: Parsed) -> Iterator[Problem]:
         )
 
 
-def _heartbeat(item: Parsed) -> Iterator[Problem]:
+def _check_heartbeat(item: Parsed) -> Iterator[Problem]:
     spec = item.document.spec
     if spec.heartbeat is None:
         return
@@ -105,7 +109,7 @@ def _heartbeat(item: Parsed) -> Iterator[Problem]:
         yield item.marked.problem(("spec", "heartbeat"), "must be 1s to 24h")
 
 
-def _circle(first: str, following: dict[str, str | None]) -> list[str]:
+def _find_fallback_cycle(first: str, following: dict[str, str | None]) -> list[str]:
     """Returns the cycle of `otherwise` links from `first` back to itself, or [].
 
     Only the alphabetically first notifier in a cycle reports it.
@@ -116,7 +120,7 @@ def _circle(first: str, following: dict[str, str | None]) -> list[str]:
     return [*way, first] if name == first == min(way) else []
 
 
-def unusable_files(parsed: Sequence[Parsed]) -> Iterator[Problem]:
+def check_notifier_files(parsed: Sequence[Parsed]) -> Iterator[Problem]:
     """Warns of the files of notifiers that cannot be used here, or that others may read."""
     for item in documents_of(parsed, NotifierDocument):
         try:

@@ -13,7 +13,7 @@ from failover.policy.compile import Parsed, documents_of, path_of
 from failover.policy.documents import DatabaseDocument, DNSZoneDocument, FleetDocument
 from failover.policy.lint.known_names import clusters_with_paths
 from failover.policy.marked import Path_
-from failover.policy.path_lists import files_of
+from failover.policy.path_lists import split_path_list
 from failover.secret_files import read_private_file
 
 
@@ -28,7 +28,7 @@ def check_path(item: Parsed, place: Path_, text: str) -> Iterator[Problem]:
         yield item.marked.problem(place, sentence)
 
 
-def check_probe(item: Parsed, place: Path_, probe: Any, told: dict[str, str]) -> Iterator[Problem]:
+def check_ca_bundle(item: Parsed, place: Path_, probe: Any, told: dict[str, str]) -> Iterator[Problem]:
     """Checks that the probe's CA bundle exists and contains certificates. Otherwise every probe would fail with a local error.
 
     `told` caches the error for each bundle checked so far, or "" for a valid bundle.
@@ -49,7 +49,7 @@ def check_probe(item: Parsed, place: Path_, probe: Any, told: dict[str, str]) ->
         yield item.marked.problem(here, told[bundle])
 
 
-def files_missing(parsed: Sequence[Parsed]) -> Iterator[Problem]:
+def check_credential_files(parsed: Sequence[Parsed]) -> Iterator[Problem]:
     """Warns of kubeconfigs and key files that cannot be read here, once for each file. A controller runs without them."""
     kubeconfigs: dict[str, list[tuple[Parsed, Path_, str]]] = {}
     for item in documents_of(parsed, FleetDocument):
@@ -58,7 +58,7 @@ def files_missing(parsed: Sequence[Parsed]) -> Iterator[Problem]:
                 name = path_of(item, one.access.kubeconfig)
                 kubeconfigs.setdefault(name, []).append((item, (*path, "access", "kubeconfig"), one.name))
     for name, users in kubeconfigs.items():
-        reasons = [_unreadable(file) for file in files_of(name)]
+        reasons = [_why_unreadable(file) for file in split_path_list(name)]
         if reason := reasons[0] if all(reasons) else "":
             item, place, cluster = users[0]
             whom = cluster if len(users) == 1 else f"{cluster} and {len(users) - 1} more"
@@ -74,10 +74,10 @@ def files_missing(parsed: Sequence[Parsed]) -> Iterator[Problem]:
                     sentence = f"{error}; without this file the controller cannot change this zone"
                     yield item.marked.problem(("spec", field), sentence, warning=True)
     for item in documents_of(parsed, DatabaseDocument):
-        yield from _database_files(item)
+        yield from _check_database_files(item)
 
 
-def _database_files(item: Parsed) -> Iterator[Problem]:
+def _check_database_files(item: Parsed) -> Iterator[Problem]:
     spec = item.document.spec
     try:
         if spec.credentials_file:
@@ -92,7 +92,7 @@ def _database_files(item: Parsed) -> Iterator[Problem]:
         yield item.marked.problem(("spec", "caFile"), sentence, warning=True)
 
 
-def _unreadable(name: str) -> str:
+def _why_unreadable(name: str) -> str:
     """Why a file cannot be read; "" if it can."""
     try:
         regular = stat.S_ISREG(Path(name).stat().st_mode)

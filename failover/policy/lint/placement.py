@@ -10,24 +10,24 @@ from failover.model.policy import PlacementRule
 from failover.model.reasons import Problem
 from failover.model.workload_kinds import DEFAULT_KINDS
 from failover.policy.compile import Parsed
-from failover.policy.fields import closest, shown
-from failover.policy.fleet_index import FleetIndex, Placed
+from failover.policy.fields import closest_name, quote_value
+from failover.policy.fleet_index import FleetIndex, ResolvedPlacement
 from failover.policy.lint.amounts import check_amounts
-from failover.policy.lint.known_names import Known
-from failover.policy.placing import clusters_of, excluded, placed_of
+from failover.policy.lint.known_names import KnownNames
+from failover.policy.placing import clusters_of, excluded_clusters, resolve_placement
 
-WAYS = ("cluster", "domain", "labels")
+SELECTOR_FIELDS = ("cluster", "domain", "labels")
 PolicyPath = tuple[str | int, ...]
 
 
 def check_placement(
-    item: Parsed, path: PolicyPath, one: Any, known: Known, *, inherited: bool = False
+    item: Parsed, path: PolicyPath, one: Any, known: KnownNames, *, inherited: bool = False
 ) -> Iterator[Problem]:
     """Every problem of one workload's placement. `inherited`: the entries are the application's, and are checked there."""
     if not inherited:
-        yield from _entries(item, path, one, known)
+        yield from _check_entries(item, path, one, known)
     for at, text in enumerate(one.exclude):
-        if sentence := known.no_domain(text):
+        if sentence := known.domain_problem(text):
             yield item.marked.problem((*path, "exclude", at), sentence)
     if one.placement and not inherited and not any(rule.weight for rule in one.placement):
         yield item.marked.problem((*path, "placement"), "every weight is 0, so no replicas can be placed")
@@ -37,25 +37,27 @@ def check_placement(
             "higher `group`), but placement has one group only"
         )
         yield item.marked.problem((*path, "standby"), sentence)
-    yield from _requests(item, path, one)
-    yield from _kind(item, path, one)
+    yield from _check_requests(item, path, one)
+    yield from _check_kind(item, path, one)
     if known.index is not None:
-        placed = placed_of(known.index, one)
-        yield from _single(item, path, one, placed.rules)
-        yield from _spreads(item, path, one, placed, known.index)
-        yield from _prices(item, path, one, placed, known.index)
+        placed = resolve_placement(known.index, one)
+        yield from _check_single_writer(item, path, one, placed.rules)
+        yield from _check_spreads(item, path, one, placed, known.index)
+        yield from _check_prices(item, path, one, placed, known.index)
 
 
-def _kind(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
+def _check_kind(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
     usual = DEFAULT_KINDS.get(one.kind)
     if usual is None and one.api_version is None:
-        close = closest(one.kind, list(DEFAULT_KINDS))
+        close = closest_name(one.kind, list(DEFAULT_KINDS))
         near = (
             f"; did you mean {close!r}?"
             if close
             else f": any kind other than {', '.join(DEFAULT_KINDS)} needs `apiVersion`"
         )
-        yield item.marked.problem((*path, "kind"), f"{shown(one.kind)} is not a known workload kind{near}")
+        yield item.marked.problem(
+            (*path, "kind"), f"{quote_value(one.kind)} is not a known workload kind{near}"
+        )
     elif usual is not None and (one.api_version or usual.group).partition("/")[0] == usual.group:
         for name in sorted(one.model_fields_set & {"plural", "replicas_field"}):
             yield item.marked.problem((*path, to_camel(name)), f"does not apply to a {one.kind}", key=True)
@@ -65,12 +67,12 @@ def _kind(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
         )
 
 
-def _entries(item: Parsed, path: PolicyPath, one: Any, known: Known) -> Iterator[Problem]:
-    covered: set[ClusterName] = set(excluded(known.index, one)) if known.index else set()
+def _check_entries(item: Parsed, path: PolicyPath, one: Any, known: KnownNames) -> Iterator[Problem]:
+    covered: set[ClusterName] = set(excluded_clusters(known.index, one)) if known.index else set()
     never = frozenset(covered)
     for at, rule in enumerate(one.placement):
         here = (*path, "placement", at)
-        ways = [way for way in WAYS if getattr(rule, way) is not None]
+        ways = [way for way in SELECTOR_FIELDS if getattr(rule, way) is not None]
         if len(ways) != 1:
             said = " and ".join(ways) or "none of them"
             yield item.marked.problem(
@@ -79,30 +81,30 @@ def _entries(item: Parsed, path: PolicyPath, one: Any, known: Known) -> Iterator
             continue
         if rule.max is not None and rule.max < rule.min:
             yield item.marked.problem((*here, "max"), f"max ({rule.max}) is less than min ({rule.min})")
-        if sentence := _unknown(rule, known):
+        if sentence := _selector_problem(rule, known):
             yield item.marked.problem((*here, ways[0]), sentence)
             continue
         if known.index is None:
             continue
         meant = {entry.name for entry in clusters_of(known.index, rule)}
         if not meant:
-            sentence = f"matches no cluster: none has the labels {shown(rule.labels)}"
+            sentence = f"matches no cluster: none has the labels {quote_value(rule.labels)}"
             yield item.marked.problem((*here, "labels"), sentence)
-        elif sentence := known.only_witnesses(meant):
+        elif sentence := known.witness_problem(meant):
             yield item.marked.problem((*here, ways[0]), sentence)
         elif meant.difference(known.index.fleet.witnesses) <= covered:
             meant = meant.difference(known.index.fleet.witnesses)
-            yield item.marked.problem((*here, ways[0]), _covered(rule, meant <= never))
+            yield item.marked.problem((*here, ways[0]), _describe_redundant_entry(rule, meant <= never))
         covered |= meant
 
 
-def _unknown(rule: Any, known: Known) -> str:
+def _selector_problem(rule: Any, known: KnownNames) -> str:
     if rule.cluster is not None:
-        return known.no_cluster(rule.cluster)
-    return known.no_domain(rule.domain) if rule.domain is not None else ""
+        return known.cluster_problem(rule.cluster)
+    return known.domain_problem(rule.domain) if rule.domain is not None else ""
 
 
-def _covered(rule: Any, excluded_all: bool) -> str:
+def _describe_redundant_entry(rule: Any, excluded_all: bool) -> str:
     if excluded_all:
         return "matches no cluster: all clusters that it selects are listed in `exclude`"
     if rule.cluster is not None:
@@ -110,7 +112,9 @@ def _covered(rule: Any, excluded_all: bool) -> str:
     return "has no effect: it matches no cluster beyond those that earlier entries already select"
 
 
-def _single(item: Parsed, path: PolicyPath, one: Any, rules: tuple[PlacementRule, ...]) -> Iterator[Problem]:
+def _check_single_writer(
+    item: Parsed, path: PolicyPath, one: Any, rules: tuple[PlacementRule, ...]
+) -> Iterator[Problem]:
     single = one.writers == "single" or (
         one.writers is None and one.kind == "StatefulSet" and one.replicas != "each"
     )
@@ -125,7 +129,7 @@ def _single(item: Parsed, path: PolicyPath, one: Any, rules: tuple[PlacementRule
         )
 
 
-def _requests(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
+def _check_requests(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
     if not one.requests:
         return
     if "pods" in one.requests:
@@ -140,8 +144,8 @@ def _requests(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
     yield from check_amounts(item, (*path, "requests"), one.requests, of_a_pod=True)
 
 
-def _spreads(
-    item: Parsed, path: PolicyPath, one: Any, placed: Placed, index: FleetIndex
+def _check_spreads(
+    item: Parsed, path: PolicyPath, one: Any, placed: ResolvedPlacement, index: FleetIndex
 ) -> Iterator[Problem]:
     """Reports spreads that can never be satisfied: as an error with `DoNotSchedule`, otherwise as a warning."""
     seen: set[str] = set()
@@ -166,7 +170,9 @@ def _spreads(
             yield item.marked.problem((*here, "atMost"), sentence, warning=warning)
 
 
-def _prices(item: Parsed, path: PolicyPath, one: Any, placed: Placed, index: FleetIndex) -> Iterator[Problem]:
+def _check_prices(
+    item: Parsed, path: PolicyPath, one: Any, placed: ResolvedPlacement, index: FleetIndex
+) -> Iterator[Problem]:
     if one.strategy != "cost":
         return
     chosen = index.chosen(placed.clusters)
@@ -179,7 +185,7 @@ def _prices(item: Parsed, path: PolicyPath, one: Any, placed: Placed, index: Fle
         yield item.marked.problem((*path, "strategy"), sentence)
 
 
-def check_promise(item: Parsed, known: Known) -> Iterator[Problem]:
+def check_survives(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     """Checks the `survives` objective. For example, `survives: region` needs workloads that may run in several regions."""
     spec = item.document.spec
     if spec.survives is None or known.index is None:
@@ -187,7 +193,9 @@ def check_promise(item: Parsed, known: Known) -> Iterator[Problem]:
     if not spec.placed:
         yield item.marked.problem(("spec", "survives"), "needs workloads, but the application has none")
     for number, one in enumerate(spec.placed):
-        found = known.index.domains_of(placed_of(known.index, one).clusters, DomainKind(spec.survives))
+        found = known.index.domains_of(
+            resolve_placement(known.index, one).clusters, DomainKind(spec.survives)
+        )
         if len(found) == 1:
             sentence = f"cannot survive the loss of a {spec.survives}, as `survives` requires: the workload may run in {min(found)} only"
             above = ("workloads", number) if number < len(spec.workloads) else ()

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 
 from failover.model.reasons import Problem
 from failover.policy.compile import DEFAULT_SURVIVABILITY_CHECK, Parsed
-from failover.policy.cron import CronError, translated, trigger_of, zone_of
-from failover.policy.lint.known_names import Known
+from failover.policy.cron import CronError, parse_cron, trigger_of, zone_of
+from failover.policy.lint.known_names import KnownNames
 
 
-def check_schedule(item: Parsed, known: Known) -> Iterator[Problem]:
+def check_schedule(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     """Every problem of one schedule."""
     spec, name = item.document.spec, item.document.metadata.name
     if name == DEFAULT_SURVIVABILITY_CHECK.name and spec.job != DEFAULT_SURVIVABILITY_CHECK.job:
@@ -16,19 +16,19 @@ def check_schedule(item: Parsed, known: Known) -> Iterator[Problem]:
             ("metadata", "name"),
             f"is reserved for the job {DEFAULT_SURVIVABILITY_CHECK.job}; choose another name for this {spec.job} schedule",
         )
-    yield from _times(item)
+    yield from _check_trigger(item)
     if spec.job in ("drain", "failback"):
-        yield from _domain(item, known)
+        yield from _check_domain(item, known)
     elif spec.domain:
         yield item.marked.problem(
             ("spec", "domain"), f"a {spec.job} job covers the whole fleet; remove the domain"
         )
 
 
-def _times(item: Parsed) -> Iterator[Problem]:
+def _check_trigger(item: Parsed) -> Iterator[Problem]:
     """Builds the trigger that the calendar would use, and reports its errors."""
     spec, wrong = item.document.spec, False
-    for field, read in (("cron", translated), ("timezone", zone_of)):
+    for field, read in (("cron", parse_cron), ("timezone", zone_of)):
         try:
             read(getattr(spec, field))
         except CronError as error:
@@ -42,10 +42,10 @@ def _times(item: Parsed) -> Iterator[Problem]:
         yield item.marked.problem(("spec", "jitter" if spec.jitter else "cron"), str(error))
 
 
-def _domain(item: Parsed, known: Known) -> Iterator[Problem]:
+def _check_domain(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     spec = item.document.spec
     if not spec.domain:
         yield item.marked.problem(("spec",), f"a scheduled {spec.job} needs a domain")
         return
-    if sentence := known.no_domain(spec.domain):
+    if sentence := known.domain_problem(spec.domain):
         yield item.marked.problem(("spec", "domain"), sentence)

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
-from failover.policy.fields import shown
+from failover.policy.fields import quote_value
 from failover.policy.manifests.kinds import KINDS
 
 _SYSTEM_NAMESPACES = ("failover", "kube-system")
@@ -15,7 +15,7 @@ def check_teams(applications: Sequence[Parsed]) -> Iterator[Problem]:
         spec, problem = item.document.spec, item.marked.problem
         for number, kind in enumerate(spec.team.kinds):
             if "." not in kind and kind not in KINDS:
-                sentence = f"{shown(kind)} is not a built-in kind. Write a custom resource with its group, such as Certificate.cert-manager.io"
+                sentence = f"{quote_value(kind)} is not a built-in kind. Write a custom resource with its group, such as Certificate.cert-manager.io"
                 yield problem(("spec", "team", "kinds", number), sentence)
         for number, name in enumerate(spec.team.namespaces):
             users = [

@@ -5,11 +5,11 @@ from collections.abc import Iterator, Sequence
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed, documents_of
 from failover.policy.documents import FleetDocument, UserDocument
-from failover.policy.lint.known_names import clusters_with_paths, unknown
-from failover.policy.marked import Marked
+from failover.policy.lint.known_names import clusters_with_paths, describe_unknown_name
+from failover.policy.marked import MarkedDocument
 
 
-def check_users(parsed: Sequence[Parsed], broken: Sequence[Marked]) -> Iterator[Problem]:
+def check_users(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) -> Iterator[Problem]:
     users, holders = documents_of(parsed, UserDocument), dict[str, str]()
     if not users:
         return
@@ -36,5 +36,5 @@ def check_users(parsed: Sequence[Parsed], broken: Sequence[Marked]) -> Iterator[
                 )
         for number, application in enumerate(spec.applications):
             if application not in applications:
-                sentence = unknown("application", application, applications)
+                sentence = describe_unknown_name("application", application, applications)
                 yield problem_at(("spec", "applications", number), sentence, warning=True)

@@ -10,8 +10,8 @@ from datetime import UTC, date, datetime, time, timedelta
 from functools import lru_cache
 
 from failover.model.schedule import Window
-from failover.policy.cron import translated, zone_of
-from failover.policy.windows import due_kinds, kind_of_day, trigger_for
+from failover.policy.cron import parse_cron, zone_of
+from failover.policy.windows import cached_trigger, due_kinds, kind_of_day
 
 FIRST_DAY = date(2024, 1, 1)
 DAYS = 28 * 365 + 7
@@ -24,7 +24,7 @@ Overlap = tuple[Window, Window, datetime]
 
 
 @lru_cache(maxsize=256)
-def overlap(windows: tuple[Window, ...]) -> Overlap | None:
+def find_overlap(windows: tuple[Window, ...]) -> Overlap | None:
     """Returns the first two overlapping windows and the start of the later window, or None. Raises CronError.
 
     A window that overlaps its own next start is returned twice.
@@ -33,7 +33,7 @@ def overlap(windows: tuple[Window, ...]) -> Overlap | None:
         return None
     longest = int(max(window.duration_s for window in windows) // DAY_S) + 1
     due = [_due_days(window.cron) for window in windows]
-    clocks = [_offsets(window.timezone) for window in windows]
+    clocks = [_utc_offsets(window.timezone) for window in windows]
     seen: set[tuple[object, ...]] = set()
     for day in range(DAYS_AROUND, DAYS - longest - DAYS_AROUND):
         if not any(days[day] for days in due):
@@ -43,20 +43,22 @@ def overlap(windows: tuple[Window, ...]) -> Overlap | None:
         if constellation in seen:
             continue
         seen.add(constellation)
-        found = _on_day(windows, due, day, range(around.start, around.stop - 1))
+        found = _overlap_on_day(windows, due, day, range(around.start, around.stop - 1))
         if found is not None:
             return found
     return None
 
 
-def _on_day(windows: Sequence[Window], due: Sequence[bytes], day: int, around: range) -> Overlap | None:
+def _overlap_on_day(
+    windows: Sequence[Window], due: Sequence[bytes], day: int, around: range
+) -> Overlap | None:
     """Returns the first overlap of a window that starts on this local day. `due` holds each window's `_due_days`."""
     rows = sorted(
         (start, number, at == day)
         for number, window in enumerate(windows)
         for at in around
         if due[number][at]
-        for start in _starts(window.cron, window.timezone, at)
+        for start in _start_times(window.cron, window.timezone, at)
     )
     for index, (start, number, begins_today) in enumerate(rows[:-1]):
         later, other, _ = rows[index + 1]
@@ -68,26 +70,26 @@ def _on_day(windows: Sequence[Window], due: Sequence[bytes], day: int, around: r
 @lru_cache(maxsize=1024)
 def _due_days(cron: str) -> bytes:
     """Returns one byte per day: 1 if the cron expression fires at any time on that day."""
-    return bytes(map(due_kinds(cron).__getitem__, _kinds()))
+    return bytes(map(due_kinds(cron).__getitem__, _day_kinds()))
 
 
 @lru_cache(maxsize=1)
-def _kinds() -> tuple[int, ...]:
+def _day_kinds() -> tuple[int, ...]:
     """Returns `kind_of_day` for each day of the 28 years."""
     return tuple(kind_of_day(FIRST_DAY + timedelta(days=day)) for day in range(DAYS))
 
 
 @lru_cache(maxsize=1024)
-def _minutes(cron: str) -> tuple[int, ...]:
+def _start_minutes(cron: str) -> tuple[int, ...]:
     """Returns the minutes after midnight at which the cron expression fires."""
-    fields = translated(cron)
+    fields = parse_cron(cron)
     hours = range(24) if fields["hour"] == "*" else map(int, fields["hour"].split(","))
     minutes = range(60) if fields["minute"] == "*" else sorted(map(int, fields["minute"].split(",")))
     return tuple(60 * hour + minute for hour in sorted(hours) for minute in minutes)
 
 
 @lru_cache(maxsize=64)
-def _offsets(timezone: str) -> tuple[int, ...]:
+def _utc_offsets(timezone: str) -> tuple[int, ...]:
     """Returns the UTC offset in seconds at the start of each local day. Raises CronError."""
     zone = zone_of(timezone)
     found = []
@@ -97,15 +99,15 @@ def _offsets(timezone: str) -> tuple[int, ...]:
     return tuple(found)
 
 
-def _starts(cron: str, timezone: str, day: int) -> Iterator[float]:
+def _start_times(cron: str, timezone: str, day: int) -> Iterator[float]:
     """Yields the Unix times at which `cron` fires on a local day. Asks the scheduler's trigger on days with a clock change."""
-    offsets = _offsets(timezone)
-    begins = _since_1970(day) - offsets[day]
+    offsets = _utc_offsets(timezone)
+    begins = _utc_midnight(day) - offsets[day]
     if offsets[day] == offsets[day + 1]:
-        yield from (begins + 60 * minute for minute in _minutes(cron))
+        yield from (begins + 60 * minute for minute in _start_minutes(cron))
         return
-    trigger = trigger_for(cron, timezone)
-    ends = _since_1970(day + 1) - offsets[day + 1]
+    trigger = cached_trigger(cron, timezone)
+    ends = _utc_midnight(day + 1) - offsets[day + 1]
     at = datetime.fromtimestamp(begins, UTC)
     for _ in range(2 * MINUTES_A_DAY):
         found = trigger.get_next_fire_time(None, at)
@@ -115,5 +117,5 @@ def _starts(cron: str, timezone: str, day: int) -> Iterator[float]:
         at = found.astimezone(UTC) + timedelta(microseconds=1)
 
 
-def _since_1970(day: int) -> int:
+def _utc_midnight(day: int) -> int:
     return DAY_S * ((FIRST_DAY - date(1970, 1, 1)).days + day)

@@ -7,17 +7,17 @@ from failover.model.policy import Fleet
 from failover.model.reasons import Problem
 from failover.model.schedule import Window
 from failover.policy.compile import Parsed
-from failover.policy.cron import CronError, translated, zone_of
+from failover.policy.cron import CronError, parse_cron, zone_of
 from failover.policy.fleet_index import FleetIndex
-from failover.policy.lint.known_names import Known
-from failover.policy.lint.window_overlaps import overlap
-from failover.policy.placing import placed_of, window_of
-from failover.policy.windows import in_gap
+from failover.policy.lint.known_names import KnownNames
+from failover.policy.lint.window_overlaps import find_overlap
+from failover.policy.placing import resolve_placement, window_of
+from failover.policy.windows import skipped_start
 
 DURATION_MIN_S, DURATION_MAX_S = 60.0, 7 * 86400.0
 
 
-def check_windows(item: Parsed, known: Known) -> Iterator[Problem]:
+def check_windows(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     """Every problem of an application's windows."""
     spec, sound, names = item.document.spec, [], set()
     for number, one in enumerate(spec.windows):
@@ -25,14 +25,14 @@ def check_windows(item: Parsed, known: Known) -> Iterator[Problem]:
         if one.name in names:
             yield item.marked.problem((*path, "name"), f"the window {one.name!r} is listed twice")
         names.add(one.name)
-        wrong = [*_times(item, path, one), *_changes(item, path, one, known)]
+        wrong = [*_check_times(item, path, one), *_check_weights_and_groups(item, path, one, known)]
         yield from wrong
         if not wrong:
             made = window_of(known.index or FleetIndex(Fleet(name="", clusters=(), vantages=())), one)
             sound.append((number, made))
             if known.index is not None:
-                yield from _leaves_nothing(item, path, made, known.index)
-    found = overlap(tuple(window for _, window in sound))
+                yield from _check_placement_effect(item, path, made, known.index)
+    found = find_overlap(tuple(window for _, window in sound))
     if found is not None:
         first, second, at = found
         number = next(number for number, window in sound if window is second)
@@ -44,9 +44,9 @@ def check_windows(item: Parsed, known: Known) -> Iterator[Problem]:
         yield item.marked.problem(("spec", "windows", number), sentence)
 
 
-def _times(item: Parsed, path: tuple[str | int, ...], one: Any) -> Iterator[Problem]:
+def _check_times(item: Parsed, path: tuple[str | int, ...], one: Any) -> Iterator[Problem]:
     wrong = False
-    for field, read in (("cron", translated), ("timezone", zone_of)):
+    for field, read in (("cron", parse_cron), ("timezone", zone_of)):
         try:
             read(getattr(one, field))
         except CronError as error:
@@ -56,7 +56,7 @@ def _times(item: Parsed, path: tuple[str | int, ...], one: Any) -> Iterator[Prob
         yield item.marked.problem((*path, "duration"), "must be between 1m and 7d")
     if wrong:
         return
-    gap = in_gap(Window(name=one.name, cron=one.cron, timezone=one.timezone, duration_s=one.duration))
+    gap = skipped_start(Window(name=one.name, cron=one.cron, timezone=one.timezone, duration_s=one.duration))
     if gap is not None:
         sentence = (
             f"would begin at {gap:%Y-%m-%d %H:%M}, which does not exist in {one.timezone} "
@@ -65,23 +65,25 @@ def _times(item: Parsed, path: tuple[str | int, ...], one: Any) -> Iterator[Prob
         yield item.marked.problem((*path, "cron"), sentence)
 
 
-def _changes(item: Parsed, path: tuple[str | int, ...], one: Any, known: Known) -> Iterator[Problem]:
+def _check_weights_and_groups(
+    item: Parsed, path: tuple[str | int, ...], one: Any, known: KnownNames
+) -> Iterator[Problem]:
     if not one.weights and not one.groups:
         yield item.marked.problem(path, "has neither weights nor groups, so it changes nothing")
     for field in ("weights", "groups"):
         for text in getattr(one, field):
-            if sentence := known.no_domain(text):
+            if sentence := known.domain_problem(text):
                 yield item.marked.problem((*path, field, text), sentence)
 
 
-def _leaves_nothing(
+def _check_placement_effect(
     item: Parsed, path: tuple[str | int, ...], window: Window, index: FleetIndex
 ) -> Iterator[Problem]:
     """Checks that a window names a cluster that some workload may use, and leaves each workload a cluster with a weight above 0."""
     weights, touched = dict(window.weights), {*dict(window.weights), *dict(window.groups)}
     used = False
     for document in item.document.spec.placed:
-        rules = placed_of(index, document).rules
+        rules = resolve_placement(index, document).rules
         used = used or any(rule.cluster in touched for rule in rules)
         if rules and not any(weights.get(rule.cluster, rule.weight) for rule in rules):
             name = document.name or ", ".join(document.names)

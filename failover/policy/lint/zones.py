@@ -22,8 +22,8 @@ def check_zones(items: Sequence[Parsed]) -> Iterator[Problem]:
     """Every problem of all zones."""
     places: dict[tuple[object, ...], str] = {}
     for item in items:
-        yield from _zone(item)
-        name, place = item.document.metadata.name, _place(item.document.spec)
+        yield from _check_zone(item)
+        name, place = item.document.metadata.name, _hosting_key(item.document.spec)
         if places.setdefault(place, name) != name:
             sentence = (
                 f"{place[0]} is the apex of zone {places[place]} already, at the same provider; the "
@@ -32,7 +32,7 @@ def check_zones(items: Sequence[Parsed]) -> Iterator[Problem]:
             yield item.marked.problem(("spec", "apex"), sentence)
 
 
-def _place(spec: Any) -> tuple[object, ...]:
+def _hosting_key(spec: Any) -> tuple[object, ...]:
     """Returns a key for where a zone is hosted. The same apex at different providers gives different keys."""
     primary = (spec.primary.address, spec.primary.port) if spec.primary is not None else ()
     where = (
@@ -50,7 +50,7 @@ def _place(spec: Any) -> tuple[object, ...]:
     return (absolute_name(spec.apex), spec.provider, *where)
 
 
-def _zone(item: Parsed) -> Iterator[Problem]:
+def _check_zone(item: Parsed) -> Iterator[Problem]:
     spec = item.document.spec
     seen: set[tuple[str, int]] = set()
     for number, server in enumerate(spec.authoritative):
@@ -67,13 +67,13 @@ def _zone(item: Parsed) -> Iterator[Problem]:
         yield item.marked.problem(("spec", "timeout"), "must be between 100ms and 30s")
     if spec.patience is not None and not 30 <= spec.patience <= 3600:
         yield item.marked.problem(("spec", "patience"), "must be between 30s and 1h")
-    yield from _fields(item)
-    yield from _fence(item)
+    yield from _check_provider_fields(item)
+    yield from _check_fence(item)
     yield from check_path(item, ("spec", "tsigKeyFile"), spec.tsig_key_file)
     yield from check_path(item, ("spec", "credentialsFile"), spec.credentials_file)
-    yield from _endpoint(item, ("spec", "endpoint"), spec.endpoint)
+    yield from _check_endpoint(item, ("spec", "endpoint"), spec.endpoint)
     for region, url in spec.cluster_endpoints.items():
-        yield from _endpoint(item, ("spec", "clusterEndpoints", region), url or "-")
+        yield from _check_endpoint(item, ("spec", "clusterEndpoints", region), url or "-")
     if spec.listener and not LISTENER.fullmatch(spec.listener):
         sentence = (
             "is not the ARN of a listener: `aws globalaccelerator list-listeners --region "
@@ -92,7 +92,7 @@ def _zone(item: Parsed) -> Iterator[Problem]:
             )
 
 
-def _fields(item: Parsed) -> Iterator[Problem]:
+def _check_provider_fields(item: Parsed) -> Iterator[Problem]:
     """Checks that the provider's required fields are set, and that no field of another provider is."""
     spec = item.document.spec
     provider = CAPABILITIES[spec.provider]
@@ -112,7 +112,7 @@ def _fields(item: Parsed) -> Iterator[Problem]:
             yield item.marked.problem(("spec", name), sentence)
 
 
-def _fence(item: Parsed) -> Iterator[Problem]:
+def _check_fence(item: Parsed) -> Iterator[Problem]:
     """Requires an explicit `fence` setting if the provider does not guarantee to reject a former leader's changes."""
     spec = item.document.spec
     if CAPABILITIES[spec.provider].switch and spec.fence != BEST_EFFORT:
@@ -130,7 +130,7 @@ def _fence(item: Parsed) -> Iterator[Problem]:
         )
 
 
-def _endpoint(item: Parsed, path: tuple[str, ...], text: str) -> Iterator[Problem]:
+def _check_endpoint(item: Parsed, path: tuple[str, ...], text: str) -> Iterator[Problem]:
     """Checks that an API endpoint is an HTTPS URL, or an HTTP URL with a loopback address."""
     if not text:
         return

@@ -3,7 +3,7 @@
 An error in manifests does not invalidate the policy. Messages and events never quote manifest values, which may be secret.
 """
 
+from failover.policy.manifests.effective import LoadedManifests, read_all
 from failover.policy.manifests.folder import files_below
-from failover.policy.manifests.in_force import LoadedManifests, read_all
 
 __all__ = ["LoadedManifests", "files_below", "read_all"]

@@ -14,7 +14,7 @@ from failover.model.codec import canonical_json
 from failover.model.objects import Manifest, ObjectRef
 from failover.model.policy import Workload
 from failover.model.replicas import ReplicaMode
-from failover.policy.manifests.objects import Read
+from failover.policy.manifests.objects import ValidatedObject
 from failover.policy.manifests.workloads import template_of
 from failover.policy.released import default_mode
 
@@ -22,8 +22,10 @@ PERCENT_MAX = 50
 """The cap on `maxUnavailable`. A higher percentage could allow evicting all pods of one cluster."""
 
 
-def with_shares(
-    manifests: Sequence[Manifest], written: Mapping[ObjectRef, Read], workloads: Mapping[ObjectRef, Workload]
+def with_percentage_budgets(
+    manifests: Sequence[Manifest],
+    written: Mapping[ObjectRef, ValidatedObject],
+    workloads: Mapping[ObjectRef, Workload],
 ) -> Iterator[Manifest]:
     """Yields the manifests, with each absolute `minAvailable` over divided workloads converted to a `maxUnavailable` percentage."""
     scaled = [one for one in manifests if one.ref in workloads]
@@ -41,7 +43,9 @@ def with_shares(
         ]
         divided = all(_is_divided(one, workloads[one.ref], several=len(scaled) > 1) for one in covered)
         yield (
-            _as_share(item, least, sum(one.replicas or 0 for one in covered)) if covered and divided else item
+            _to_percentage(item, least, sum(one.replicas or 0 for one in covered))
+            if covered and divided
+            else item
         )
 
 
@@ -59,7 +63,7 @@ def _is_divided(manifest: Manifest, workload: Workload, *, several: bool) -> boo
     )
 
 
-def _as_share(budget: Manifest, least: int, total: int) -> Manifest:
+def _to_percentage(budget: Manifest, least: int, total: int) -> Manifest:
     """Converts `minAvailable` of `least` out of `total` replicas to a `maxUnavailable` percentage. Limits set by overrides are
     kept.
 
@@ -85,7 +89,7 @@ def _as_share(budget: Manifest, least: int, total: int) -> Manifest:
     )
 
 
-def _selects(selector: Any, workload: Read) -> bool:
+def _selects(selector: Any, workload: ValidatedObject) -> bool:
     """Whether a selector matches the workload's pods. An empty selector matches all pods in its namespace."""
     labels = workload.written.get("spec", "template", "metadata", "labels")
     if not isinstance(selector, dict) or not isinstance(labels, dict):
@@ -95,11 +99,11 @@ def _selects(selector: Any, workload: Read) -> bool:
         isinstance(equal, dict)
         and isinstance(terms, list)
         and all(labels.get(key) == value for key, value in equal.items())
-        and all(isinstance(term, dict) and _holds(term, labels) for term in terms)
+        and all(isinstance(term, dict) and _matches_expression(term, labels) for term in terms)
     )
 
 
-def _holds(term: Mapping[str, Any], labels: Mapping[str, Any]) -> bool:
+def _matches_expression(term: Mapping[str, Any], labels: Mapping[str, Any]) -> bool:
     key, values = str(term.get("key")), term.get("values")
     among = isinstance(values, list) and key in labels and labels[key] in values
     answers = {"In": among, "NotIn": not among, "Exists": key in labels, "DoesNotExist": key not in labels}

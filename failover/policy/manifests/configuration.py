@@ -20,26 +20,30 @@ REPLACES_PODS = (
 """Kinds that replace their pods when the template changes. A ReplicaSet keeps those that it has."""
 
 
-def with_configuration(
+def with_config_digests(
     manifests: Sequence[Manifest], clusters: Sequence[ClusterName]
 ) -> tuple[Manifest, ...]:
     """Returns the manifests with the digest annotation on each pod template that uses one of their ConfigMaps or Secrets."""
     held = {item.ref: item for item in manifests if item.ref.kind in ("ConfigMap", "Secret")}
     return tuple(
-        _marked(item, held, clusters) if held and (item.ref.group, item.ref.kind) in REPLACES_PODS else item
+        _annotate_manifest(item, held, clusters)
+        if held and (item.ref.group, item.ref.kind) in REPLACES_PODS
+        else item
         for item in manifests
     )
 
 
-def _marked(item: Manifest, held: Mapping[ObjectRef, Manifest], clusters: Sequence[ClusterName]) -> Manifest:
-    body = _with_mark(item, item.body, held, None)
-    here = {cluster: _with_mark(item, item.body_at(cluster), held, cluster) for cluster in clusters}
+def _annotate_manifest(
+    item: Manifest, held: Mapping[ObjectRef, Manifest], clusters: Sequence[ClusterName]
+) -> Manifest:
+    body = _annotate_body(item, item.body, held, None)
+    here = {cluster: _annotate_body(item, item.body_at(cluster), held, cluster) for cluster in clusters}
     return replace(
         item, body=body, varied=tuple((cluster, text) for cluster, text in here.items() if text != body)
     )
 
 
-def _with_mark(
+def _annotate_body(
     item: Manifest, body: str, held: Mapping[ObjectRef, Manifest], cluster: ClusterName | None
 ) -> str:
     """Returns a workload's body annotated with the digest of its configuration in `cluster` (None: without overrides)."""

@@ -12,15 +12,15 @@ from failover.model.codec import canonical_json
 from failover.model.cron_jobs import DUE_ONCE, PAUSES_IN_STANDBY
 from failover.model.objects import JobScope, Manifest, ObjectRef
 from failover.model.reasons import Problem
-from failover.policy.manifests.objects import Read
+from failover.policy.manifests.objects import ValidatedObject
 
-KEDAS_PAUSES = frozenset({"autoscaling.keda.sh/paused", "autoscaling.keda.sh/paused-replicas"})
+KEDA_PAUSE_ANNOTATIONS = frozenset({"autoscaling.keda.sh/paused", "autoscaling.keda.sh/paused-replicas"})
 
 
-def once_cron_jobs(
+def single_cluster_cron_jobs(
     manifests: Sequence[Manifest],
     scopes: Mapping[ObjectRef, JobScope],
-    written: Mapping[ObjectRef, Read],
+    written: Mapping[ObjectRef, ValidatedObject],
     *,
     clusters: int,
 ) -> tuple[set[ObjectRef], list[Problem]]:
@@ -54,7 +54,7 @@ def once_cron_jobs(
     return found, warnings
 
 
-def due_once(cron_job: Manifest) -> Manifest:
+def mark_single_cluster(cron_job: Manifest) -> Manifest:
     """Marks a CronJob to run in one cluster. An apply then leaves `suspend` alone, because moves between clusters set it."""
     return replace(_annotated(cron_job, DUE_ONCE), traits=replace(cron_job.traits, due_once=True))
 
@@ -68,10 +68,10 @@ def with_standby_pause(item: Manifest) -> Manifest:
     def consumes(data: dict[str, Any]) -> bool:
         spec, notes = data.get("spec") or {}, data["metadata"].get("annotations") or {}
         idles = not spec.get("minReplicaCount") or spec.get("idleReplicaCount") is not None
-        return (idles or item.ref.kind == "ScaledJob") and KEDAS_PAUSES.isdisjoint(notes)
+        return (idles or item.ref.kind == "ScaledJob") and KEDA_PAUSE_ANNOTATIONS.isdisjoint(notes)
 
     bodies = (item.body, *(body for _, body in item.varied))
-    if not item.ref.is_of_keda or not all(consumes(json.loads(body)) for body in bodies):
+    if not item.ref.is_keda_object or not all(consumes(json.loads(body)) for body in bodies):
         return item
     return replace(_annotated(item, PAUSES_IN_STANDBY), traits=replace(item.traits, pauses_in_standby=True))
 

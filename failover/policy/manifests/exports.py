@@ -10,18 +10,18 @@ from dataclasses import replace
 from typing import Any
 
 from failover.model.reasons import Problem
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.policy.manifests.kinds import KINDS, group_of
-from failover.policy.manifests.reading import Written
+from failover.policy.manifests.reading import SourceObject
 from failover.policy.marked import value_at
 
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-_METADATA = (
+_SERVER_METADATA = (
     "creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "generation", "managedFields", "resourceVersion",
     "selfLink", "uid",
 )  # fmt: skip
-_OUR_MARKS = ("failover/application", "failover/created-for", "failover/digest", "failover/epoch")
-_MARKS = (
+_FAILOVER_PREFIXES = ("failover/application", "failover/created-for", "failover/digest", "failover/epoch")
+_CONTROLLER_PREFIXES = (
     "autoscaling.alpha.kubernetes.io/conditions", "autoscaling.alpha.kubernetes.io/current-metrics",
     "batch.kubernetes.io/controller-uid", "batch.kubernetes.io/cronjob-scheduled-timestamp", "batch.kubernetes.io/job-name",
     "batch.kubernetes.io/job-tracking", "cloud.google.com/neg-status", "control-plane.alpha.kubernetes.io/leader",
@@ -35,26 +35,26 @@ _MARKS = (
     "volume.kubernetes.io/",
 )  # fmt: skip
 """Prefixes of the labels and annotations that controllers add to other owners' objects."""
-_RECORDS = frozenset({"ControllerRevision", "Event", "Lease", "PodMetrics"})
-_IN_EVERY_NAMESPACE = frozenset({"kube-root-ca.crt", "openshift-service-ca.crt", "istio-ca-root-cert"})
+_RUNTIME_KINDS = frozenset({"ControllerRevision", "Event", "Lease", "PodMetrics"})
+_INJECTED_CONFIG_MAPS = frozenset({"kube-root-ca.crt", "openshift-service-ca.crt", "istio-ca-root-cert"})
 
 ExportedFields = dict[str, Any]
 
 
-def without_server_fields(objects: Sequence[Written]) -> tuple[list[Written], list[Problem]]:
+def without_server_fields(objects: Sequence[SourceObject]) -> tuple[list[SourceObject], list[Problem]]:
     """Returns the objects without server-written fields and generated objects, and warnings about what was removed."""
     names = {(str(one.get("kind")), str(one.get("metadata", "name"))): one for one in objects}
-    kept, warnings = list[Written](), list[Problem]()
-    made_by_clusters: dict[str, list[Written]] = {}
+    kept, warnings = list[SourceObject](), list[Problem]()
+    made_by_clusters: dict[str, list[SourceObject]] = {}
     for written in objects:
         if not isinstance(written.get("metadata"), dict):
             kept.append(written)
         elif _is_export(written) and _is_made_by_cluster(written, names):
             made_by_clusters.setdefault(written.marked.file, []).append(written)
         else:
-            kept.append(_cleaned(written, warnings))
+            kept.append(_clean_object(written, warnings))
     for left in made_by_clusters.values():
-        listed = some([f"{one.get('kind')}/{one.get('metadata', 'name')}" for one in left], 3)
+        listed = join_abbreviated([f"{one.get('kind')}/{one.get('metadata', 'name')}" for one in left], 3)
         warnings.append(
             left[0].problem(
                 (), f"skipped objects that each cluster creates by itself: {listed}", warning=True
@@ -63,10 +63,10 @@ def without_server_fields(objects: Sequence[Written]) -> tuple[list[Written], li
     return kept, warnings
 
 
-def _is_export(written: Written) -> bool:
+def _is_export(written: SourceObject) -> bool:
     """Whether the object was exported from a cluster, even if a tool has since removed the usual metadata."""
     metadata, address = written.data["metadata"], written.get("spec", "clusterIP")
-    annotations = _part(metadata, "annotations")
+    annotations = _mapping_at(metadata, "annotations")
     return (
         any(metadata.get(key) for key in ("uid", "resourceVersion", "managedFields", "selfLink"))
         or any(
@@ -75,15 +75,16 @@ def _is_export(written: Written) -> bool:
         )
         or (address not in (None, "", "None") and written.get("spec", "clusterIPs") == [address])
         or any(
-            key.endswith("controller-uid") for key in _part(written.data, "spec", "selector", "matchLabels")
+            key.endswith("controller-uid")
+            for key in _mapping_at(written.data, "spec", "selector", "matchLabels")
         )
     )
 
 
-def _is_made_by_cluster(written: Written, names: dict[tuple[str, str], Written]) -> bool:
+def _is_made_by_cluster(written: SourceObject, names: dict[tuple[str, str], SourceObject]) -> bool:
     """Whether Kubernetes, or the controller of another object of the manifests, makes this object by itself."""
     data, kind, name = written.data, str(written.get("kind")), str(written.get("metadata", "name"))
-    for owner in _entries(data, "metadata", "ownerReferences"):
+    for owner in _mappings_at(data, "metadata", "ownerReferences"):
         owner_kind = str(owner.get("kind"))
         if owner.get("controller") and (owner_kind in KINDS or (owner_kind, str(owner.get("name"))) in names):
             return True
@@ -91,22 +92,22 @@ def _is_made_by_cluster(written: Written, names: dict[tuple[str, str], Written])
     if "." in group and not group.endswith(".k8s.io"):
         return False
     service = names.get(("Service", name))
-    return kind in _RECORDS or {
-        "ConfigMap": name in _IN_EVERY_NAMESPACE,
+    return kind in _RUNTIME_KINDS or {
+        "ConfigMap": name in _INJECTED_CONFIG_MAPS,
         "Endpoints": name == "kubernetes"
-        or "endpoints.kubernetes.io/managed-by" in _part(data, "metadata", "labels")
+        or "endpoints.kubernetes.io/managed-by" in _mapping_at(data, "metadata", "labels")
         or (service is not None and bool(service.get("spec", "selector"))),
         "EndpointSlice": name == "kubernetes",
-        "PersistentVolume": "pv.kubernetes.io/provisioned-by" in _part(data, "metadata", "annotations"),
+        "PersistentVolume": "pv.kubernetes.io/provisioned-by" in _mapping_at(data, "metadata", "annotations"),
         "Secret": data.get("type") == "helm.sh/release.v1",
         "Service": (name, written.get("metadata", "namespace")) == ("kubernetes", "default"),
         "ServiceAccount": name == "default"
         and data.keys() <= {"apiVersion", "kind", "metadata", "secrets"}
-        and not _part(data, "metadata", "annotations"),
+        and not _mapping_at(data, "metadata", "annotations"),
     }.get(kind, False)
 
 
-def _cleaned(written: Written, warnings: list[Problem]) -> Written:
+def _clean_object(written: SourceObject, warnings: list[Problem]) -> SourceObject:
     exported, applied = _is_export(written), _last_applied(written.data)
     data = (
         deepcopy(written.data)
@@ -114,9 +115,9 @@ def _cleaned(written: Written, warnings: list[Problem]) -> Written:
         else {**written.data, "metadata": deepcopy(written.data["metadata"])}
     )
     metadata = data["metadata"]
-    _drop(metadata, *_METADATA)
-    _part(metadata, "annotations").pop(_LAST_APPLIED, None)
-    _drop_marks(metadata, _OUR_MARKS)
+    _drop(metadata, *_SERVER_METADATA)
+    _mapping_at(metadata, "annotations").pop(_LAST_APPLIED, None)
+    _drop_metadata_keys(metadata, _FAILOVER_PREFIXES)
     if data.pop("status", None) and not exported and written.origin is None:
         warnings.append(
             written.problem(("status",), "is ignored: the cluster writes this field", key=True, warning=True)
@@ -127,13 +128,17 @@ def _cleaned(written: Written, warnings: list[Problem]) -> Written:
             warnings.append(written.problem(("spec", "clusterIP"), sentence, warning=True))
         return replace(written, data=data)
     _drop(metadata, "ownerReferences", "finalizers", "generateName")
-    if finalizers := _part(applied or {}, "metadata").get("finalizers"):
+    if finalizers := _mapping_at(applied or {}, "metadata").get("finalizers"):
         metadata["finalizers"] = finalizers
-    _drop_marks(metadata, _MARKS)
-    _of_templates(data)
+    _drop_metadata_keys(metadata, _CONTROLLER_PREFIXES)
+    _clean_templates(data)
     kind = str(data.get("kind"))
     known = kind in KINDS and KINDS[kind].group == group_of(str(data.get("apiVersion")))
-    if known and kind in _BY_KIND and (gone := list(dict.fromkeys(_BY_KIND[kind](data, applied) or ()))):
+    if (
+        known
+        and kind in _CLEANERS_BY_KIND
+        and (gone := list(dict.fromkeys(_CLEANERS_BY_KIND[kind](data, applied) or ())))
+    ):
         sentence = (
             "was exported from a cluster, so its cluster-assigned values are dropped and each cluster chooses "
             f"its own {', '.join(gone)}; to pin a value, write the manifest by hand"
@@ -145,21 +150,21 @@ def _cleaned(written: Written, warnings: list[Problem]) -> Written:
 def _last_applied(data: ExportedFields) -> ExportedFields | None:
     """The object as `kubectl apply` sent it; None if it was made otherwise."""
     try:
-        found = json.loads(_part(data, "metadata", "annotations")[_LAST_APPLIED])
+        found = json.loads(_mapping_at(data, "metadata", "annotations")[_LAST_APPLIED])
     except (KeyError, TypeError, ValueError, RecursionError):
         return None
     return found if isinstance(found, dict) else None
 
 
-def _part(data: Any, *path: str) -> ExportedFields:
+def _mapping_at(data: Any, *path: str) -> ExportedFields:
     """The mapping at a path; a new, empty one where there is none."""
     found = value_at(data, *path)
     return found if isinstance(found, dict) else {}
 
 
-def _entries(data: Any, *path: str) -> list[ExportedFields]:
+def _mappings_at(data: Any, *path: str) -> list[ExportedFields]:
     """The mappings of the list at a path."""
-    found = _part(data, *path[:-1]).get(path[-1])
+    found = _mapping_at(data, *path[:-1]).get(path[-1])
     return [one for one in found if isinstance(one, dict)] if isinstance(found, list) else []
 
 
@@ -168,33 +173,38 @@ def _drop(fields: ExportedFields, *names: str) -> list[str]:
     return [name for name in names if fields.pop(name, None)]
 
 
-def _keep(fields: ExportedFields, name: str, entries: list[ExportedFields]) -> None:
+def _set_or_remove(fields: ExportedFields, name: str, entries: list[ExportedFields]) -> None:
     fields.pop(name, None)
     if entries:
         fields[name] = entries
 
 
-def _drop_marks(metadata: ExportedFields, beginnings: tuple[str, ...]) -> None:
+def _drop_metadata_keys(metadata: ExportedFields, beginnings: tuple[str, ...]) -> None:
     for field in ("labels", "annotations"):
-        held = _part(metadata, field)
+        held = _mapping_at(metadata, field)
         if _drop(held, *(key for key in held if key.startswith(beginnings))) and not held:
             del metadata[field]
 
 
-def _of_templates(data: ExportedFields) -> None:
-    job = _part(data, "spec", "jobTemplate")
-    claims = _entries(data, "spec", "volumeClaimTemplates")
-    for template in (_part(data, "spec", "template"), job, _part(job, "spec", "template"), *claims):
+def _clean_templates(data: ExportedFields) -> None:
+    job = _mapping_at(data, "spec", "jobTemplate")
+    claims = _mappings_at(data, "spec", "volumeClaimTemplates")
+    for template in (
+        _mapping_at(data, "spec", "template"),
+        job,
+        _mapping_at(job, "spec", "template"),
+        *claims,
+    ):
         _drop(template, "status")
-        _drop(_part(template, "metadata"), "creationTimestamp")
-        _drop_marks(_part(template, "metadata"), _MARKS)
+        _drop(_mapping_at(template, "metadata"), "creationTimestamp")
+        _drop_metadata_keys(_mapping_at(template, "metadata"), _CONTROLLER_PREFIXES)
 
 
 # -- fields of single kinds. Each function yields the names of those that a person may miss ----------------------------------
 
 
-def _service(data: ExportedFields, _: ExportedFields | None) -> Iterator[str]:
-    spec = _part(data, "spec")
+def _clean_service(data: ExportedFields, _: ExportedFields | None) -> Iterator[str]:
+    spec = _mapping_at(data, "spec")
     _drop(spec, "clusterIPs")
     if spec.get("clusterIP") != "None":
         yield from _drop(spec, "clusterIP")
@@ -202,84 +212,94 @@ def _service(data: ExportedFields, _: ExportedFields | None) -> Iterator[str]:
         _drop(spec, "ipFamilyPolicy")
     _drop(spec, "ipFamilies")
     yield from _drop(spec, "healthCheckNodePort")
-    for port in _entries(spec, "ports"):
+    for port in _mappings_at(spec, "ports"):
         yield from _drop(port, "nodePort")
 
 
-def _claim(data: ExportedFields, applied: ExportedFields | None) -> Iterator[str]:
-    yield from _drop(_part(data, "spec"), "volumeName")
-    yield from _admitted(data, applied, "storageClassName")
+def _clean_claim(data: ExportedFields, applied: ExportedFields | None) -> Iterator[str]:
+    yield from _drop(_mapping_at(data, "spec"), "volumeName")
+    yield from _drop_if_defaulted(data, applied, "storageClassName")
 
 
-def _admitted(data: ExportedFields, applied: ExportedFields | None, field: str) -> list[str]:
+def _drop_if_defaulted(data: ExportedFields, applied: ExportedFields | None, field: str) -> list[str]:
     """Drops a field that admission filled with the cluster's default, as shown by its absence from the last-applied object."""
-    return _drop(_part(data, "spec"), field) if applied and field not in _part(applied, "spec") else []
+    return (
+        _drop(_mapping_at(data, "spec"), field)
+        if applied and field not in _mapping_at(applied, "spec")
+        else []
+    )
 
 
-def _volume(data: ExportedFields, _: ExportedFields | None) -> None:
-    _drop(_part(data, "spec", "claimRef"), "uid", "resourceVersion")
+def _clean_volume(data: ExportedFields, _: ExportedFields | None) -> None:
+    _drop(_mapping_at(data, "spec", "claimRef"), "uid", "resourceVersion")
 
 
-def _job(data: ExportedFields, _: ExportedFields | None) -> None:
-    spec = _part(data, "spec")
+def _clean_job(data: ExportedFields, _: ExportedFields | None) -> None:
+    spec = _mapping_at(data, "spec")
     if not spec.get("manualSelector"):
         _drop(spec, "selector", "manualSelector")
-        for metadata in (data["metadata"], _part(spec, "template", "metadata")):
-            _drop_marks(metadata, ("controller-uid", "job-name"))
+        for metadata in (data["metadata"], _mapping_at(spec, "template", "metadata")):
+            _drop_metadata_keys(metadata, ("controller-uid", "job-name"))
 
 
-def _pod(data: ExportedFields, _: ExportedFields | None) -> Iterator[str]:
-    spec = _part(data, "spec")
+def _clean_pod(data: ExportedFields, _: ExportedFields | None) -> Iterator[str]:
+    spec = _mapping_at(data, "spec")
     _drop(spec, "priority", "preemptionPolicy", "ephemeralContainers")
     holders = [(spec, "volumes")]
     holders += [
-        (one, "volumeMounts") for key in ("containers", "initContainers") for one in _entries(spec, key)
+        (one, "volumeMounts") for key in ("containers", "initContainers") for one in _mappings_at(spec, key)
     ]
     for fields, name in holders:
         own = [
-            one for one in _entries(fields, name) if not str(one.get("name")).startswith("kube-api-access-")
+            one
+            for one in _mappings_at(fields, name)
+            if not str(one.get("name")).startswith("kube-api-access-")
         ]
-        _keep(fields, name, own)
+        _set_or_remove(fields, name, own)
     yield from _drop(spec, "nodeName")
 
 
-def _account(data: ExportedFields, _: ExportedFields | None) -> None:
+def _clean_service_account(data: ExportedFields, _: ExportedFields | None) -> None:
     name = data["metadata"].get("name")
     made = (f"{name}-token-", f"{name}-dockercfg-")
     for field in ("secrets", "imagePullSecrets"):
-        _keep(
-            data, field, [one for one in _entries(data, field) if not str(one.get("name")).startswith(made)]
+        _set_or_remove(
+            data,
+            field,
+            [one for one in _mappings_at(data, field) if not str(one.get("name")).startswith(made)],
         )
 
 
-def _secret(data: ExportedFields, _: ExportedFields | None) -> None:
+def _clean_secret(data: ExportedFields, _: ExportedFields | None) -> None:
     if data.get("type") == "kubernetes.io/service-account-token":
         _drop(data, "data")
 
 
-def _namespace(data: ExportedFields, _: ExportedFields | None) -> None:
+def _clean_namespace(data: ExportedFields, _: ExportedFields | None) -> None:
     _drop(data, "spec")
 
 
-def _injected_bundles(data: ExportedFields, _: ExportedFields | None) -> None:
-    if any("/inject-" in key for key in _part(data, "metadata", "annotations")):
-        for holder in (*_entries(data, "webhooks"), _part(data, "spec", "conversion", "webhook")):
-            _drop(_part(holder, "clientConfig"), "caBundle")
-        _drop(_part(data, "spec"), "caBundle")
+def _drop_injected_bundles(data: ExportedFields, _: ExportedFields | None) -> None:
+    if any("/inject-" in key for key in _mapping_at(data, "metadata", "annotations")):
+        for holder in (*_mappings_at(data, "webhooks"), _mapping_at(data, "spec", "conversion", "webhook")):
+            _drop(_mapping_at(holder, "clientConfig"), "caBundle")
+        _drop(_mapping_at(data, "spec"), "caBundle")
 
 
-_BY_KIND: dict[str, Callable[[ExportedFields, ExportedFields | None], Iterator[str] | list[str] | None]] = {
-    "APIService": _injected_bundles,
-    "CustomResourceDefinition": _injected_bundles,
-    "Ingress": lambda data, applied: _admitted(data, applied, "ingressClassName"),
-    "Job": _job,
-    "MutatingWebhookConfiguration": _injected_bundles,
-    "Namespace": _namespace,
-    "PersistentVolume": _volume,
-    "PersistentVolumeClaim": _claim,
-    "Pod": _pod,
-    "Secret": _secret,
-    "Service": _service,
-    "ServiceAccount": _account,
-    "ValidatingWebhookConfiguration": _injected_bundles,
+_CLEANERS_BY_KIND: dict[
+    str, Callable[[ExportedFields, ExportedFields | None], Iterator[str] | list[str] | None]
+] = {
+    "APIService": _drop_injected_bundles,
+    "CustomResourceDefinition": _drop_injected_bundles,
+    "Ingress": lambda data, applied: _drop_if_defaulted(data, applied, "ingressClassName"),
+    "Job": _clean_job,
+    "MutatingWebhookConfiguration": _drop_injected_bundles,
+    "Namespace": _clean_namespace,
+    "PersistentVolume": _clean_volume,
+    "PersistentVolumeClaim": _clean_claim,
+    "Pod": _clean_pod,
+    "Secret": _clean_secret,
+    "Service": _clean_service,
+    "ServiceAccount": _clean_service_account,
+    "ValidatingWebhookConfiguration": _drop_injected_bundles,
 }

@@ -7,12 +7,12 @@ from pathlib import Path
 
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
-from failover.policy.fields import closest, shown
+from failover.policy.fields import closest_name, quote_value
 from failover.policy.files import BACKUP, LEFTOVER, SUFFIXES
-from failover.policy.manifests.sources import Sources, marker_of
+from failover.policy.manifests.sources import RenderSources, marker_of
 
 FILES_MAX = 5000
-_AT = ("spec", "manifests")
+_MANIFESTS_PATH = ("spec", "manifests")
 
 
 def folder_of(item: Parsed) -> Path:
@@ -22,28 +22,32 @@ def folder_of(item: Parsed) -> Path:
     return (beside if beside.resolve() == item.folder else item.folder) / name
 
 
-def wrong_folder(item: Parsed) -> Problem | None:
+def folder_problem(item: Parsed) -> Problem | None:
     """Why the folder cannot be read; None if it can."""
     name, folder, beside = item.document.spec.manifests, folder_of(item), item.folder
     sentence = ""
     try:
         real = folder.resolve()
         if Path(name).is_absolute() or ".." in Path(name).parts:
-            sentence = f"{shown(name)} must be a relative path without `..`: name a folder in {beside}"
+            sentence = f"{quote_value(name)} must be a relative path without `..`: name a folder in {beside}"
         elif real == beside:
             sentence = "is the folder of the policies: put the manifests in a separate folder, such as `web/`"
         elif not folder.exists():
             others = [one.name for one in beside.iterdir() if one.is_dir() and not one.name.startswith(".")]
-            near = closest(name.rstrip("/"), others)
+            near = closest_name(name.rstrip("/"), others)
             remedy = f"did you mean {near!r}?" if near else "create it, or remove the `manifests` field"
-            sentence = f"there is no folder {shown(name)} in {beside}; {remedy}"
+            sentence = f"there is no folder {quote_value(name)} in {beside}; {remedy}"
         elif not folder.is_dir():
-            sentence = f"{shown(name)} is a file: put it in a folder, and set `manifests` to that folder"
+            sentence = (
+                f"{quote_value(name)} is a file: put it in a folder, and set `manifests` to that folder"
+            )
         elif not real.is_relative_to(beside):
-            sentence = f"{shown(name)} is a symlink that points outside {beside}: copy the folder instead"
+            sentence = (
+                f"{quote_value(name)} is a symlink that points outside {beside}: copy the folder instead"
+            )
     except (OSError, ValueError, RuntimeError) as error:  # RuntimeError: a link to itself
-        sentence = f"{shown(name)} cannot be read: {getattr(error, 'strerror', None) or error}"
-    return item.marked.problem(_AT, sentence) if sentence else None
+        sentence = f"{quote_value(name)} cannot be read: {getattr(error, 'strerror', None) or error}"
+    return item.marked.problem(_MANIFESTS_PATH, sentence) if sentence else None
 
 
 def files_below(paths: Iterable[Path]) -> Iterator[Path]:
@@ -52,24 +56,24 @@ def files_below(paths: Iterable[Path]) -> Iterator[Path]:
         if not path.is_dir():
             yield path
         elif marker_of(path) is not None:
-            yield from Sources([path]).files
+            yield from RenderSources([path]).files
         else:
             listing = _Listing(root=Path("/"))
             listing.walk(path)
             yield from listing.files
 
 
-def files_of(item: Parsed) -> tuple[list[Path], list[Problem]]:
+def list_manifest_files(item: Parsed) -> tuple[list[Path], list[Problem]]:
     """Returns the manifest files of an existing folder, sorted by name, and any problems found while listing them."""
     folder = folder_of(item)
     listing = _Listing(root=item.folder)
     listing.walk(folder)
     if not listing.files and not listing.problems:
         sentence = f"{folder} holds no *.yaml, *.yml or *.json file: put the manifests there, or remove the `manifests` field"
-        listing.problems.append(item.marked.problem(_AT, sentence))
+        listing.problems.append(item.marked.problem(_MANIFESTS_PATH, sentence))
     if len(listing.files) > FILES_MAX:
         sentence = f"{folder} holds more than {FILES_MAX:,} files: split it into several applications"
-        return [], [item.marked.problem(_AT, sentence)]
+        return [], [item.marked.problem(_MANIFESTS_PATH, sentence)]
     return listing.files, listing.problems
 
 
@@ -102,14 +106,14 @@ class _Listing:
             return
         for entry in entries:
             path = Path(entry.path)
-            if entry.name.startswith(".") or not self._within(path, entry):
+            if entry.name.startswith(".") or not self._check_symlink(path, entry):
                 continue
             if entry.is_dir():
                 self.walk(path)
-            elif path.suffix.lower() in SUFFIXES and not _left_over(entry.name):
+            elif path.suffix.lower() in SUFFIXES and not _is_editor_file(entry.name):
                 self.files.append(path)
 
-    def _within(self, path: Path, entry: os.DirEntry[str]) -> bool:
+    def _check_symlink(self, path: Path, entry: os.DirEntry[str]) -> bool:
         sentence = f"is a symlink that points outside {self.root}: replace it with a copy of its target"
         try:
             if not entry.is_symlink() or path.resolve(strict=True).is_relative_to(self.root.resolve()):
@@ -123,5 +127,5 @@ class _Listing:
         self.problems.append(Problem(file=str(path), sentence=sentence))
 
 
-def _left_over(name: str) -> bool:
+def _is_editor_file(name: str) -> bool:
     return LEFTOVER.fullmatch(name) is not None or BACKUP.fullmatch(name) is not None

@@ -5,30 +5,30 @@ from dataclasses import replace
 from typing import Any
 
 from failover.model.objects import Hook
-from failover.policy.manifests.reading import Written
+from failover.policy.manifests.reading import SourceObject
 
 HOOK = "helm.sh/hook"
-_OF_A_DEPLOY = frozenset({"pre-install", "post-install", "pre-upgrade", "post-upgrade"})
-_OTHERS = frozenset(
+_DEPLOY_EVENTS = frozenset({"pre-install", "post-install", "pre-upgrade", "post-upgrade"})
+_NON_DEPLOY_EVENTS = frozenset(
     {"test", "test-success", "test-failure", "pre-delete", "post-delete", "pre-rollback", "post-rollback"}
 )
 _WEIGHT = re.compile(r"[-+]?[0-9]{1,18}")
 
 
-def _events(written: Written) -> set[str]:
+def _events(written: SourceObject) -> set[str]:
     text = written.get("metadata", "annotations", HOOK)
     return {word.strip().lower() for word in text.split(",")} if isinstance(text, str) else set()
 
 
-def is_never_deployed(written: Written) -> bool:
+def is_never_deployed(written: SourceObject) -> bool:
     """Whether the object is a hook for tests, deletions or rollbacks alone."""
     events = _events(written)
-    return events.isdisjoint(_OF_A_DEPLOY) and not events.isdisjoint(_OTHERS)
+    return events.isdisjoint(_DEPLOY_EVENTS) and not events.isdisjoint(_NON_DEPLOY_EVENTS)
 
 
-def hook_of(written: Written) -> Hook | None:
+def hook_of(written: SourceObject) -> Hook | None:
     """Returns the object's deploy hook, or None for an ordinary object. As in Helm, a non-integer weight counts as 0."""
-    events = _events(written) & _OF_A_DEPLOY
+    events = _events(written) & _DEPLOY_EVENTS
     if not events:
         return None
     weight = str(written.get("metadata", "annotations", f"{HOOK}-weight"))
@@ -40,7 +40,7 @@ def hook_of(written: Written) -> Hook | None:
     )
 
 
-def as_job(written: Written) -> Written:
+def as_job(written: SourceObject) -> SourceObject:
     """Converts a run-to-completion hook Pod into a Job. Helm waits for both alike, but only a Job can be `once` or `each`."""
     restarts = written.get("spec", "restartPolicy")
     if (written.get("apiVersion"), written.get("kind")) != ("v1", "Pod") or hook_of(written) is None:
@@ -61,7 +61,7 @@ def differ_by_hook_alone(one: dict[str, Any], other: dict[str, Any]) -> bool:
     return one != other and first == second
 
 
-def joined(one: Hook | None, other: Hook | None) -> Hook | None:
+def merge_hooks(one: Hook | None, other: Hook | None) -> Hook | None:
     """Merges the hooks of an object defined twice. The object is applied at the earlier time, on the events of both hooks."""
     hooks = [hook for hook in (one, other) if hook is not None]
     first = min(hooks, key=lambda hook: (not hook.before, hook.weight), default=None)

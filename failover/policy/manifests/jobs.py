@@ -4,14 +4,14 @@ from collections.abc import Iterable
 
 from failover.model.objects import JobScope, ObjectRef
 from failover.model.reasons import Problem
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.policy.compile import Parsed
-from failover.policy.fields import shown
+from failover.policy.fields import quote_value
 from failover.policy.parsing import did_you_mean
 
-OTHERS = "*"
-_AT = ("spec", "jobs")
-_CHOICE = (
+ALL_OTHER_JOBS = "*"
+_JOBS_PATH = ("spec", "jobs")
+_SCOPE_HINT = (
     "`each` runs a Job in every cluster, `once` in one cluster of the fleet, for example for a migration"
 )
 
@@ -22,30 +22,32 @@ def job_scopes(
     """The scope of each Job, and what is wrong with `jobs`. `whole`: `refs` are all objects, so any other name is a mistake."""
     jobs = {ref: f"{ref.namespace}/{ref.name}" for ref in refs if ref.is_job or ref.is_cron_job}
     written = item.document.spec.jobs
-    told: dict[str, str] = {OTHERS: written} if isinstance(written, str) else written or {}
+    told: dict[str, str] = {ALL_OTHER_JOBS: written} if isinstance(written, str) else written or {}
     scopes = {
         ref: JobScope(scope)
         for ref, full in jobs.items()
-        if (scope := told.get(full) or told.get(ref.name) or told.get(OTHERS))
+        if (scope := told.get(full) or told.get(ref.name) or told.get(ALL_OTHER_JOBS))
     }
     problems = []
     names = {ref.name for ref in jobs}
-    for name in sorted(told.keys() - {OTHERS, *names, *jobs.values()}) if whole else ():
+    for name in sorted(told.keys() - {ALL_OTHER_JOBS, *names, *jobs.values()}) if whole else ():
         near = (
             did_you_mean(name, jobs.values() if "/" in name else names)
             or ", which contain none: remove this entry"
         )
         problems.append(
             item.marked.problem(
-                (*_AT, name), f"{shown(name)} is not a Job or CronJob in the manifests{near}", key=True
+                (*_JOBS_PATH, name),
+                f"{quote_value(name)} is not a Job or CronJob in the manifests{near}",
+                key=True,
             )
         )
     if untold := [full for ref, full in jobs.items() if ref.is_job and ref not in scopes]:
-        left = some(untold, 3)
+        left = join_abbreviated(untold, 3)
         sentence = (
-            f"is missing, but required because the manifests contain Jobs ({left}): {_CHOICE}"
+            f"is missing, but required because the manifests contain Jobs ({left}): {_SCOPE_HINT}"
             if written is None
             else f'has no entry for {left}: add each Job by name, or "*" for the others'
         )
-        problems.append(item.marked.problem(_AT, sentence))
+        problems.append(item.marked.problem(_JOBS_PATH, sentence))
     return scopes, problems

@@ -9,8 +9,8 @@ from typing import Any
 import yaml
 
 from failover.model.reasons import Problem
-from failover.policy.fields import shown
-from failover.policy.marked import Marked, Spot
+from failover.policy.fields import quote_value
+from failover.policy.marked import MarkedDocument, Spot
 from failover.policy.scalars import KUBERNETES, kubernetes_key, kubernetes_value
 from failover.policy.yaml_reader import TextReader, TooDeep
 
@@ -19,7 +19,7 @@ EXPANSION_MAX = 50
 EXPANDED_BYTES_MIN, EXPANDED_BYTES_MAX = 256 * 1024, 8 * 1024 * 1024
 _NODE_BYTES = 8
 
-_STANDARD = "tag:yaml.org,2002:"
+_YAML_TAG_PREFIX = "tag:yaml.org,2002:"
 _TYPES: dict[str, tuple[type, ...]] = {
     "bool": (bool,),
     "int": (int,),
@@ -30,7 +30,7 @@ _JSON_ESCAPE = re.compile(r"\\u[dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA
 _SPACE = re.compile(r"\s*")
 
 
-def read_documents(name: str, text: str) -> tuple[list[Marked], list[Problem], list[Problem]]:
+def read_documents(name: str, text: str) -> tuple[list[MarkedDocument], list[Problem], list[Problem]]:
     """Returns the documents in a text, its problems and its warnings. Messages never quote a value."""
     text = _from_json(text)
     # kubectl ends every line with a break, which a block scalar at the end of a file then keeps.
@@ -53,10 +53,10 @@ def _from_json(text: str) -> str:
         gap = text[begun:at]
         parts += [f"{gap.rstrip(' ') if chr(10) in gap else chr(10)}--- " if parts else gap, text[at:end]]
         begun, at = end, _SPACE.match(text, end).end()  # type: ignore[union-attr]
-    return _JSON_ESCAPE.sub(_whole_character, "".join(parts))
+    return _JSON_ESCAPE.sub(_join_surrogates, "".join(parts))
 
 
-def _whole_character(match: re.Match[str]) -> str:
+def _join_surrogates(match: re.Match[str]) -> str:
     return match[0] if len(match[0]) == 2 else f"\\U{ord(json.loads(f'{chr(34)}{match[0]}{chr(34)}')):08X}"
 
 
@@ -76,7 +76,7 @@ class _KubectlReader(TextReader):
             return self._alias(event, key)
         if event.anchor is not None:
             self._anchors.pop(event.anchor, None)
-        if type(event) is not yaml.ScalarEvent and (event.tag or "").startswith(_STANDARD):
+        if type(event) is not yaml.ScalarEvent and (event.tag or "").startswith(_YAML_TAG_PREFIX):
             event.tag = None
         found = super()._value(parser, event, key)
         if event.anchor is not None:
@@ -87,12 +87,12 @@ class _KubectlReader(TextReader):
         at = self._base + event.start_mark.index
         if event.anchor not in self._anchors:
             sentence = "an alias (*name) has no anchor (&name) before it in its document: add one"
-            self._hole(at, f"{sentence}, or use quotes if this is a string that begins with *")
+            self._reject_value(at, f"{sentence}, or use quotes if this is a string that begins with *")
             return None, (at, key, None)
         value, spot = self._anchors[event.anchor]
-        return self._copied(value, len(self._path), event.start_mark.index), (at, key, spot[2])
+        return self._expand_alias(value, len(self._path), event.start_mark.index), (at, key, spot[2])
 
-    def _copied(self, value: Any, depth: int, index: int) -> Any:
+    def _expand_alias(self, value: Any, depth: int, index: int) -> Any:
         """Copies an alias's value and counts it against the expansion limit. `index`: the alias's offset from the parser's start."""
         self._bytes_left -= _NODE_BYTES + (len(value) if isinstance(value, str) else 0)
         if self._bytes_left < 0:
@@ -105,32 +105,34 @@ class _KubectlReader(TextReader):
         if depth >= self._dialect.depth_max:
             raise TooDeep(index)
         if isinstance(value, list):
-            return [self._copied(item, depth + 1, index) for item in value]
+            return [self._expand_alias(item, depth + 1, index) for item in value]
         self._bytes_left -= sum(map(len, value))
-        return {name: self._copied(item, depth + 1, index) for name, item in value.items()}
+        return {name: self._expand_alias(item, depth + 1, index) for name, item in value.items()}
 
     def _scalar(self, event: Any, at: int) -> Any:
         tag, event.tag = event.tag, None
         if tag is None:
             value = super()._scalar(event, at)
-        elif tag.startswith(_STANDARD):
+        elif tag.startswith(_YAML_TAG_PREFIX):
             event.style = '"'
-            value = self._typed(tag.removeprefix(_STANDARD), super()._scalar(event, at) or "", at)
+            value = self._tagged_value(
+                tag.removeprefix(_YAML_TAG_PREFIX), super()._scalar(event, at) or "", at
+            )
         else:  # kubectl drops such a tag without a word, and with it the beginning of a password
-            self._hole(at, self._tag(tag))
+            self._reject_value(at, self._tag_error(tag))
             return None
         if type(value) is float and not math.isfinite(value):
-            self._hole(at, "is not a finite number, so JSON cannot represent it: put it in quotes")
+            self._reject_value(at, "is not a finite number, so JSON cannot represent it: put it in quotes")
             return None
         return value
 
-    def _typed(self, kind: str, text: str, at: int) -> Any:
+    def _tagged_value(self, kind: str, text: str, at: int) -> Any:
         """The value of a text with a tag of the YAML standard."""
         if kind == "binary":
             try:
                 return base64.b64decode(re.sub("[\r\n]", "", text), validate=True).decode()
             except ValueError:
-                self._hole(
+                self._reject_value(
                     at,
                     "the !!binary value is not base64-encoded UTF-8 text: for values under binaryData, remove the tag",
                 )
@@ -139,7 +141,9 @@ class _KubectlReader(TextReader):
             return text
         value = kubernetes_value(text)
         if type(value) not in _TYPES[kind]:
-            self._hole(at, f"the value does not fit its tag !!{kind}: correct it, or leave the tag out")
+            self._reject_value(
+                at, f"the value does not fit its tag !!{kind}: correct it, or leave the tag out"
+            )
             return None
         return value
 
@@ -152,7 +156,7 @@ class _KubectlReader(TextReader):
         while type(event := next_event()) is not yaml.MappingEndEvent:
             at = self._base + event.start_mark.index
             if type(event) is yaml.ScalarEvent and event.value == "<<" and not event.style:
-                for values, places in self._merged(parser, at):
+                for values, places in self._read_merge_key(parser, at):
                     found |= values
                     spots |= places
                     merged |= values.keys()
@@ -166,7 +170,7 @@ class _KubectlReader(TextReader):
             value, spots[name] = self._value(parser, next_event(), at)
             path.pop()
             if name in found and name not in merged and found[name] != value:
-                self._warn(at, f"the key {shown(name)} is listed twice: the last value is used")
+                self._warn(at, f"the key {quote_value(name)} is listed twice: the last value is used")
             found[name] = value
         return found, spots
 
@@ -182,7 +186,7 @@ class _KubectlReader(TextReader):
             self.refuse(at, "a key must be a string: put it in quotes")
         return name
 
-    def _merged(self, parser: Any, at: int) -> list[tuple[Any, Any]]:
+    def _read_merge_key(self, parser: Any, at: int) -> list[tuple[Any, Any]]:
         """Returns the mappings of a merge key and their positions, in reverse order so that the first mapping wins."""
         told = len(self.problems)
         value, spot = self._value(parser, parser.get_event(), at)

@@ -7,17 +7,17 @@ from pathlib import Path
 from typing import Any
 
 from failover.model.reasons import Problem
-from failover.policy.fields import shown
+from failover.policy.fields import quote_value
 from failover.policy.files import FOLDER_BYTES_MAX, KUSTOMIZATIONS, Unreadable, read_policy
 from failover.policy.manifests.kubectl_yaml import read_documents
-from failover.policy.marked import Marked, Path_
+from failover.policy.marked import MarkedDocument, Path_
 
 FOLDERS_MAX = 200
 _REMOTE = re.compile(r"(?i)[a-z][a-z0-9+.-]*://|git::|gh:|github\.com[/:]|[\w.-]+@[\w.-]+[:/]")
 _BASES = ("resources", "bases", "components")
 _PLUGINS = ("generators", "transformers", "validators")
 _CHARTS = ("helmcharts", "helmchartinflationgenerator")
-_FILES = (
+_FILE_FIELDS = (
     "crds",
     "configurations",
     "patchesstrategicmerge",
@@ -29,15 +29,22 @@ _FILES = (
     "env",
     "targetfilepath",
 )
-_HOLDERS = ("patches", "patchesjson6902", "replacements", "openapi", "configmapgenerator", "secretgenerator")
-"""Fields in lower case, since Kustomize takes any case. `_FILES` name files; `_HOLDERS` have entries with such fields."""
-_NO_CHARTS = (
+_NESTED_FILE_FIELDS = (
+    "patches",
+    "patchesjson6902",
+    "replacements",
+    "openapi",
+    "configmapgenerator",
+    "secretgenerator",
+)
+"""Fields in lower case, since Kustomize takes any case. `_FILE_FIELDS` name files; `_NESTED_FILE_FIELDS` have entries with such fields."""
+_CHARTS_UNSUPPORTED = (
     "inflates a Helm chart, which is not supported because it requires a plugin and "
     "network access: name the chart's own folder in `manifests`"
 )
 
 
-class References:
+class KustomizeReferences:
     """The folders that a Kustomize folder is built from, itself first, and the references that are refused.
 
     `missing`: bases that do not exist yet. `root`: the policy folder, resolved.
@@ -58,35 +65,39 @@ class References:
         for name in KUSTOMIZATIONS:
             for marked in self._documents(folder / name) if os.path.lexists(folder / name) else ():
                 for key, value in marked.data.items():
-                    self._field(folder, marked, key, value, plugins=plugins)
+                    self._check_field(folder, marked, key, value, plugins=plugins)
 
-    def _field(self, folder: Path, marked: Marked, key: str, value: Any, *, plugins: bool) -> None:
+    def _check_field(
+        self, folder: Path, marked: MarkedDocument, key: str, value: Any, *, plugins: bool
+    ) -> None:
         field = key.lower()
         if field in _CHARTS and value:
-            self.problems.append(marked.problem((key,), _NO_CHARTS, key=True))
+            self.problems.append(marked.problem((key,), _CHARTS_UNSUPPORTED, key=True))
         elif field in (*_BASES, *_PLUGINS):
             for at, text in _texts((key,), value):
-                self._resource(folder, marked, at, text, plugins=plugins or field in _PLUGINS)
+                self._check_resource(folder, marked, at, text, plugins=plugins or field in _PLUGINS)
         else:
-            self._files(folder, marked, (), {key: value})
+            self._check_files(folder, marked, (), {key: value})
 
-    def _resource(self, folder: Path, marked: Marked, at: Path_, text: str, *, plugins: bool) -> None:
+    def _check_resource(
+        self, folder: Path, marked: MarkedDocument, at: Path_, text: str, *, plugins: bool
+    ) -> None:
         if plugins and _is_inline(text):
             for inline in read_documents(marked.file, text)[0]:
-                self._plugin(folder, inline)
+                self._check_plugin(folder, inline)
             return
-        path = self._local(folder, marked, at, text)
+        path = self._resolve_local(folder, marked, at, text)
         if path is None or (path.resolve(), plugins) in self._seen:
             return
         if not path.is_dir():
             for document in self._documents(path) if plugins else ():
-                self._plugin(folder, document)
+                self._check_plugin(folder, document)
         elif not any(os.path.lexists(path / name) for name in KUSTOMIZATIONS):
             self.missing.append(path)
             self.problems.append(
                 marked.problem(
                     at,
-                    f"{shown(text)} has no kustomization.yaml: add one, or list the folder's files individually",
+                    f"{quote_value(text)} has no kustomization.yaml: add one, or list the folder's files individually",
                 )
             )
         elif len(self.folders) >= FOLDERS_MAX:
@@ -94,12 +105,12 @@ class References:
         else:
             self._folder(path, plugins=plugins)
 
-    def _plugin(self, folder: Path, marked: Marked) -> None:
+    def _check_plugin(self, folder: Path, marked: MarkedDocument) -> None:
         """Checks a generator or transformer. Only Kustomize's built-in plugins are allowed, with files in the policy folder."""
         if not isinstance(marked.data, dict):
             return
         if marked.get("kind") == "HelmChartInflationGenerator":
-            self.problems.append(marked.problem(("kind",), _NO_CHARTS))
+            self.problems.append(marked.problem(("kind",), _CHARTS_UNSUPPORTED))
         elif marked.get("apiVersion") != "builtin":
             sentence = (
                 "configures a plugin, but failover runs only Kustomize's built-in plugins: render "
@@ -107,23 +118,29 @@ class References:
             )
             self.problems.append(marked.problem(("kind",), sentence))
         else:
-            self._files(folder, marked, (), marked.data, exist=False)
+            self._check_files(folder, marked, (), marked.data, exist=False)
 
-    def _files(
-        self, folder: Path, marked: Marked, above: Path_, fields: dict[str, Any], *, exist: bool = True
+    def _check_files(
+        self,
+        folder: Path,
+        marked: MarkedDocument,
+        above: Path_,
+        fields: dict[str, Any],
+        *,
+        exist: bool = True,
     ) -> None:
         for key, value in fields.items():
             field = key.lower()
-            for at, text in _texts((*above, key), value) if field in _FILES else ():
+            for at, text in _texts((*above, key), value) if field in _FILE_FIELDS else ():
                 name = text.split("=", 1)[-1] if field == "files" and not _REMOTE.match(text) else text
                 if name and (_REMOTE.match(name) or not _is_inline(name)):
-                    self._local(folder, marked, at, name, exist=exist)
-            for at, entry in _entries((*above, key), value) if field in _HOLDERS else ():
+                    self._resolve_local(folder, marked, at, name, exist=exist)
+            for at, entry in _entries((*above, key), value) if field in _NESTED_FILE_FIELDS else ():
                 if isinstance(entry, dict):
-                    self._files(folder, marked, at, entry, exist=exist)
+                    self._check_files(folder, marked, at, entry, exist=exist)
 
-    def _local(
-        self, folder: Path, marked: Marked, at: Path_, text: str, *, exist: bool = True
+    def _resolve_local(
+        self, folder: Path, marked: MarkedDocument, at: Path_, text: str, *, exist: bool = True
     ) -> Path | None:
         """Returns the local path of a reference, or None if it is rejected. Errors never quote a URL, which may contain a token."""
         try:
@@ -137,17 +154,19 @@ class References:
                 "into the policy folder (`kustomize localize` does that)"
             )
         elif not real.is_relative_to(self._root):
-            sentence = f"{shown(text)} is outside the policy folder {self._root}: copy it into that folder"
+            sentence = (
+                f"{quote_value(text)} is outside the policy folder {self._root}: copy it into that folder"
+            )
         elif exist and not there:
             self.missing.append(real)
-            sentence = f"there is no {shown(text)} in {folder}: add it, or correct the name"
+            sentence = f"there is no {quote_value(text)} in {folder}: add it, or correct the name"
         else:
             spelled = Path(os.path.normpath(folder / text))
             return spelled if spelled.resolve() == real else real
         self.problems.append(marked.problem(at, sentence))
         return None
 
-    def _documents(self, path: Path) -> list[Marked]:
+    def _documents(self, path: Path) -> list[MarkedDocument]:
         try:
             documents, problems, _ = read_documents(str(path), read_policy(path, FOLDER_BYTES_MAX))
         except Unreadable as error:

@@ -8,11 +8,11 @@ from failover.model.codec import canonical_json
 from failover.model.objects import Manifest, ObjectRef
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
-from failover.policy.manifests.reading import Written
+from failover.policy.manifests.reading import SourceObject
 
 NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
-ALWAYS_THERE = frozenset({"default", "kube-system", "kube-public", "kube-node-lease"})
-AT = ("spec", "namespace")
+BUILT_IN_NAMESPACES = frozenset({"default", "kube-system", "kube-public", "kube-node-lease"})
+NAMESPACE_PATH = ("spec", "namespace")
 _RBAC = "rbac.authorization.k8s.io"
 
 
@@ -20,20 +20,30 @@ def added_namespace(item: Parsed, refs: Collection[ObjectRef]) -> list[Manifest]
     """Returns a Namespace manifest for the application's objects, unless the manifests include it or every cluster has it."""
     name = item.document.spec.namespace
     ref = ObjectRef(group="", kind="Namespace", namespace="", name=name or "")
-    if name is None or name in ALWAYS_THERE or ref in refs or all(one.namespace != name for one in refs):
+    if (
+        name is None
+        or name in BUILT_IN_NAMESPACES
+        or ref in refs
+        or all(one.namespace != name for one in refs)
+    ):
         return []
     body = canonical_json({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
     return [
-        Manifest(ref=ref, api_version="v1", body=body, place=f"{item.marked.file}:{item.marked.place(AT)[0]}")
+        Manifest(
+            ref=ref,
+            api_version="v1",
+            body=body,
+            place=f"{item.marked.file}:{item.marked.place(NAMESPACE_PATH)[0]}",
+        )
     ]
 
 
-def is_added(item: Parsed, manifest: Manifest) -> bool:
+def is_generated_namespace(item: Parsed, manifest: Manifest) -> bool:
     """Whether this object was generated from the policy's `namespace` field rather than read from a manifest file."""
     return manifest.ref.kind == "Namespace" and manifest.place.rpartition(":")[0] == item.marked.file
 
 
-def with_subjects(ref: ObjectRef, data: dict[str, Any], namespace: str) -> dict[str, Any]:
+def with_subject_namespaces(ref: ObjectRef, data: dict[str, Any], namespace: str) -> dict[str, Any]:
     """Sets `namespace` on a ClusterRoleBinding's ServiceAccounts that lack one. A RoleBinding defaults to its own namespace."""
     subjects = data.get("subjects")
     if (
@@ -49,8 +59,8 @@ def with_subjects(ref: ObjectRef, data: dict[str, Any], namespace: str) -> dict[
     return {**data, "subjects": filled}
 
 
-def missed_accounts(
-    ref: ObjectRef, written: Written, moved: Collection[str], namespace: str
+def check_binding_subjects(
+    ref: ObjectRef, written: SourceObject, moved: Collection[str], namespace: str
 ) -> Iterator[Problem]:
     """Warns of a binding that was written for `default`. `moved`: the ServiceAccounts that got `namespace` instead."""
     subjects = written.get("subjects")

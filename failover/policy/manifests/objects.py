@@ -12,18 +12,18 @@ from failover.model.codec import canonical_json
 from failover.model.objects import Hook, ObjectRef
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Problem
-from failover.policy.fields import shown
+from failover.policy.fields import quote_value
 from failover.policy.manifests import namespaces
-from failover.policy.manifests.appliable import appliable, repeated_entries
+from failover.policy.manifests.appliable import normalize_for_apply, repeated_entries
 from failover.policy.manifests.hooks import as_job, hook_of
 from failover.policy.manifests.kinds import GROUPS, KINDS, group_of, looks_cluster_wide
-from failover.policy.manifests.reading import Written
+from failover.policy.manifests.reading import SourceObject
 from failover.policy.marked import Path_
 
 BYTES_MAX = 1024 * 1024
 """The maximum size of one object. The limit of etcd is only slightly higher."""
 
-_WARNED = {
+_KIND_WARNINGS = {
     (
         "",
         "Pod",
@@ -41,7 +41,7 @@ _FREELY_NAMED = frozenset(
     }
 )  # fmt: skip
 """Kinds that, like custom resources, may have names such as `system:reader`. The API server validates those names."""
-_TEXTS: tuple[tuple[str, Path_], ...] = (
+_STRING_MAPPINGS: tuple[tuple[str, Path_], ...] = (
     ("", ("metadata", "labels")),
     ("", ("metadata", "annotations")),
     ("ConfigMap", ("data",)),
@@ -52,16 +52,16 @@ _TEXTS: tuple[tuple[str, Path_], ...] = (
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Read:
+class ValidatedObject:
     """One validated object. `data` has its namespace filled in."""
 
-    written: Written
+    written: SourceObject
     ref: ObjectRef
     data: dict[str, Any]
     hook: Hook | None = None
 
 
-def own_scopes(objects: list[Written]) -> dict[tuple[str, str], bool]:
+def crd_scopes(objects: list[SourceObject]) -> dict[tuple[str, str], bool]:
     """(group, kind) of the custom resources that the manifests define themselves, and whether they have a namespace."""
     found = {}
     for written in objects:
@@ -73,14 +73,14 @@ def own_scopes(objects: list[Written]) -> dict[tuple[str, str], bool]:
 
 
 def read_object(
-    written: Written, scopes: Mapping[tuple[str, str], bool], usual_namespace: str
-) -> tuple[Read | None, list[Problem]]:
+    written: SourceObject, scopes: Mapping[tuple[str, str], bool], usual_namespace: str
+) -> tuple[ValidatedObject | None, list[Problem]]:
     """The object, and everything that is wrong with it or questionable.
 
-    `scopes`: see `own_scopes`. `usual_namespace`: for an object that names none; "" if the policy has none.
+    `scopes`: see `crd_scopes`. `usual_namespace`: for an object that names none; "" if the policy has none.
     """
-    written = _named(as_job(written))
-    problems = list(_type_problems(written)) or list(_problems(written, scopes, usual_namespace))
+    written = _with_fixed_job_name(as_job(written))
+    problems = list(_type_problems(written)) or list(_object_problems(written, scopes, usual_namespace))
     if any(not problem.warning for problem in problems):
         return None, problems
     group, kind = group_of(written.data["apiVersion"]), written.data["kind"]
@@ -97,11 +97,11 @@ def read_object(
     ref = ObjectRef(group=group, kind=kind, namespace=namespace, name=metadata["name"])
     data = {**written.data, "metadata": {**metadata, "namespace": namespace} if namespace else metadata}
     problems += repeated_entries(ref, written)
-    data = appliable(ref, namespaces.with_subjects(ref, data, usual_namespace))
-    return Read(written=written, ref=ref, data=data, hook=hook_of(written)), problems
+    data = normalize_for_apply(ref, namespaces.with_subject_namespaces(ref, data, usual_namespace))
+    return ValidatedObject(written=written, ref=ref, data=data, hook=hook_of(written)), problems
 
 
-def _named(written: Written) -> Written:
+def _with_fixed_job_name(written: SourceObject) -> SourceObject:
     """Uses a Job's `generateName` as its fixed name, so that each run replaces the previous Job."""
     prefix = written.get("metadata", "generateName")
     if written.get("kind") != "Job" or not isinstance(prefix, str) or written.get("metadata", "name"):
@@ -128,7 +128,7 @@ def _has_namespace(
     return scopes.get((group, kind), usual)
 
 
-def _type_problems(written: Written) -> Iterator[Problem]:
+def _type_problems(written: SourceObject) -> Iterator[Problem]:
     """Checks kind and apiVersion."""
     version, kind = written.get("apiVersion"), written.get("kind")
     if isinstance(written.get("sops"), dict):
@@ -150,41 +150,41 @@ def _type_problems(written: Written) -> Iterator[Problem]:
         )
         yield written.problem((), sentence)
     elif kind in KINDS and group_of(version) in GROUPS and group_of(version) != KINDS[kind].group:
-        sentence = f"a {kind} requires apiVersion {KINDS[kind].api_version}, not {shown(version)}"
+        sentence = f"a {kind} requires apiVersion {KINDS[kind].api_version}, not {quote_value(version)}"
         yield written.problem(("apiVersion",), sentence)
 
 
-def _problems(
-    written: Written, scopes: Mapping[tuple[str, str], bool], usual_namespace: str
+def _object_problems(
+    written: SourceObject, scopes: Mapping[tuple[str, str], bool], usual_namespace: str
 ) -> Iterator[Problem]:
     group, kind = group_of(written.data["apiVersion"]), written.data["kind"]
-    if sentence := _WARNED.get((group, kind)):
+    if sentence := _KIND_WARNINGS.get((group, kind)):
         yield written.problem(("kind",), sentence, warning=True)
     metadata = written.get("metadata")
     if not isinstance(metadata, dict):
         yield written.problem(("metadata",), "is missing: every object needs `metadata` with a `name`")
         return
-    yield from _name(written, kind, metadata)
+    yield from _check_name(written, kind, metadata)
     namespace = metadata.get("namespace")
     if namespace in (None, ""):
         if not usual_namespace and _has_namespace(group, kind, scopes):
             sentence = f"is missing, and a {kind} needs one: add `namespace: …` to the spec of the Application, or here"
             yield written.problem(("metadata", "namespace"), sentence)
-    elif not _is(namespace, namespaces.NAME):
-        sentence = f"{shown(namespace)} is not a valid namespace: use lower-case letters, digits and - (at most 63 characters)"
+    elif not _matches(namespace, namespaces.NAME):
+        sentence = f"{quote_value(namespace)} is not a valid namespace: use lower-case letters, digits and - (at most 63 characters)"
         yield written.problem(("metadata", "namespace"), sentence)
-    for only, path in _TEXTS:
+    for only, path in _STRING_MAPPINGS:
         if not only or (only == kind and not group):
-            yield from _texts(written, path)
+            yield from _check_string_values(written, path)
     if "spec" in written.data and not isinstance(written.data["spec"], dict | None) and kind in KINDS:
         yield written.problem(("spec",), "must be a mapping")
 
 
-def _is(value: Any, pattern: re.Pattern[str]) -> bool:
+def _matches(value: Any, pattern: re.Pattern[str]) -> bool:
     return isinstance(value, str) and pattern.fullmatch(value) is not None
 
 
-def _name(written: Written, kind: str, metadata: dict[str, Any]) -> Iterator[Problem]:
+def _check_name(written: SourceObject, kind: str, metadata: dict[str, Any]) -> Iterator[Problem]:
     name = metadata.get("name")
     if name is None and metadata.get("generateName"):
         sentence = "would create a new object on every deploy: write `name` instead"
@@ -195,12 +195,12 @@ def _name(written: Written, kind: str, metadata: dict[str, Any]) -> Iterator[Pro
         yield written.problem(("metadata", "name"), "is read as a boolean by Kubernetes: put it in quotes")
     elif isinstance(name, int | float):
         yield written.problem(("metadata", "name"), "is a number: put it in quotes")
-    elif not _is(name, _NAME if kind in KINDS and kind not in _FREELY_NAMED else _ANY_NAME):
-        sentence = f"{shown(name)} is not a valid name: use lower-case letters, digits, - and . (at most 253 characters)"
+    elif not _matches(name, _NAME if kind in KINDS and kind not in _FREELY_NAMED else _ANY_NAME):
+        sentence = f"{quote_value(name)} is not a valid name: use lower-case letters, digits, - and . (at most 253 characters)"
         yield written.problem(("metadata", "name"), sentence)
 
 
-def _texts(written: Written, path: Path_) -> Iterator[Problem]:
+def _check_string_values(written: SourceObject, path: Path_) -> Iterator[Problem]:
     """Checks that every value of a mapping is a string."""
     held = written.get(*map(str, path))
     if held is None:

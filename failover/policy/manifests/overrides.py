@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from failover.policy.fields import closest, shown
+from failover.policy.fields import closest_name, quote_value
 
 _PART = re.compile(r"""(?:^|\.)([^.\[\]]+)|\[("[^"]+"|'[^']+'|[^\]"']+)\]""")
 _IDENTITY = ("apiVersion", "kind", "metadata.name", "metadata.namespace")
@@ -16,7 +16,7 @@ class PathNotFound(ValueError):
     """The path does not exist in this object, or an override may not change it."""
 
 
-def parts_of(path: str) -> list[str]:
+def split_path(path: str) -> list[str]:
     """The keys of a path. Raises PathNotFound."""
     parts, at = [], 0
     while at < len(path):
@@ -30,7 +30,7 @@ def parts_of(path: str) -> list[str]:
     return parts
 
 
-def refused(path: str, *, workload: bool) -> str:
+def why_not_overridable(path: str, *, workload: bool) -> str:
     """Returns why a path cannot be overridden, or "" if it can."""
     if path in _IDENTITY:
         return f"{path} identifies the object and cannot be overridden: write another manifest instead"
@@ -45,7 +45,7 @@ def refused(path: str, *, workload: bool) -> str:
 
 def set_value(data: dict[str, Any], path: str, value: Any) -> None:
     """Sets the value at `path`, or removes the field if `value` is None. Raises PathNotFound."""
-    parts = parts_of(path)
+    parts = split_path(path)
     node: Any = data
     for number, part in enumerate(parts[:-1]):
         if (
@@ -54,7 +54,7 @@ def set_value(data: dict[str, Any], path: str, value: Any) -> None:
             and node.get(part) is None
         ):
             node[part] = {}
-        node = node[_key(node, part, path)]
+        node = node[_find_key(node, part, path)]
     last = parts[-1]
     if isinstance(node, dict):
         if value is None:
@@ -62,14 +62,14 @@ def set_value(data: dict[str, Any], path: str, value: Any) -> None:
         else:
             node[last] = value
         return
-    key = _key(node, last, path)
+    key = _find_key(node, last, path)
     if value is None:
         del node[key]
     else:
         node[key] = value
 
 
-def _key(node: Any, part: str, path: str) -> Any:
+def _find_key(node: Any, part: str, path: str) -> Any:
     """The key of a mapping, or the number of a list's entry with this name or number."""
     if isinstance(node, dict):
         if part in node:
@@ -77,19 +77,19 @@ def _key(node: Any, part: str, path: str) -> Any:
         names = [str(name) for name in node]
     elif isinstance(node, list):
         names = [str(item["name"]) for item in node if isinstance(item, Mapping) and "name" in item]
-        found = [number for number, item in enumerate(node) if _named(item, part)]
+        found = [number for number, item in enumerate(node) if _has_name(item, part)]
         if found:
             return found[0]
         if part.isdecimal() and int(part) < len(node):
             return int(part)
     else:
         raise PathNotFound(
-            f"path not found in the object: the parent of {shown(part)} in {path} is not a mapping or a list"
+            f"path not found in the object: the parent of {quote_value(part)} in {path} is not a mapping or a list"
         )
-    near = closest(part, names)
+    near = closest_name(part, names)
     there = f"; did you mean {near!r}?" if near else f" (there are: {', '.join(names[:12]) or 'none'})"
-    raise PathNotFound(f"path not found in the object: there is no {shown(part)}{there}")
+    raise PathNotFound(f"path not found in the object: there is no {quote_value(part)}{there}")
 
 
-def _named(item: Any, name: str) -> bool:
+def _has_name(item: Any, name: str) -> bool:
     return isinstance(item, Mapping) and item.get("name") == name

@@ -10,7 +10,7 @@ from failover.model.reasons import Problem
 from failover.policy.files import FOLDER_BYTES_MAX, Unreadable, read_policy
 from failover.policy.manifests.kinds import GROUPS, group_of
 from failover.policy.manifests.kubectl_yaml import read_documents
-from failover.policy.marked import Marked, Path_, dotted, value_at
+from failover.policy.marked import MarkedDocument, Path_, dotted, value_at
 from failover.policy.text import odd_space_warning, odd_spaces, with_plain_spaces
 
 OBJECTS_MAX = 1000
@@ -19,20 +19,22 @@ PROBLEMS_MAX = 100
 READ_MAX = 10 * OBJECTS_MAX
 """Reading stops at this many objects. It exceeds `OBJECTS_MAX` because an export contains many objects that are skipped."""
 NOT_RENDERED = "is a template ({{ … }}): name the folder of its Chart.yaml in `manifests`, or render it first"
-_OF_TOOLS = frozenset({"skaffold", "kind.x-k8s.io", "k3d.io", "kpt.dev", "backstage.io", "eksctl.io"})
+_TOOL_CONFIG_GROUPS = frozenset(
+    {"skaffold", "kind.x-k8s.io", "k3d.io", "kpt.dev", "backstage.io", "eksctl.io"}
+)
 """API groups of tool configuration files that only look like Kubernetes objects."""
 _HELM = re.compile(r"\{\{-?\s*(\.(Values|Release|Chart|Capabilities|Template|Files)\b|include\s)")
 """Matches only Helm's template syntax, because Prometheus, Grafana and Argo templates are valid values in objects."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Written:
+class SourceObject:
     """One object as written in a file. `at` is its path within the YAML document.
 
     `origin` is the template or kustomization that it was rendered from. Line numbers of the output do not apply to that file.
     """
 
-    marked: Marked
+    marked: MarkedDocument
     at: Path_
     data: dict[str, Any]
     origin: str | None = None
@@ -61,7 +63,7 @@ class Written:
 class FileObjects:
     """The objects, problems and warnings found in a set of files."""
 
-    objects: list[Written] = field(default_factory=list)
+    objects: list[SourceObject] = field(default_factory=list)
     problems: list[Problem] = field(default_factory=list)
     warnings: list[Problem] = field(default_factory=list)
 
@@ -72,12 +74,12 @@ class FileObjects:
     def output(self, origin: str, text: str) -> None:
         """Read one document of rendered output."""
         documents, problems, warnings = read_documents(origin, text)
-        self.problems += (_in_output(one) for one in problems)
-        self.warnings += (_in_output(one) for one in warnings)
+        self.problems += (_as_output_problem(one) for one in problems)
+        self.warnings += (_as_output_problem(one) for one in warnings)
         for marked in documents:
             for found in _objects_of(marked, (), marked.data) if () not in marked.holes else ():
                 if isinstance(found, Problem):
-                    self.problems.append(_in_output(found))
+                    self.problems.append(_as_output_problem(found))
                 else:
                     self.objects.append(replace(found, origin=origin))
 
@@ -108,20 +110,20 @@ class FileObjects:
         self.problems += problems if braces is None else [replace(braces, sentence=NOT_RENDERED)]
         template = _HELM.search(text) is not None
         for marked in documents:
-            if () not in marked.holes and not _is_of_a_tool(marked.data):
+            if () not in marked.holes and not _is_tool_config(marked.data):
                 self._document(marked, template=template and braces is None)
 
-    def _document(self, marked: Marked, *, template: bool) -> None:
+    def _document(self, marked: MarkedDocument, *, template: bool) -> None:
         for written in _objects_of(marked, (), marked.data):
             if isinstance(written, Problem):
                 self.problems.append(written)
-            elif template and (path := _templated(written.data)) is not None:
+            elif template and (path := _find_helm_syntax(written.data)) is not None:
                 self.problems.append(written.problem(path, NOT_RENDERED))
             else:
                 self.objects.append(written)
 
 
-def _in_output(problem: Problem) -> Problem:
+def _as_output_problem(problem: Problem) -> Problem:
     return replace(
         problem, line=0, column=0, sentence=f"line {problem.line} of the rendered output: {problem.sentence}"
     )
@@ -134,19 +136,19 @@ def _is_foreign(data: Any) -> bool:
     if not isinstance(data, dict):
         return False
     fields = {key.lower() for key in data} & {"apiversion", "kind", "metadata", "spec"}
-    return not fields or _is_of_a_tool(data)
+    return not fields or _is_tool_config(data)
 
 
-def _is_of_a_tool(data: Any) -> bool:
+def _is_tool_config(data: Any) -> bool:
     if not isinstance(data, dict):
         return False
     metadata = data.get("metadata")
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     local = isinstance(annotations, dict) and annotations.get("config.kubernetes.io/local-config") == "true"
-    return local or group_of(str(data.get("apiVersion"))) in _OF_TOOLS
+    return local or group_of(str(data.get("apiVersion"))) in _TOOL_CONFIG_GROUPS
 
 
-def _objects_of(marked: Marked, at: Path_, data: Any) -> Iterator[Written | Problem]:
+def _objects_of(marked: MarkedDocument, at: Path_, data: Any) -> Iterator[SourceObject | Problem]:
     """Yields the object, or each item if the object is a `List`."""
     if not isinstance(data, dict):
         yield marked.problem(at, "is not a Kubernetes object: it needs apiVersion, kind and metadata")
@@ -155,7 +157,7 @@ def _objects_of(marked: Marked, at: Path_, data: Any) -> Iterator[Written | Prob
     if not data or (kind == "List" and items is None):  # a template that had nothing to say
         return
     if not isinstance(kind, str) or not kind.endswith("List") or not isinstance(items, list):
-        yield Written(marked=marked, at=at, data=data)
+        yield SourceObject(marked=marked, at=at, data=data)
         return
     # The items of a `ConfigMapList` may leave out what the list says.
     usual = (
@@ -167,7 +169,7 @@ def _objects_of(marked: Marked, at: Path_, data: Any) -> Iterator[Written | Prob
         )
 
 
-def _templated(data: dict[str, Any]) -> Path_ | None:
+def _find_helm_syntax(data: dict[str, Any]) -> Path_ | None:
     """Returns the path of a string with Helm template syntax, or None. Ignores the contents of ConfigMaps, Secrets and custom
     resources.
     """

@@ -8,15 +8,15 @@ from pathlib import Path
 from typing import Any
 
 from failover.model.reasons import Problem
-from failover.model.text import some
+from failover.model.text import join_abbreviated
 from failover.policy.compile import Parsed
 from failover.policy.files import CHART
-from failover.policy.manifests.charts import schema_from_elsewhere, values_files
-from failover.policy.manifests.complaints import fit_to_show
+from failover.policy.manifests.charts import find_external_schema_ref, values_files
 from failover.policy.manifests.hooks import is_never_deployed
-from failover.policy.manifests.kustomizations import References
-from failover.policy.manifests.reading import FileObjects, Written
-from failover.policy.manifests.sources import Render, Rendered, RenderOrder, RenderTool, Sources
+from failover.policy.manifests.kustomizations import KustomizeReferences
+from failover.policy.manifests.reading import FileObjects, SourceObject
+from failover.policy.manifests.render_errors import sanitize_render_error
+from failover.policy.manifests.sources import Render, RenderOutput, RenderRequest, RenderSources, RenderTool
 from failover.policy.marked import Path_, dotted
 
 _SEPARATOR = re.compile(r"^---[ \t]*(?:#.*)?\r?$\n?", re.MULTILINE)
@@ -40,14 +40,14 @@ def read_rendered(item: Parsed, marker: Path, root: Path, render: Render) -> Ren
         values, problems = values_files(item, folder, root)
         reading.problems += problems
     else:
-        references = References(folder, root)
+        references = KustomizeReferences(folder, root)
         folders, missing = references.folders, references.missing
         reading.problems += references.problems
     beside = [path for path in values if not path.is_relative_to(folder.resolve())]
     inputs = (*(path.resolve() for path in folders), *beside)
-    sources = Sources(inputs, root)
-    reading.problems += (_as_spelled(one, folders) for one in sources.problems)
-    order = RenderOrder(
+    sources = RenderSources(inputs, root)
+    reading.problems += (_with_user_path(one, folders) for one in sources.problems)
+    order = RenderRequest(
         tool=RenderTool.KUSTOMIZE,
         folder=folder.resolve(),
         folders=inputs,
@@ -55,34 +55,34 @@ def read_rendered(item: Parsed, marker: Path, root: Path, render: Render) -> Ren
         digest="" if reading.problems else sources.digest(),
     )
     if marker.name == CHART:
-        order = _of_chart(item, folder, order, sources, reading)
+        order = _helm_request(item, folder, order, sources, reading)
     watched = (*folders, *beside, *missing)
     if not reading.problems:
         rendered = render(order)
         if rendered is None:
             return Rendering(reading=None, watched=watched)
-        _take(rendered, marker, sources, reading)
+        _collect_output(rendered, marker, sources, reading)
     return Rendering(reading=reading, watched=watched)
 
 
-def _as_spelled(problem: Problem, folders: list[Path]) -> Problem:
+def _with_user_path(problem: Problem, folders: list[Path]) -> Problem:
     """Rewrites a problem's resolved path to match how the user gave the policy folder, as in all other problems."""
     path = Path(problem.file)
     above = next((one for one in folders if path.is_relative_to(one.resolve())), None)
     return problem if above is None else replace(problem, file=str(above / path.relative_to(above.resolve())))
 
 
-def _of_chart(
-    item: Parsed, folder: Path, order: RenderOrder, sources: Sources, reading: FileObjects
-) -> RenderOrder:
-    remote = None if reading.problems else schema_from_elsewhere(sources.files)
+def _helm_request(
+    item: Parsed, folder: Path, order: RenderRequest, sources: RenderSources, reading: FileObjects
+) -> RenderRequest:
+    remote = None if reading.problems else find_external_schema_ref(sources.files)
     if remote is not None:
         sentence = (
             "has a schema that refers to another document, but failover renders without "
             "network access: the values are not checked against the schema"
         )
         reading.warnings.append(
-            _as_spelled(Problem(file=str(remote), sentence=sentence, warning=True), [folder])
+            _with_user_path(Problem(file=str(remote), sentence=sentence, warning=True), [folder])
         )
     return replace(
         order,
@@ -93,16 +93,22 @@ def _of_chart(
     )
 
 
-def _take(rendered: Rendered, marker: Path, sources: Sources, reading: FileObjects) -> None:
+def _collect_output(
+    rendered: RenderOutput, marker: Path, sources: RenderSources, reading: FileObjects
+) -> None:
     if rendered.failure:
-        said = f": {fit_to_show(rendered.complaint, sources.files)}" if rendered.complaint.strip() else ""
+        said = (
+            f": {sanitize_render_error(rendered.complaint, sources.files)}"
+            if rendered.complaint.strip()
+            else ""
+        )
         reading.problems.append(Problem(file=str(marker), sentence=f"{rendered.failure}{said}"))
         return
     _read_output(rendered.text, marker, reading)
     if rendered.again is not None and not reading.problems:
         second = FileObjects()
         _read_output(rendered.again, marker, second)
-        reading.problems += second.problems or _unsteady(reading.objects, second.objects)
+        reading.problems += second.problems or _check_deterministic(reading.objects, second.objects)
 
 
 def _read_output(text: str, marker: Path, reading: FileObjects) -> None:
@@ -116,7 +122,7 @@ def _read_output(text: str, marker: Path, reading: FileObjects) -> None:
             return
 
 
-def _unsteady(first: list[Written], second: list[Written]) -> Iterator[Problem]:
+def _check_deterministic(first: list[SourceObject], second: list[SourceObject]) -> Iterator[Problem]:
     """Refuses each object that two renderings of one chart do not agree on. Hooks that are left out may differ."""
     one, other = (_by_name(objects) for objects in (first, second))
     renamed = {found[0].marked.file for name, found in one.items() if name not in other}
@@ -125,16 +131,16 @@ def _unsteady(first: list[Written], second: list[Written]) -> Iterator[Problem]:
             continue
         data = [[written.data for written in side.get(name, ())] for side in (one, other)]
         if data[0] != data[1]:
-            fields = [dotted(path[1:]) for path in _differences(data[0], data[1], ()) if path[1:]]
+            fields = [dotted(path[1:]) for path in _differing_paths(data[0], data[1], ()) if path[1:]]
             sentence = (
-                f"differs each time that the chart is rendered ({some(fields or ['its name'], 3)}), so every deploy would "
+                f"differs each time that the chart is rendered ({join_abbreviated(fields or ['its name'], 3)}), so every deploy would "
                 "change it: set a fixed value in a `values` file, or name an existing Secret there"
             )
             yield found[0].problem((), sentence)
 
 
-def _by_name(objects: list[Written]) -> dict[tuple[str, ...], list[Written]]:
-    found: dict[tuple[str, ...], list[Written]] = {}
+def _by_name(objects: list[SourceObject]) -> dict[tuple[str, ...], list[SourceObject]]:
+    found: dict[tuple[str, ...], list[SourceObject]] = {}
     for one in objects:
         if not is_never_deployed(one):
             name = (one.get("kind"), one.get("metadata", "namespace"), one.get("metadata", "name"))
@@ -142,12 +148,12 @@ def _by_name(objects: list[Written]) -> dict[tuple[str, ...], list[Written]]:
     return found
 
 
-def _differences(one: Any, other: Any, at: Path_) -> Iterator[Path_]:
+def _differing_paths(one: Any, other: Any, at: Path_) -> Iterator[Path_]:
     if isinstance(one, dict) and isinstance(other, dict):
         for key in one | other:
-            yield from _differences(one.get(key), other.get(key), (*at, key))
+            yield from _differing_paths(one.get(key), other.get(key), (*at, key))
     elif isinstance(one, list) and isinstance(other, list) and len(one) == len(other):
         for number, pair in enumerate(zip(one, other, strict=True)):
-            yield from _differences(*pair, (*at, number))
+            yield from _differing_paths(*pair, (*at, number))
     elif one != other:
         yield at

@@ -4,18 +4,18 @@ from collections.abc import Iterable, Iterator
 
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Problem
-from failover.model.text import some
-from failover.policy.manifests.objects import Read
+from failover.model.text import join_abbreviated
+from failover.policy.manifests.objects import ValidatedObject
 
 REPLICAS_MAX = 1_000_000
 
 
-def autoscaled(objects: Iterable[Read]) -> dict[WorkloadRef, Read]:
+def autoscaled(objects: Iterable[ValidatedObject]) -> dict[WorkloadRef, ValidatedObject]:
     """The workloads that an autoscaler among the objects scales, and the autoscaler."""
     return {target: read for read in objects for target in _targets(read)}
 
 
-def _targets(read: Read) -> Iterator[WorkloadRef]:
+def _targets(read: ValidatedObject) -> Iterator[WorkloadRef]:
     if (read.ref.group, read.ref.kind) not in (
         ("autoscaling", "HorizontalPodAutoscaler"),
         ("keda.sh", "ScaledObject"),
@@ -27,7 +27,9 @@ def _targets(read: Read) -> Iterator[WorkloadRef]:
         yield WorkloadRef(object_kind=str(kind), namespace=read.ref.namespace, name=str(name))
 
 
-def replicas_of(read: Read, scaled: dict[WorkloadRef, Read]) -> tuple[int | None, list[Problem]]:
+def replicas_of(
+    read: ValidatedObject, scaled: dict[WorkloadRef, ValidatedObject]
+) -> tuple[int | None, list[Problem]]:
     """Returns the replica count and any problems. The count is None if an autoscaler owns it or the object is not a workload.
 
     `replicas: 0` also stops an autoscaled workload, unless the autoscaler scales from zero, where 0 is the usual initial count.
@@ -44,13 +46,13 @@ def replicas_of(read: Read, scaled: dict[WorkloadRef, Read]) -> tuple[int | None
             sentence += '. To stop the workload, annotate the ScaledObject with autoscaling.keda.sh/paused-replicas: "0"'
         return None, [read.written.problem(path, sentence, key=True, warning=True)]
     if told is None:
-        return 1, list(_of_other_field(read, workload))
+        return 1, list(_check_replicas_field(read, workload))
     if not isinstance(told, int) or isinstance(told, bool) or not 0 <= told <= REPLICAS_MAX:
         return None, [read.written.problem(path, f"must be a whole number from 0 to {REPLICAS_MAX:,}")]
     return told, []
 
 
-def _scales_from_zero(autoscaler: Read) -> bool:
+def _scales_from_zero(autoscaler: ValidatedObject) -> bool:
     written = autoscaler.written
     if autoscaler.ref.kind == "ScaledObject":
         return (
@@ -59,7 +61,7 @@ def _scales_from_zero(autoscaler: Read) -> bool:
     return bool(written.get("spec", "minReplicas") == 0)
 
 
-def _of_other_field(read: Read, workload: WorkloadRef) -> Iterator[Problem]:
+def _check_replicas_field(read: ValidatedObject, workload: WorkloadRef) -> Iterator[Problem]:
     """Reports a custom workload that lacks its replicas field but has other integer fields.
 
     The replica count may be in one of those fields, and a deploy would set it to 1.
@@ -70,7 +72,7 @@ def _of_other_field(read: Read, workload: WorkloadRef) -> Iterator[Problem]:
     )
     if workload.custom is not None and numbers:
         sentence = (
-            f"{read.ref} has no spec.{field}. If its replica count is in {some(numbers)}, name that key as "
+            f"{read.ref} has no spec.{field}. If its replica count is in {join_abbreviated(numbers)}, name that key as "
             f"`replicasField` under workloads; otherwise add `{field}` to the manifest"
         )
         yield read.written.problem(("spec",), sentence, key=True)

@@ -24,7 +24,7 @@ class RenderTool(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class RenderOrder:
+class RenderRequest:
     """Everything that decides the output of one rendering. Paths are absolute, and refer to nothing on a network.
 
     `folders`: `folder`, its bases, and values files outside it. `digest`: of their files. The other fields are for charts: `values` are relative to
@@ -42,7 +42,7 @@ class RenderOrder:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rendered:
+class RenderOutput:
     """The output of Helm or Kustomize. `again`: the output of a second run, if different.
 
     `failure`: why there is no output, with the remedy. `complaint`: the tool's raw error output, which may quote secret values.
@@ -54,7 +54,7 @@ class Rendered:
     complaint: str = ""
 
 
-Render = Callable[[RenderOrder], Rendered | None]
+Render = Callable[[RenderRequest], RenderOutput | None]
 """Renders a folder, or returns None to postpone the rendering."""
 
 
@@ -63,7 +63,7 @@ def marker_of(folder: Path) -> Path | None:
     return next((folder / name for name in (CHART, *KUSTOMIZATIONS) if os.path.lexists(folder / name)), None)
 
 
-class Sources:
+class RenderSources:
     """All files in and below some folders, hidden ones too, and what is wrong with them. Links may not lead out of `root`."""
 
     def __init__(self, folders: Iterable[Path], root: Path = Path("/")) -> None:
@@ -75,7 +75,7 @@ class Sources:
         for folder in folders:
             if not folder.is_file():
                 self._walk(folder)
-            elif sentence := self._take(folder):
+            elif sentence := self._add_path(folder):
                 self.problems.append(Problem(file=str(folder), sentence=sentence))
             if self._is_full():
                 sentence = (
@@ -115,10 +115,10 @@ class Sources:
             # `..data` and its versions belong to a mounted ConfigMap, whose files are links into them.
             if name == ".git" or name.startswith(("..", ".#")) or self._is_full():
                 continue
-            if sentence := self._take(folder / name):
+            if sentence := self._add_path(folder / name):
                 self.problems.append(Problem(file=str(folder / name), sentence=sentence))
 
-    def _take(self, path: Path) -> str:
+    def _add_path(self, path: Path) -> str:
         """Adds a file or folder. Returns an error message, or "" on success."""
         try:
             if path.is_symlink() and not path.resolve(strict=True).is_relative_to(self._root):

@@ -8,12 +8,12 @@ from itertools import islice
 from typing import Any, Protocol
 
 from failover.model.reasons import Problem
-from failover.policy.fields import closest, shown
+from failover.policy.fields import closest_name, quote_value
 from failover.policy.manifests.kinds import GROUPS, KINDS, group_of
-from failover.policy.manifests.reading import PROBLEMS_MAX, Written
+from failover.policy.manifests.reading import PROBLEMS_MAX, SourceObject
 from failover.policy.marked import Path_
 
-GROUP_LIKENESS = 0.93
+GROUP_TYPO_SIMILARITY = 0.93
 """A group at least this similar to a built-in group counts as a typo. `networking.gke.io` and `networking.k8s.io` score 0.88."""
 
 
@@ -27,12 +27,12 @@ class BuiltInKinds(Protocol):
         """Returns the type of each field of a model; empty if `model` is not a model."""
 
 
-def misspellings(objects: Iterable[Written], known: BuiltInKinds) -> list[Problem]:
+def misspellings(objects: Iterable[SourceObject], known: BuiltInKinds) -> list[Problem]:
     """The warnings about one application's objects, each of which has `apiVersion` and `kind`."""
-    return list(islice((one for written in objects for one in _of_object(written, known)), PROBLEMS_MAX))
+    return list(islice((one for written in objects for one in _check_object(written, known)), PROBLEMS_MAX))
 
 
-def _of_object(written: Written, known: BuiltInKinds) -> Iterator[Problem]:
+def _check_object(written: SourceObject, known: BuiltInKinds) -> Iterator[Problem]:
     version, kind = written.data["apiVersion"], written.data["kind"]
     usual = KINDS.get(kind)
     if group_of(version) not in GROUPS and (
@@ -44,20 +44,22 @@ def _of_object(written: Written, known: BuiltInKinds) -> Iterator[Problem]:
         for path, sentence in _unknown_fields(written.data, models[kind], known):
             yield written.problem(path, sentence, key=True, warning=True)
     elif usual is not None:
-        sentence = f"current clusters have no {kind} in {shown(version)}: did you mean {usual.api_version!r}?"
+        sentence = (
+            f"current clusters have no {kind} in {quote_value(version)}: did you mean {usual.api_version!r}?"
+        )
         yield written.problem(("apiVersion",), sentence, warning=True)
     else:
-        sentence = f"{shown(kind)} is not a known kind of {shown(version)} in current clusters{_other_kind(kind, models)}"
+        sentence = f"{quote_value(kind)} is not a known kind of {quote_value(version)} in current clusters{_suggest_kind(kind, models)}"
         yield written.problem(("kind",), sentence, warning=True)
 
 
 def _is_mistyped(group: str, built_in: str) -> bool:
     """Whether `group` looks like a typo for `built_in`. A group without a dot cannot belong to a custom resource."""
-    return "." not in group or SequenceMatcher(None, group[:120], built_in).ratio() >= GROUP_LIKENESS
+    return "." not in group or SequenceMatcher(None, group[:120], built_in).ratio() >= GROUP_TYPO_SIMILARITY
 
 
-def _other_kind(kind: str, of_its_api: Mapping[str, str]) -> str:
-    near = closest(kind, [*KINDS, *of_its_api])
+def _suggest_kind(kind: str, of_its_api: Mapping[str, str]) -> str:
+    near = closest_name(kind, [*KINDS, *of_its_api])
     if not near:
         return ""
     return f": did you mean {near!r}{'' if near in of_its_api else f' of {KINDS[near].api_version}'}?"
@@ -70,27 +72,32 @@ def _unknown_fields(data: Any, model: str, known: BuiltInKinds) -> Iterator[tupl
         path, value, type_, outer = todo.pop()
         below: list[tuple[Path_, Any, str, str]] = []
         if isinstance(value, list) and type_.startswith("list["):
-            below = [((*path, number), item, _element(type_), outer) for number, item in enumerate(value)]
+            below = [
+                ((*path, number), item, _element_type(type_), outer) for number, item in enumerate(value)
+            ]
         elif isinstance(value, dict) and type_.startswith("dict["):
-            below = [((*path, key), item, _element(type_), outer) for key, item in value.items()]
+            below = [((*path, key), item, _element_type(type_), outer) for key, item in value.items()]
         elif isinstance(value, dict) and (fields := known.fields(type_)):
             below = [((*path, key), item, fields[key], type_) for key, item in value.items() if key in fields]
             for key in (key for key in value if key not in fields):
-                yield (*path, key), f"is not a known field here{_hint(str(key), fields, outer, known)}"
+                yield (
+                    (*path, key),
+                    f"is not a known field here{_suggest_field(str(key), fields, outer, known)}",
+                )
         todo += reversed(below)
 
 
-def _element(type_: str) -> str:
+def _element_type(type_: str) -> str:
     """Returns the element type, such as `V1Container` for `list[V1Container]` or `dict[str, V1Container]`."""
     return type_.partition("[")[2].removesuffix("]").removeprefix("str, ")
 
 
-def _hint(key: str, fields: Mapping[str, str], outer: str, known: BuiltInKinds) -> str:
+def _suggest_field(key: str, fields: Mapping[str, str], outer: str, known: BuiltInKinds) -> str:
     """The level at which a field of that name exists, or else the field that was probably meant."""
-    near = closest(key, fields)
+    near = closest_name(key, fields)
     if near and SequenceMatcher(None, key.lower()[:120], near.lower()).ratio() >= 0.8:
         return f": did you mean {near!r}?"
-    inner = [name for name, type_ in fields.items() if key in known.fields(_element(type_) or type_)]
+    inner = [name for name, type_ in fields.items() if key in known.fields(_element_type(type_) or type_)]
     if inner:
         return f": does it belong below {inner[0]!r}?"
     if key in known.fields(outer):

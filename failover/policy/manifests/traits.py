@@ -11,19 +11,19 @@ from failover.model.objects import Manifest, ObjectRef
 from failover.model.policy import Workload
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
-from failover.policy.documents import workloads_alike
+from failover.policy.documents import build_workload_entry
 from failover.policy.fleet_index import FleetIndex
-from failover.policy.manifests.objects import Read
+from failover.policy.manifests.objects import ValidatedObject
 from failover.policy.manifests.workloads import template_of
 from failover.policy.placing import workloads_of
 
-_ONE_NODE = ("ReadWriteOnce", "ReadWriteOncePod")
+_SINGLE_NODE_MODES = ("ReadWriteOnce", "ReadWriteOncePod")
 
 
-class Relations:
+class ObjectRelations:
     """The claims and Services among the objects of one application."""
 
-    def __init__(self, objects: Mapping[ObjectRef, Read]) -> None:
+    def __init__(self, objects: Mapping[ObjectRef, ValidatedObject]) -> None:
         self._objects = objects
         self._one_node: set[tuple[str, str]] = set()
         self._selectors: dict[str, list[dict[str, Any]]] = defaultdict(list)
@@ -33,7 +33,7 @@ class Relations:
                 if (
                     isinstance(modes, list)
                     and "ReadWriteMany" not in modes
-                    and any(mode in _ONE_NODE for mode in modes)
+                    and any(mode in _SINGLE_NODE_MODES for mode in modes)
                 ):
                     self._one_node.add((ref.namespace, ref.name))
             elif (ref.group, ref.kind) == ("", "Service") and read.written.get(
@@ -43,7 +43,7 @@ class Relations:
                 if isinstance(selector, dict) and selector:
                     self._selectors[ref.namespace].append(selector)
 
-    def writes_alone(self, workload: Read) -> bool:
+    def mounts_single_node_claim(self, workload: ValidatedObject) -> bool:
         """Whether its pods mount a claim that only one node may write."""
         volumes = template_of(workload, self._objects).written.get("spec", "template", "spec", "volumes")
         claims = (
@@ -57,7 +57,7 @@ class Relations:
             if isinstance(claim, dict)
         )
 
-    def is_selected(self, workload: Read) -> bool:
+    def is_selected(self, workload: ValidatedObject) -> bool:
         """Whether a Service selects its pods."""
         labels = template_of(workload, self._objects).written.get("spec", "template", "metadata", "labels")
         return isinstance(labels, dict) and any(
@@ -65,7 +65,7 @@ class Relations:
         )
 
 
-def has_steps(rollout: Read) -> bool:
+def has_steps(rollout: ValidatedObject) -> bool:
     """Whether a Rollout has canary steps, canary analysis or a blue-green strategy."""
     paths = (("canary", "steps"), ("canary", "analysis"), ("blueGreen",))
     return any(rollout.written.get("spec", "strategy", *path) for path in paths)
@@ -79,7 +79,7 @@ def workloads_among(
     listed = {one.ref: one for document in spec.workloads for one in workloads_of(index, document)}
     for ref in (one.ref for one in objects):
         if ref.workload is not None:
-            usual = workloads_alike(ref.kind, ref.namespace, [ref.name], spec.placement)
+            usual = build_workload_entry(ref.kind, ref.namespace, [ref.name], spec.placement)
             found[ref] = (
                 listed.get(ref.workload)
                 or workloads_of(index, usual.model_copy(update={"replicas": spec.replicas}))[0]
@@ -87,11 +87,11 @@ def workloads_among(
     return found
 
 
-def binding_writers(
+def single_writer_warnings(
     item: Parsed,
     workloads: Mapping[ObjectRef, Workload],
     objects: Sequence[Manifest],
-    written: Mapping[ObjectRef, Read],
+    written: Mapping[ObjectRef, ValidatedObject],
 ) -> Iterator[Problem]:
     """Warns of each single writer that a Service selects: the workloads that stay together with it run in its cluster alone."""
     if item.document.spec.together is False:

@@ -7,14 +7,14 @@ from typing import Any
 
 from failover.model.deletion import runs_pods
 from failover.model.objects import REGISTRATION_KINDS, ObjectRef, WebhookRole
-from failover.policy.manifests.objects import Read
+from failover.policy.manifests.objects import ValidatedObject
 from failover.policy.marked import value_at
 
 _REGISTRATIONS = {"mutatingwebhookconfigurations", "validatingwebhookconfigurations", "apiservices"}
 _PATCHES = re.compile(r"webhook[-_]?name|webhook[-_]?configuration|apiservice", re.IGNORECASE)
 """Arguments of kube-webhook-certgen's `patch`, and of scripts that call `kubectl patch`."""
 _WORD = re.compile(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?")
-Objects = Mapping[ObjectRef, Read]
+Objects = Mapping[ObjectRef, ValidatedObject]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,21 +30,21 @@ def find_webhooks(objects: Objects) -> Webhooks:
     serves: dict[ObjectRef, tuple[ObjectRef, ...]] = {}
     for ref, read in objects.items():
         if ref.kind in REGISTRATION_KINDS and not ref.is_custom:
-            for server in {one: None for name in _services(read) for one in _behind(objects, name)}:
+            for server in {one: None for name in _services(read) for one in _service_backends(objects, name)}:
                 serves[server] = (*serves.get(server, ()), ref)
     if not serves:
         return Webhooks(roles={}, serves={})
-    roles = _helpers(objects, serves) | dict.fromkeys(serves, WebhookRole.SERVER)
+    roles = _certificate_helpers(objects, serves) | dict.fromkeys(serves, WebhookRole.SERVER)
     return Webhooks(roles=roles, serves=serves)
 
 
-def _list(value: Any, *path: str) -> list[Any]:
+def _list_at(value: Any, *path: str) -> list[Any]:
     found = value_at(value, *path)
     return found if isinstance(found, list) else []
 
 
-def _services(registration: Read) -> Iterator[ObjectRef]:
-    hooks = (value_at(one, "clientConfig", "service") for one in _list(registration.data, "webhooks"))
+def _services(registration: ValidatedObject) -> Iterator[ObjectRef]:
+    hooks = (value_at(one, "clientConfig", "service") for one in _list_at(registration.data, "webhooks"))
     for one in (*hooks, value_at(registration.data, "spec", "service")):
         if isinstance(one, dict):
             yield ObjectRef(
@@ -52,7 +52,7 @@ def _services(registration: Read) -> Iterator[ObjectRef]:
             )
 
 
-def _behind(objects: Objects, service: ObjectRef) -> Iterator[ObjectRef]:
+def _service_backends(objects: Objects, service: ObjectRef) -> Iterator[ObjectRef]:
     """The workloads and DaemonSets whose pods a Service selects."""
     selector = value_at(objects[service].data, "spec", "selector") if service in objects else None
     if not isinstance(selector, dict) or not selector:
@@ -64,7 +64,7 @@ def _behind(objects: Objects, service: ObjectRef) -> Iterator[ObjectRef]:
                 yield ref
 
 
-def _helpers(
+def _certificate_helpers(
     objects: Objects, serves: Mapping[ObjectRef, tuple[ObjectRef, ...]]
 ) -> dict[ObjectRef, WebhookRole]:
     """Finds objects that may write a Secret that a webhook server mounts, or inject the certificate into its configuration."""
@@ -76,7 +76,7 @@ def _helpers(
         if ref.namespace not in namespaces or not (ref.is_job or ref.is_custom or runs_pods(ref)):
             continue
         pod = value_at(read.data, "spec", "template", "spec")
-        texts = list(_texts(value_at(read.data, "spec") if ref.is_custom else pod))
+        texts = list(_all_strings(value_at(read.data, "spec") if ref.is_custom else pod))
         words = {word.group() for text in texts for word in _WORD.finditer(text)}
         if ref.is_job and read.hook is not None:
             continue  # the chart has ordered it
@@ -93,18 +93,18 @@ def _helpers(
     return found | {ref: WebhookRole.HELPER for ref in objects if ref.group in issuers}
 
 
-def _texts(value: Any) -> Iterator[str]:
+def _all_strings(value: Any) -> Iterator[str]:
     if isinstance(value, str):
         yield value
     elif isinstance(value, dict | list):
         for one in value.values() if isinstance(value, dict) else value:
-            yield from _texts(one)
+            yield from _all_strings(one)
 
 
-def _unfilled_secrets(objects: Objects, server: Read) -> Iterator[str]:
+def _unfilled_secrets(objects: Objects, server: ValidatedObject) -> Iterator[str]:
     """The Secrets that a server mounts, and for which the manifests have no contents."""
-    for volume in _list(server.data, "spec", "template", "spec", "volumes"):
-        projected = (value_at(one, "secret", "name") for one in _list(volume, "projected", "sources"))
+    for volume in _list_at(server.data, "spec", "template", "spec", "volumes"):
+        projected = (value_at(one, "secret", "name") for one in _list_at(volume, "projected", "sources"))
         for name in (value_at(volume, "secret", "secretName"), *projected):
             if isinstance(name, str):
                 known = objects.get(
@@ -120,13 +120,13 @@ def _patching_accounts(objects: Objects) -> list[tuple[Any, Any]]:
         ref.name
         for ref, read in objects.items()
         if ref.kind == "ClusterRole"
-        for rule in _list(read.data, "rules")
-        if _REGISTRATIONS.intersection(_texts(value_at(rule, "resources")))
-        and {"update", "patch", "*"}.intersection(_texts(value_at(rule, "verbs")))
+        for rule in _list_at(read.data, "rules")
+        if _REGISTRATIONS.intersection(_all_strings(value_at(rule, "resources")))
+        and {"update", "patch", "*"}.intersection(_all_strings(value_at(rule, "verbs")))
     ]
     return [
         (value_at(subject, "namespace"), value_at(subject, "name"))
         for ref, read in objects.items()
         if ref.kind == "ClusterRoleBinding" and value_at(read.data, "roleRef", "name") in roles
-        for subject in _list(read.data, "subjects")
+        for subject in _list_at(read.data, "subjects")
     ]

@@ -9,13 +9,13 @@ from dataclasses import replace
 from failover.model.objects import ObjectRef, object_of
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
-from failover.policy.manifests.objects import Read
+from failover.policy.manifests.objects import ValidatedObject
 from failover.policy.placing import refs_of
 
-Objects = Mapping[ObjectRef, Read]
+Objects = Mapping[ObjectRef, ValidatedObject]
 
 
-def with_roles(item: Parsed, objects: Objects) -> tuple[dict[ObjectRef, Read], list[Problem]]:
+def with_roles(item: Parsed, objects: Objects) -> tuple[dict[ObjectRef, ValidatedObject], list[Problem]]:
     """Returns the objects and any problems, after marking custom kinds listed under `workloads` and Rollout template holders."""
     named = {object_of(ref): ref for one in item.document.spec.workloads for ref in refs_of(one)}
     holders = {holder: read for read in objects.values() if (holder := template_holder(read)) is not None}
@@ -27,11 +27,11 @@ def with_roles(item: Parsed, objects: Objects) -> tuple[dict[ObjectRef, Read], l
             read = replace(read, ref=ref)
         found[ref] = read
         if ref in holders:
-            problems += _of_holder(read, holders[ref], is_named=ref in named)
-    return found, [*problems, *_run_whole(found)]
+            problems += _check_template_holder(read, holders[ref], is_named=ref in named)
+    return found, [*problems, *_warn_unlisted_scalables(found)]
 
 
-def template_holder(read: Read) -> ObjectRef | None:
+def template_holder(read: ValidatedObject) -> ObjectRef | None:
     """The object of a Rollout's `workloadRef`."""
     workload, target = read.ref.workload, read.written.get("spec", "workloadRef")
     if workload is None or not workload.is_rollout or not isinstance(target, dict):
@@ -42,13 +42,15 @@ def template_holder(read: Read) -> ObjectRef | None:
     )
 
 
-def template_of(workload: Read, objects: Objects) -> Read:
+def template_of(workload: ValidatedObject, objects: Objects) -> ValidatedObject:
     """Returns the object with a workload's pod template: its `workloadRef` target if among `objects`, else the workload itself."""
     holder = template_holder(workload)
     return workload if holder is None else objects.get(holder, workload)
 
 
-def _of_holder(holder: Read, rollout: Read, *, is_named: bool) -> Iterator[Problem]:
+def _check_template_holder(
+    holder: ValidatedObject, rollout: ValidatedObject, *, is_named: bool
+) -> Iterator[Problem]:
     if is_named:
         sentence = f"{holder.ref} only provides the pod template of {rollout.ref}: list the Rollout under workloads instead"
         yield holder.written.problem((), sentence)
@@ -61,7 +63,7 @@ def _of_holder(holder: Read, rollout: Read, *, is_named: bool) -> Iterator[Probl
         yield holder.written.problem((), sentence, warning=True)
 
 
-def _run_whole(objects: Objects) -> Iterator[Problem]:
+def _warn_unlisted_scalables(objects: Objects) -> Iterator[Problem]:
     """Warns of custom resources that have replicas but are not listed as workloads."""
     scalable = {
         (read.written.get("spec", "group"), read.written.get("spec", "names", "kind"))

@@ -9,13 +9,13 @@ from failover.model.objects import Manifest, ObjectRef, object_of
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
 from failover.policy.loader import LoadResult
-from failover.policy.manifests.reading import Written
+from failover.policy.manifests.reading import SourceObject
 from failover.policy.marked import Path_, dotted, value_at
-from failover.policy.teams.hosts import claimed_hosts, host_fault, hosts_of
+from failover.policy.teams.hosts import claimed_hosts, host_problem, hosts_of
 from failover.policy.teams.kinds import kind_name, may_deploy_kind, namespace_of
 from failover.policy.teams.metadata import metadata_faults
-from failover.policy.teams.needs import needs_of
 from failover.policy.teams.overlay import Team
+from failover.policy.teams.permissions import required_permissions
 
 Breach = tuple[Path_, str]
 _API_VERSION = re.compile(r"([a-z0-9][-a-z0-9.]*/)?v[0-9][a-z0-9]*")
@@ -50,33 +50,33 @@ class BoundaryCheck:
     def problems(self, team: Team) -> Iterator[Problem]:
         if team.assembled is None or team.assembled.manifests is None:
             return
-        for path, sentence in self._of_fields(team):
+        for path, sentence in self._check_fields(team):
             yield team.merged.marked.problem(("spec", *path), sentence)
         for item in team.assembled.manifests.objects:
             if read := team.assembled.written.get(item.ref):  # all but the Namespace that `namespace` adds
-                yield from self._of_object(team, item, read.written)
+                yield from self._check_object(team, item, read.written)
 
-    def _of_fields(self, team: Team) -> Iterator[Breach]:
+    def _check_fields(self, team: Team) -> Iterator[Breach]:
         """Checks the values of allowed fields that name namespaces, hosts or clusters."""
         spec, boundary = team.merged.document.spec, team.boundary
         if spec.namespace not in boundary.namespaces:
-            yield ("namespace",), _needs_namespace(spec.namespace)
+            yield ("namespace",), _namespace_not_allowed(spec.namespace)
         for number, dns in enumerate(spec.dns if "dns" in team.own_fields else ()):
-            if sentence := host_fault(dns.name, team, self._hosts):
+            if sentence := host_problem(dns.name, team, self._hosts):
                 yield ("dns", number, "name"), sentence
         workloads = team.merged.marked.get("spec", "workloads") if "workloads" in team.own_fields else ()
         for number, workload in enumerate(workloads):
             if workload["namespace"] not in boundary.namespaces:
-                yield ("workloads", number, "namespace"), _needs_namespace(workload["namespace"])
+                yield ("workloads", number, "namespace"), _namespace_not_allowed(workload["namespace"])
             if workload.get("placement") and not boundary.may_set("placement"):
                 yield (
                     ("workloads", number, "placement"),
                     "needs `team.fields: [placement]` in the platform's policy",
                 )
 
-    def _of_object(self, team: Team, item: Manifest, written: Written) -> Iterator[Problem]:
+    def _check_object(self, team: Team, item: Manifest, written: SourceObject) -> Iterator[Problem]:
         """Checks the final body for each cluster, so that an override cannot add a forbidden field."""
-        faults = list(self._of_identity(team, item)) or list(self._of_body(team, item, item.body))
+        faults = list(self._check_identity(team, item)) or list(self._check_body(team, item, item.body))
         yield from (written.problem(path, sentence) for path, sentence in faults)
         overrides = team.merged.document.spec.overrides
         at = next(
@@ -89,10 +89,10 @@ class BoundaryCheck:
                 "overrides a Secret, which is not allowed because every user with the viewer role can read this file",
             )
         for body in () if faults else {body for _, body in item.varied}:
-            for path, sentence in self._of_body(team, item, body):
+            for path, sentence in self._check_body(team, item, body):
                 yield team.merged.marked.problem(at or (), f"{dotted(path)} of {item.ref}: {sentence}")
 
-    def _of_identity(self, team: Team, item: Manifest) -> Iterator[Breach]:
+    def _check_identity(self, team: Team, item: Manifest) -> Iterator[Breach]:
         ref = item.ref
         if not _API_VERSION.fullmatch(item.api_version):
             yield ("apiVersion",), "is not an API version such as apps/v1"
@@ -104,11 +104,14 @@ class BoundaryCheck:
         elif not _NAME.fullmatch(ref.name):
             yield ("metadata", "name"), "may hold only letters, digits and - _ . :"
         elif namespace_of(ref) not in ("", *team.boundary.namespaces):
-            yield ("metadata", "namespace" if ref.namespace else "name"), _needs_namespace(namespace_of(ref))
+            yield (
+                ("metadata", "namespace" if ref.namespace else "name"),
+                _namespace_not_allowed(namespace_of(ref)),
+            )
         elif others := self._owners.get(ref, set()) - {team.name}:
             yield ("metadata", "name"), f"belongs to the application {min(others)}"
 
-    def _of_body(self, team: Team, item: Manifest, body: str) -> Iterator[Breach]:
+    def _check_body(self, team: Team, item: Manifest, body: str) -> Iterator[Breach]:
         ref, data, boundary = item.ref, json.loads(body), team.boundary
         identity: dict[tuple[str, ...], Any] = {
             ("apiVersion",): item.api_version,
@@ -120,15 +123,15 @@ class BoundaryCheck:
             if value_at(data, *keys) != value:
                 yield keys, "must be the same in every cluster"
         yield from metadata_faults(ref, data, boundary)
-        for path, permission in needs_of(ref, data, boundary.namespaces):
+        for path, permission in required_permissions(ref, data, boundary.namespaces):
             if permission not in boundary.allow:
                 yield path, f"needs `team.allow: [{permission}]` in the platform's policy"
         for path, host in hosts_of(ref, data):
-            if sentence := host_fault(host, team, self._hosts):
+            if sentence := host_problem(host, team, self._hosts):
                 yield path, sentence
-        yield from self._of_targets(team, ref, data)
+        yield from self._check_targets(team, ref, data)
 
-    def _of_targets(self, team: Team, ref: ObjectRef, data: dict[str, Any]) -> Iterator[Breach]:
+    def _check_targets(self, team: Team, ref: ObjectRef, data: dict[str, Any]) -> Iterator[Breach]:
         """Rejects an autoscaler or Rollout that targets another application's workload in a shared namespace."""
         for field in ("scaleTargetRef", "workloadRef", "targetRef"):
             target = value_at(data, "spec", field)
@@ -140,5 +143,5 @@ class BoundaryCheck:
                     yield ("spec", field, "name"), f"belongs to the application {min(owners)}"
 
 
-def _needs_namespace(name: str) -> str:
+def _namespace_not_allowed(name: str) -> str:
     return f"the namespace {name} is not in `team.namespaces`"

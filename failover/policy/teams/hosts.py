@@ -7,8 +7,8 @@ from typing import Any
 from failover.model.objects import ObjectRef
 from failover.policy.loader import LoadResult
 from failover.policy.marked import Path_, value_at
-from failover.policy.teams.needs import entries
 from failover.policy.teams.overlay import Team
+from failover.policy.teams.permissions import entries
 
 EVERY_HOST = "*"
 _HOST_LISTS = {
@@ -38,18 +38,22 @@ def hosts_of(ref: ObjectRef, data: dict[str, Any]) -> Iterator[tuple[Path_, str]
 
 def claimed_hosts(result: LoadResult) -> list[tuple[str, str]]:
     """Returns (host, application) for all DNS names, Ingresses and routes of the policy."""
-    found = {(_plain(dns.name), str(app.name)) for app in result.policy.applications for dns in app.dns}
+    found = {
+        (_normalize_host(dns.name), str(app.name)) for app in result.policy.applications for dns in app.dns
+    }
     for name, manifests in result.manifests.items():
         for item in manifests.objects:
             if item.ref.kind == "Ingress" or item.ref.kind in _HOST_LISTS:
                 for body in {item.body, *(body for _, body in item.varied)}:
-                    found |= {(_plain(host), name) for _, host in hosts_of(item.ref, json.loads(body))}
+                    found |= {
+                        (_normalize_host(host), name) for _, host in hosts_of(item.ref, json.loads(body))
+                    }
     return sorted(claim for claim in found if claim[0] != EVERY_HOST)
 
 
-def host_fault(host: str, team: Team, claimed: list[tuple[str, str]]) -> str:
+def host_problem(host: str, team: Team, claimed: list[tuple[str, str]]) -> str:
     """Returns why the team may not use a host, or "". To share a host between applications, list it by its exact name."""
-    host, any_host = _plain(host), "any-host" in team.boundary.allow
+    host, any_host = _normalize_host(host), "any-host" in team.boundary.allow
     granted = [*team.boundary.hosts, *(dns.name for dns in team.platform.document.spec.dns)]
     if host in granted:
         return ""
@@ -71,5 +75,5 @@ def _covers(pattern: str, host: str) -> bool:
     return host == pattern or (pattern.startswith("*.") and host.endswith(pattern[1:]))
 
 
-def _plain(host: str) -> str:
+def _normalize_host(host: str) -> str:
     return host.lower().rstrip(".")

@@ -15,9 +15,9 @@ from failover.model.reasons import Problem
 from failover.policy.compile import Parsed, documents_of
 from failover.policy.documents import ApplicationDocument
 from failover.policy.fleet_index import FleetIndex
-from failover.policy.manifests.assemble import Assembled, assemble_objects
-from failover.policy.manifests.reading import FileObjects, Written
-from failover.policy.marked import Marked, Path_, Source, dotted
+from failover.policy.manifests.assemble import AssembledManifests, assemble_objects
+from failover.policy.manifests.reading import FileObjects, SourceObject
+from failover.policy.marked import MarkedDocument, Path_, Source, dotted
 from failover.policy.parsing import parse
 from failover.policy.team_document import MANIFEST_FIELDS, TeamDocument
 from failover.policy.teams.kinds import may_deploy
@@ -33,7 +33,7 @@ class Team:
     platform: Parsed
     merged: Parsed
     push: TeamPush | None = None
-    assembled: Assembled | None = None
+    assembled: AssembledManifests | None = None
 
     @property
     def name(self) -> ApplicationName:
@@ -51,17 +51,19 @@ class Team:
 
 
 @dataclass(slots=True)
-class _TwoFiles(Marked):
+class _MergedTeamDocument(MarkedDocument):
     """Reports a problem in the file that has set the field."""
 
-    origins: Mapping[Path_, Marked] = field(default_factory=dict)
+    origins: Mapping[Path_, MarkedDocument] = field(default_factory=dict)
 
     def problem(self, path: Path_, sentence: str, *, key: bool = False, warning: bool = False) -> Problem:
-        return Marked.problem(self.origins.get(path[:2], self), path, sentence, key=key, warning=warning)
+        return MarkedDocument.problem(
+            self.origins.get(path[:2], self), path, sentence, key=key, warning=warning
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Pushed(Written):
+class _PushedSourceObject(SourceObject):
     """An object whose file is on the team's machine."""
 
     lines: Mapping[str, tuple[int, int]]
@@ -69,7 +71,7 @@ class _Pushed(Written):
     def problem(self, path: Path_, sentence: str, *, key: bool = False, warning: bool = False) -> Problem:
         parents = (dotted(path[:length]) for length in range(len(path), -1, -1))
         line, column = next((self.lines[name] for name in parents if name in self.lines), (0, 0))
-        return replace(Written.problem(self, path, sentence, warning=warning), line=line, column=column)
+        return replace(SourceObject.problem(self, path, sentence, warning=warning), line=line, column=column)
 
 
 def document_of(push: TeamPush) -> Parsed:
@@ -79,10 +81,10 @@ def document_of(push: TeamPush) -> Parsed:
     if problems or names != [("Application", push.application)]:
         sentence = f"must hold the Application {push.application}, and no other document"
         raise PolicyError(problems or [Problem(file=push.file, sentence=sentence)])
-    return _valid(documents[0])
+    return _parse_or_raise(documents[0])
 
 
-def _valid(marked: Marked) -> Parsed:
+def _parse_or_raise(marked: MarkedDocument) -> Parsed:
     parsed, problems = parse(marked)
     if parsed is None or problems:
         raise PolicyError(problems)
@@ -93,13 +95,13 @@ def teams_of(parsed: Sequence[Parsed], pushes: Iterable[TeamPush]) -> list[Team]
     """Returns the applications that have `team`, each merged with its push. Raises PolicyError."""
     by_name = {push.application: push for push in pushes}
     return [
-        _merged(Team(platform=item, merged=item, push=by_name.get(item.document.metadata.name)))
+        _merge_push(Team(platform=item, merged=item, push=by_name.get(item.document.metadata.name)))
         for item in documents_of(parsed, ApplicationDocument)
         if item.document.spec.team is not None
     ]
 
 
-def _merged(team: Team) -> Team:
+def _merge_push(team: Team) -> Team:
     if team.push is None:
         return team
     platform, own = team.platform.marked, document_of(team.push).marked
@@ -108,20 +110,20 @@ def _merged(team: Team) -> Team:
         **{name: own.get("spec", name) for name in team.own_fields},
         "namespace": team.push.namespace,
     }
-    marked = _TwoFiles(
+    marked = _MergedTeamDocument(
         source=platform.source,
         data={**platform.data, "spec": spec},
         spot=platform.spot,
         origins={("spec", name): own for name in (*team.own_fields, *MANIFEST_FIELDS, "namespace")},
     )
-    return replace(team, merged=_valid(marked))
+    return replace(team, merged=_parse_or_raise(marked))
 
 
-def reading_of(push: TeamPush) -> FileObjects:
+def pushed_objects(push: TeamPush) -> FileObjects:
     return FileObjects(
         objects=[
-            _Pushed(
-                marked=Marked(source=Source(item.file)),
+            _PushedSourceObject(
+                marked=MarkedDocument(source=Source(item.file)),
                 at=(),
                 data=json.loads(item.body),
                 origin=item.file,
@@ -135,7 +137,7 @@ def reading_of(push: TeamPush) -> FileObjects:
 def with_objects(team: Team, index: FleetIndex) -> Team:
     if team.push is None:
         return team
-    return replace(team, assembled=assemble_objects(team.merged, index, reading_of(team.push)))
+    return replace(team, assembled=assemble_objects(team.merged, index, pushed_objects(team.push)))
 
 
 def manifests_of(team: Team, platform: Mapping[ApplicationName, Manifests]) -> Manifests | None:
@@ -145,7 +147,7 @@ def manifests_of(team: Team, platform: Mapping[ApplicationName, Manifests]) -> M
     """
     if team.assembled is None or (own := team.assembled.manifests) is None:
         return None
-    objects = {item.ref: _withheld(item) for item in own.objects}
+    objects = {item.ref: _without_secret_values(item) for item in own.objects}
     for name, manifests in platform.items():
         for item in manifests.objects:
             only_named = item.ref in objects and item.ref not in team.assembled.written
@@ -154,7 +156,7 @@ def manifests_of(team: Team, platform: Mapping[ApplicationName, Manifests]) -> M
     return replace(own, objects=tuple(sorted(objects.values(), key=lambda item: item.ref.rank)))
 
 
-def _withheld(item: Manifest) -> Manifest:
+def _without_secret_values(item: Manifest) -> Manifest:
     if not item.secret:
         return replace(item, place="")
     digest = str(json.loads(item.body).get("digest", ""))

@@ -7,15 +7,15 @@ from pathlib import Path
 from failover.model.codec import canonical_json
 from failover.model.errors import PolicyError
 from failover.policy.compile import Parsed
-from failover.policy.files import holds_policy, policy_files, refused
-from failover.policy.loader import documents_in, in_order
-from failover.policy.manifests.assemble import Assembled, assemble_objects, read_folder
+from failover.policy.files import folder_error, holds_policy, policy_files
+from failover.policy.loader import documents_in, sort_problems
+from failover.policy.manifests.assemble import AssembledManifests, assemble_objects, read_folder
 from failover.policy.manifests.objects import body_of
-from failover.policy.manifests.reading import Written
+from failover.policy.manifests.reading import SourceObject
 from failover.policy.manifests.sources import Render
 from failover.policy.manifests.spelling import BuiltInKinds, misspellings
 from failover.policy.marked import dotted
-from failover.policy.teams.overlay import Team, document_of, reading_of
+from failover.policy.teams.overlay import Team, document_of, pushed_objects
 from failover.policy.teams.push import PushedObject, TeamPush, walk
 
 
@@ -23,7 +23,7 @@ def find_application(path: Path) -> Parsed:
     """Returns the Application in a file or a folder. Files of other tools are skipped. Raises PolicyError."""
     documents = documents_in(filter(holds_policy, policy_files(path)))
     if not documents:
-        raise refused(path, "holds no Application with `apiVersion: failover/v1alpha1`")
+        raise folder_error(path, "holds no Application with `apiVersion: failover/v1alpha1`")
     for item in documents:
         if item.document.kind != "Application":
             sentence = (
@@ -32,7 +32,7 @@ def find_application(path: Path) -> Parsed:
             )
             raise PolicyError([item.marked.problem(("kind",), sentence)])
     if len(documents) > 1:
-        raise refused(
+        raise folder_error(
             path,
             "holds several Applications: keep each in a file of its own, and pass that file to the command",
         )
@@ -60,27 +60,29 @@ def read_push(
         sentence = "is missing: name the folder of your Kubernetes objects, such as `manifests: k8s/`"
         raise PolicyError([own.marked.problem(("spec", "manifests"), sentence)])
     namespace = spec.namespace or team.platform.document.spec.namespace or team.boundary.namespaces[0]
-    made = Assembled(item=_in_namespace(own, namespace), clusters=())
+    made = AssembledManifests(item=_in_namespace(own, namespace), clusters=())
     reading = read_folder(made, own.folder, render)
     made.note([*reading.problems, *reading.warnings] if reading else [])
     if reading is None or made.problems:
-        raise PolicyError(in_order(made.problems))
+        raise PolicyError(sort_problems(made.problems))
     push = TeamPush(
         application=team.name,
         file=Path(own.marked.file).name,
         text=own.marked.source.text,
         namespace=namespace,
-        objects=tuple(_pushed(written, Path(own.marked.file).parent) for written in reading.objects),
+        objects=tuple(
+            _to_pushed_object(written, Path(own.marked.file).parent) for written in reading.objects
+        ),
     )
     if kinds is not None:
         objects = assemble_objects(made.item, None, reading).written.values()
         made.note(misspellings((read.written for read in objects), kinds))
-    return push, list(map(str, in_order(made.warnings)))
+    return push, list(map(str, sort_problems(made.warnings)))
 
 
 def secret_bodies(push: TeamPush) -> list[str]:
     """Returns the Secrets of a push that was just read, as a deploy sends them."""
-    assembled = assemble_objects(_in_namespace(document_of(push), push.namespace), None, reading_of(push))
+    assembled = assemble_objects(_in_namespace(document_of(push), push.namespace), None, pushed_objects(push))
     return [
         body_of(read.data, workload=None)
         for ref, read in assembled.written.items()
@@ -93,7 +95,7 @@ def _in_namespace(item: Parsed, namespace: str) -> Parsed:
     return replace(item, document=item.document.model_copy(update={"spec": spec}))
 
 
-def _pushed(written: Written, folder: Path) -> PushedObject:
+def _to_pushed_object(written: SourceObject, folder: Path) -> PushedObject:
     """Converts an object for a push. The file name is relative, so that two checkouts give the same push."""
     paths = () if written.origin else (path for path, _ in walk(written.data))
     return PushedObject(

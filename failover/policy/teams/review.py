@@ -11,12 +11,12 @@ from failover.model.ids import ApplicationName
 from failover.model.reasons import Problem, Refusal
 from failover.model.text import one_line
 from failover.policy.bundle import Bundle
-from failover.policy.loader import LoadResult, in_order
+from failover.policy.loader import LoadResult, sort_problems
 from failover.policy.manifests.hooks import HOOK, is_never_deployed
-from failover.policy.manifests.reading import READ_MAX, Written
+from failover.policy.manifests.reading import READ_MAX, SourceObject
 from failover.policy.team_document import MANIFEST_FIELDS
 from failover.policy.teams.boundary import BoundaryCheck, field_problems
-from failover.policy.teams.overlay import Team, document_of, reading_of
+from failover.policy.teams.overlay import Team, document_of, pushed_objects
 from failover.policy.teams.push import PushedObject, TeamPush, walk
 from failover.policy.withheld import body_digest
 
@@ -28,7 +28,7 @@ PROBLEMS_SHOWN = 100
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Accepted:
+class AcceptedPush:
     """An accepted push. `push` is safe to store. `secrets` are the bodies of its Secrets, which must be kept only in memory."""
 
     push: TeamPush
@@ -55,50 +55,50 @@ def with_push(bundle: Bundle, push: TeamPush) -> Bundle:
     return replace(bundle, teams=tuple(pushes[name] for name in sorted(pushes)))
 
 
-def accept(bundle: Bundle, team: Team, sent: TeamPush, *, key: bytes, load: LoadBundle) -> Accepted:
+def accept(bundle: Bundle, team: Team, sent: TeamPush, *, key: bytes, load: LoadBundle) -> AcceptedPush:
     """Checks a push that still has the values of its Secrets. `key` makes their digests. Raises PolicyError, Refused."""
-    _require_sound(sent)
+    _require_well_formed(sent)
     own = document_of(sent)
     if own.document.spec.manifests is None:
         raise PolicyError([own.marked.problem(("spec", "manifests"), "is missing")])
     sent = replace(sent, fields=tuple(filter(team.boundary.may_set, own.marked.get("spec"))))
-    checked = accept_again(bundle, sent, load=load, found=field_problems(team, own))
+    checked = revalidate_push(bundle, sent, load=load, found=field_problems(team, own))
     assembled = checked.result.teams[team.name].assembled
     assert assembled is not None
     assert assembled.manifests is not None
     secrets = {
         (item.ref.namespace, item.ref.name): item.body for item in assembled.manifests.objects if item.secret
     }
-    stored = replace(sent, objects=tuple(_for_the_store(sent, secrets, key)))
+    stored = replace(sent, objects=tuple(_storable_objects(sent, secrets, key)))
     return replace(
         checked, push=stored, result=load(with_push(bundle, stored)), secrets=tuple(secrets.values())
     )
 
 
-def accept_again(
+def revalidate_push(
     bundle: Bundle, push: TeamPush, *, load: LoadBundle, found: Iterable[Problem] = ()
-) -> Accepted:
+) -> AcceptedPush:
     """Checks a push against the current `team` field, for example before a rollback. Raises PolicyError, Refused."""
     result = load(with_push(bundle, push))
     team = team_named(result, push.application)
-    if problems := in_order({*found, *BoundaryCheck(result).problems(team)}):
+    if problems := sort_problems({*found, *BoundaryCheck(result).problems(team)}):
         sentence = (
             f"this push is outside what the team of {team.name} may deploy. Change the files, or ask a full administrator to "
             "extend `team` in the platform's Application (docs/guides/teams.md)"
         )
-        raise Refused([Refusal(code="team-boundary", sentence=sentence, evidence=_shown(problems))])
+        raise Refused([Refusal(code="team-boundary", sentence=sentence, evidence=_format_problems(problems))])
     assert team.assembled is not None
     if team.assembled.problems:
-        raise PolicyError(in_order(set(team.assembled.problems)))
-    return Accepted(push=push, result=result, warnings=tuple(in_order(set(team.assembled.warnings))))
+        raise PolicyError(sort_problems(set(team.assembled.problems)))
+    return AcceptedPush(push=push, result=result, warnings=tuple(sort_problems(set(team.assembled.warnings))))
 
 
-def _shown(problems: list[Problem]) -> tuple[str, ...]:
+def _format_problems(problems: list[Problem]) -> tuple[str, ...]:
     more = len(problems) - PROBLEMS_SHOWN
     return (*map(str, problems[:PROBLEMS_SHOWN]), *([f"and {more} more"] if more > 0 else []))
 
 
-def _require_sound(push: TeamPush) -> None:
+def _require_well_formed(push: TeamPush) -> None:
     """Raises PolicyError for a push that is too large, or that the command line would never send."""
     files = (push.file, *(item.file for item in push.objects))
     size = sum(map(len, (push.text, *files, *(item.body for item in push.objects))))
@@ -122,9 +122,11 @@ def _is_object(body: str) -> bool:
         return False
 
 
-def _for_the_store(push: TeamPush, secrets: dict[tuple[str, str], str], key: bytes) -> Iterator[PushedObject]:
+def _storable_objects(
+    push: TeamPush, secrets: dict[tuple[str, str], str], key: bytes
+) -> Iterator[PushedObject]:
     """Leaves out line numbers, the values of Secrets, and objects that are never deployed."""
-    for item, written in zip(push.objects, reading_of(push).objects, strict=True):
+    for item, written in zip(push.objects, pushed_objects(push).objects, strict=True):
         if is_never_deployed(written):
             continue
         name = (
@@ -134,10 +136,12 @@ def _for_the_store(push: TeamPush, secrets: dict[tuple[str, str], str], key: byt
         if written.get("kind") != "Secret" or "/" in str(written.get("apiVersion")):
             yield replace(item, lines={})
         elif name in secrets:
-            yield PushedObject(file=item.file, body=_outline(written, name, body_digest(key, secrets[name])))
+            yield PushedObject(
+                file=item.file, body=_secret_placeholder(written, name, body_digest(key, secrets[name]))
+            )
 
 
-def _outline(secret: Written, name: tuple[str, str], digest: str) -> str:
+def _secret_placeholder(secret: SourceObject, name: tuple[str, str], digest: str) -> str:
     """The parts of a Secret that the order of a deploy depends on: its hook, and whether it has values."""
     annotations = secret.get("metadata", "annotations") or {}
     hooks = {key: text for key, text in annotations.items() if key.startswith(HOOK)}
@@ -152,7 +156,9 @@ def _outline(secret: Written, name: tuple[str, str], digest: str) -> str:
     )
 
 
-def undone_pushes(before: LoadResult | None, bundle: Bundle, load: LoadBundle) -> dict[str, tuple[str, ...]]:
+def invalidated_pushes(
+    before: LoadResult | None, bundle: Bundle, load: LoadBundle
+) -> dict[str, tuple[str, ...]]:
     """Returns the team pushes in `bundle` that its platform files would invalidate, each with the reasons.
 
     Only new problems count, so stricter rules in a later release never block a push by the platform.
@@ -161,8 +167,8 @@ def undone_pushes(before: LoadResult | None, bundle: Bundle, load: LoadBundle) -
         after = load(bundle)
     except PolicyError as error:
         if len(bundle.teams) == 1:
-            return {bundle.teams[0].application: _shown(list(error.problems))}
-        alone = (undone_pushes(before, replace(bundle, teams=(push,)), load) for push in bundle.teams)
+            return {bundle.teams[0].application: _format_problems(list(error.problems))}
+        alone = (invalidated_pushes(before, replace(bundle, teams=(push,)), load) for push in bundle.teams)
         if blamed := {name: reasons for found in alone for name, reasons in found.items()}:
             return blamed
         raise
@@ -174,7 +180,7 @@ def undone_pushes(before: LoadResult | None, bundle: Bundle, load: LoadBundle) -
             continue
         lost = _lost_fields(before.teams[name], after.teams[name]) if before and name in before.teams else ()
         if problems := {*lost, *present[name]} - known.get(name, set()):
-            undone[name] = _shown(in_order(problems))
+            undone[name] = _format_problems(sort_problems(problems))
     return undone
 
 
@@ -211,7 +217,7 @@ def shadowed_fields(result: LoadResult) -> Iterator[str]:
             )
 
 
-def part_of(result: LoadResult, name: str) -> Bundle:
+def application_bundle(result: LoadResult, name: str) -> Bundle:
     """Returns the team's file and the application's manifests, for a diff."""
     application = ApplicationName(name)
     push, manifests = result.teams[application].push, result.manifests.get(application)

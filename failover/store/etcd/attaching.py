@@ -18,20 +18,20 @@ from pathlib import Path
 from failover.model.errors import FailoverError, Refused, StoreUnavailable
 from failover.model.ports import Clock
 from failover.model.reasons import Refusal
-from failover.store.address import EtcdAddress, note_address
+from failover.store.address import EtcdAddress, save_address
+from failover.store.conversion import PUT_DOCUMENT, become_copy
 from failover.store.errors import NoStore
 from failover.store.etcd.client import Client
 from failover.store.etcd.copying import from_etcd, leader_value, upload
 from failover.store.etcd.follower import SeenLeader
-from failover.store.etcd.keyspace import Keyspace, head_in
-from failover.store.etcd.messages import delete, end_of, get, holds, put
-from failover.store.moving import PUT_DOCUMENT, become_copy
-from failover.store.opening import connect, install_id_of, translated
+from failover.store.etcd.keyspace import Keyspace, parse_head
+from failover.store.etcd.messages import delete, get, has_value, prefix_end, put
+from failover.store.opening import connect, install_id_of, to_store_error
 from failover.store.reader import open_reader
 from failover.store.schema import AT_DETACH_KEY, COPY_FILE, FILE_NAME
 from failover.store.sqlite_reader import SQLiteReader
 
-LOOK_EVERY_S = 0.25
+POLL_EVERY_S = 0.25
 BACKUP_NAME = "before-attach"
 Merge = Callable[[str, str, str], str]
 """Merges a document from three versions: local, etcd's, and the common version at the detach. A missing version is ""."""
@@ -59,7 +59,7 @@ class Attachment:
         """Whether etcd's journal has entries that this store lacks. It may take a whole lease. Raises Refused, StoreError."""
         keys = Keyspace(Client(self._address))
         try:
-            return (await self._look(keys)).has_more
+            return (await self._inspect_prefix(keys)).has_more
         finally:
             await keys.client.close()
 
@@ -69,32 +69,32 @@ class Attachment:
         try:
             keys = Keyspace(Client(self._address))
             try:
-                await self._replace(keys, await self._look(keys))
+                await self._replace_etcd_store(keys, await self._inspect_prefix(keys))
             finally:
                 await keys.client.close()
         except sqlite3.Error as error:
-            self.failure = str(translated(error, self._state / FILE_NAME))
+            self.failure = str(to_store_error(error, self._state / FILE_NAME))
         except (FailoverError, NoStore, OSError) as error:
             self.failure = str(error)
 
-    async def _look(self, keys: Keyspace) -> PrefixState:
+    async def _inspect_prefix(self, keys: Keyspace) -> PrefixState:
         try:
-            beats = await self._sees_beats(keys)
+            beats = await self._has_live_leader(keys)
             install, copying, last = await keys.read(keys.install, keys.copying, keys.head)
         except StoreUnavailable as error:
             sentence = "cannot attach the store while etcd is unavailable: bring its quorum back first"
             raise Refused([Refusal(code="no-quorum", sentence=sentence, evidence=(str(error),))]) from None
-        sequence, digest = head_in(last)
+        sequence, digest = parse_head(last)
         with open_reader(self._state) as reader:
-            ours, lease = reader.install_id(), reader.leader()
+            managed, lease = reader.install_id(), reader.leader()
             known = [one["hash"] for one in reader.entries(after=max(0, sequence - 1), limit=1)]
-        theirs = install.decode() or copying.decode().partition(" ")[0] or ours
-        if refusals := list(self._refusals(ours, theirs, lease["epoch"] if lease else 0, beats=beats)):
+        theirs = install.decode() or copying.decode().partition(" ")[0] or managed
+        if refusals := list(self._refusals(managed, theirs, lease["epoch"] if lease else 0, beats=beats)):
             raise Refused(refusals)
         has_more = bool(sequence) and not copying and known != [digest]
         return PrefixState(install=install, copying=copying, seen=self._seen, has_more=has_more)
 
-    async def _sees_beats(self, keys: Keyspace) -> bool:
+    async def _has_live_leader(self, keys: Keyspace) -> bool:
         """Whether a controller still leads on etcd. As in a takeover, only a whole lease without a heartbeat proves that none
         does.
         """
@@ -107,19 +107,19 @@ class Attachment:
                 break
             if changed and turn:
                 return True
-            await self._clock.sleep(LOOK_EVERY_S)
+            await self._clock.sleep(POLL_EVERY_S)
         return False
 
-    def _refusals(self, ours: str, theirs: str, epoch: int, *, beats: bool) -> Iterator[Refusal]:
+    def _refusals(self, managed: str, theirs: str, epoch: int, *, beats: bool) -> Iterator[Refusal]:
         row = self._seen.holder
-        if theirs != ours:
+        if theirs != managed:
             yield Refusal(
                 code="other-installation",
                 sentence=f"{self.store} holds the store of another installation: use `failover store "
                 "copy` to copy the local store to an empty prefix",
                 evidence=(
                     f"etcd has installation {theirs}",
-                    f"the local store belongs to installation {ours}",
+                    f"the local store belongs to installation {managed}",
                 ),
             )
         elif beats:
@@ -137,7 +137,7 @@ class Attachment:
                 evidence=(f"etcd has epoch {row['epoch']}", f"this store has epoch {epoch}"),
             )
 
-    async def _replace(self, keys: Keyspace, found: PrefixState) -> None:
+    async def _replace_etcd_store(self, keys: Keyspace, found: PrefixState) -> None:
         state = self._state
         if found.has_more:
             names = (state / f"{BACKUP_NAME}.{number}" for number in count(1))
@@ -145,24 +145,24 @@ class Attachment:
         with closing(connect(state / FILE_NAME, 3000)) as source:
             install_id = install_id_of(source)
             epoch = source.execute("SELECT epoch FROM leadership").fetchone()[0]
-            mark = await self._claim(keys, found, install_id, epoch)
+            mark = await self._lock_prefix(keys, found, install_id, epoch)
             await self._merge(keys, source)
             folders = (keys.journal, keys.documents, keys.notes, keys.parts, keys.wanted, keys.segments)
-            await keys.filling(
+            await keys.write_while_locked(
                 mark,
-                [delete(keys.head), delete(keys.trimmed), *(delete(one, end_of(one)) for one in folders)],
+                [delete(keys.head), delete(keys.trimmed), *(delete(one, prefix_end(one)) for one in folders)],
             )
             source.execute("BEGIN")
             head = await upload(keys, source, mark)
-        await keys.filling(mark, [put(keys.attached, b"%d" % epoch)])
-        if (theirs := head_in((await keys.read(keys.head))[0])) != head:
+        await keys.write_while_locked(mark, [put(keys.attached, b"%d" % epoch)])
+        if (theirs := parse_head((await keys.read(keys.head))[0])) != head:
             raise StoreUnavailable(
                 f"the journals differ after the upload: {self.store} ends at entry {theirs[0]}, and the local store at {head[0]}"
             )
-        note_address(state, self._address)
+        save_address(state, self._address)
         become_copy(state, epoch, mark.decode())
 
-    async def _claim(self, keys: Keyspace, found: PrefixState, install_id: str, epoch: int) -> bytes:
+    async def _lock_prefix(self, keys: Keyspace, found: PrefixState, install_id: str, epoch: int) -> bytes:
         """Locks the prefix and returns the new value of `copying`. Never rewrites `install`, because notes are guarded by its
         version 1.
         """
@@ -170,10 +170,10 @@ class Attachment:
         operations = [put(keys.copying, mark), put(keys.leader, leader_value(epoch))]
         operations += [] if found.install else [put(keys.install, install_id.encode())]
         guards = [
-            holds(keys.install, found.install),
-            holds(keys.copying, found.copying),
-            holds(keys.leader, found.seen.leader),
-            holds(keys.beat, found.seen.beat),
+            has_value(keys.install, found.install),
+            has_value(keys.copying, found.copying),
+            has_value(keys.leader, found.seen.leader),
+            has_value(keys.beat, found.seen.beat),
         ]
         await keys.client.txn(operations, guards=guards)
         if (await keys.read(keys.copying))[0] != mark:
@@ -184,13 +184,14 @@ class Attachment:
         for key, merge in self._merges.items():
             read = await keys.client.txn([get(keys.documents + key.encode())])
             for theirs in read.responses[0].ranged.kvs:
-                ours = source.execute("SELECT value FROM documents WHERE key = ?", (key,)).fetchone()
+                managed = source.execute("SELECT value FROM documents WHERE key = ?", (key,)).fetchone()
                 text = await keys.text_of(theirs, read.header.revision)
                 source.execute(
-                    PUT_DOCUMENT, (key, merge(ours[0] if ours else "", text, self._at_detach(source, key)))
+                    PUT_DOCUMENT,
+                    (key, merge(managed[0] if managed else "", text, self._document_at_detach(source, key))),
                 )
 
-    def _at_detach(self, source: sqlite3.Connection, key: str) -> str:
+    def _document_at_detach(self, source: sqlite3.Connection, key: str) -> str:
         if row := source.execute("SELECT value FROM meta WHERE key = ?", (AT_DETACH_KEY + key,)).fetchone():
             return str(row[0])
         try:  # an earlier release has left its copy beside the detached store

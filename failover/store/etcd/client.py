@@ -22,9 +22,9 @@ from failover.secret_files import read_private_file
 from failover.store.address import EtcdAddress
 from failover.store.etcd.messages import pb
 
-CALL_S, PATIENCE_S, AGAIN_S = 1.5, 4.0, 0.05
+CALL_S, RETRY_FOR_S, RETRY_PAUSE_S = 1.5, 4.0, 0.05
 FILES_EVERY_S = 5.0
-BYTES_A_SECOND = 500_000
+BYTES_PER_SECOND = 500_000
 """The assumed transfer rate, by which the timeout of a large request is extended."""
 NEEDS_LEADER = (("hasleader", "true"),)
 """Request metadata that makes an etcd member without a leader fail immediately."""
@@ -38,7 +38,7 @@ OPTIONS = (
     ("grpc.keepalive_timeout_ms", 5000),
 )
 HANGS_UP = "hangs up: it is down, or does not take this controller's TLS settings (--store-ca, --store-cert)"
-FINAL = {
+PERMANENT_ERRORS = {
     "database space exceeded": "its quota is full; raise the quota, and the controllers recover automatically (runbooks/store-fills.md)",
     "permission denied": "the etcd user lacks permission to read and write this prefix",
     "user name is empty": "a client certificate with a user name is required: pass --store-cert and --store-key",
@@ -62,12 +62,12 @@ class Client:
         self._replaced: list[Any] = []
         """The channels from before the last renewal. Calls may still be under way on them."""
 
-    async def _follow_files(self) -> None:
+    async def _reload_certificates(self) -> None:
         """Connects anew with renewed certificates. Files that cannot be read, or do not match yet, leave the old ones in use."""
         if not self._files or time.monotonic() - self._checked_at < FILES_EVERY_S:
             return
         self._checked_at = time.monotonic()
-        if (seen := fingerprint(self._files)) == self._seen or not _are_usable(self.address):
+        if (seen := fingerprint(self._files)) == self._seen or not _tls_files_are_valid(self.address):
             return
         with suppress(StoreUnavailable):
             renewed, outdated = _channels(self.address), self._replaced
@@ -81,7 +81,7 @@ class Client:
         *,
         guards: Sequence[Any] = (),
         failure: Sequence[Any] = (),
-        patience_s: float = PATIENCE_S,
+        patience_s: float = RETRY_FOR_S,
         call_s: float = CALL_S,
     ) -> Any:
         """Runs a transaction. Retries may repeat it, so a write needs a guard that passes only once. Raises NoQuorum,
@@ -89,38 +89,40 @@ class Client:
         """
         request = pb.Txn(compare=guards, success=success, failure=failure).SerializeToString()
         return pb.Outcome.FromString(
-            await self._call("KV/Txn", request, patience_s, call_s + len(request) / BYTES_A_SECOND)
+            await self._call("KV/Txn", request, patience_s, call_s + len(request) / BYTES_PER_SECOND)
         )
 
     async def compact(self, revision: int) -> None:
-        await self._call("KV/Compact", pb.Compaction(revision=revision).SerializeToString(), 0.0, PATIENCE_S)
+        await self._call("KV/Compact", pb.Compaction(revision=revision).SerializeToString(), 0.0, RETRY_FOR_S)
 
     async def manage(self, method: str, request: Any) -> bytes:
         """Calls a method of etcd's membership API."""
-        return await self._call(f"Cluster/{method}", request.SerializeToString(), 0.0, PATIENCE_S)
+        return await self._call(f"Cluster/{method}", request.SerializeToString(), 0.0, RETRY_FOR_S)
 
     async def alarm(self, request: Any) -> bytes:
-        return await self._call("Maintenance/Alarm", request.SerializeToString(), 0.0, PATIENCE_S)
+        return await self._call("Maintenance/Alarm", request.SerializeToString(), 0.0, RETRY_FOR_S)
 
     async def _call(self, method: str, request: bytes, patience_s: float, call_s: float) -> bytes:
         loop, failures = asyncio.get_running_loop(), dict[int, str]()
         until = loop.time() + patience_s
-        await self._follow_files()
+        await self._reload_certificates()
         while not self._closed:
             number = self._current
             try:
                 return await self._ask(number, method, request, call_s, NEEDS_LEADER)
             except grpc.aio.AioRpcError as error:
-                if final := next((why for words, why in FINAL.items() if words in str(error.details())), ""):
+                if final := next(
+                    (why for words, why in PERMANENT_ERRORS.items() if words in str(error.details())), ""
+                ):
                     raise StoreUnavailable(f"etcd rejected the request: {final}") from None
-                failures[number] = self._why(number, error)
+                failures[number] = self._describe_error(number, error)
             self._current = (number + 1) % len(self._channels)
             if loop.time() >= until and len(failures) == len(self._channels):
                 said = "; ".join(
                     f"{self.address.endpoints[one]} {why}" for one, why in sorted(failures.items())
                 )
                 raise NoQuorum(f"etcd has no quorum, or this controller cannot reach the quorum ({said})")
-            await asyncio.sleep(AGAIN_S)
+            await asyncio.sleep(RETRY_PAUSE_S)
         raise StoreUnavailable("the store is closed")
 
     async def _ask(
@@ -133,7 +135,7 @@ class Client:
         """Returns the etcd member at each address. Later calls go to the first healthy member, because users list the nearest
         first.
         """
-        found = tuple(await asyncio.gather(*map(self._member, range(len(self._channels)))))
+        found = tuple(await asyncio.gather(*map(self._member_status, range(len(self._channels)))))
         self._current = next((number for number, one in enumerate(found) if not one.trouble), self._current)
         unnamed, left = [one for one in found if not one.name], self._listed - {one.name for one in found}
         if len(unnamed) == len(left) == 1:  # the others know it, and take our settings
@@ -143,7 +145,7 @@ class Client:
             return tuple(one if one.name else known for one in found)
         return found
 
-    async def _member(self, number: int) -> StoreMember:
+    async def _member_status(self, number: int) -> StoreMember:
         address = self.address.endpoints[number]
         try:
             members = pb.Members.FromString(
@@ -156,7 +158,7 @@ class Client:
             return StoreMember(
                 address=address,
                 name=self._names.get(address, ""),
-                trouble="" if hidden else self._why(number, error),
+                trouble="" if hidden else self._describe_error(number, error),
                 error="" if hidden else one_line(error.details(), 400),
             )
         self._listed = {one_line(one.name, 80) for one in members if one.name}
@@ -174,9 +176,9 @@ class Client:
             trouble=one_line("; ".join(status.errors), 200) if status.leader else "has no leader",
         )
 
-    def _why(self, number: int, error: Any) -> str:
+    def _describe_error(self, number: int, error: Any) -> str:
         """Says why a request failed. A known member that hangs up is down: its load balancer closes the connection."""
-        why = _why(error)
+        why = _describe_error(error)
         return "is down" if why == HANGS_UP and self.address.endpoints[number] in self._names else why
 
     async def close(self) -> None:
@@ -193,7 +195,7 @@ def _channels(address: EtcdAddress) -> list[Any]:
     ]
 
 
-def _are_usable(address: EtcdAddress) -> bool:
+def _tls_files_are_valid(address: EtcdAddress) -> bool:
     try:
         context = ssl.create_default_context(cafile=address.ca)
         if address.certificate:
@@ -216,7 +218,7 @@ def _credentials(address: EtcdAddress) -> Any:
         raise StoreUnavailable(str(error)) from None
 
 
-def _why(error: Any) -> str:
+def _describe_error(error: Any) -> str:
     """Plain words for a failed call, and the same words for the same trouble, so that it is reported once."""
     details = str(error.details()).lower()
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:

@@ -14,21 +14,21 @@ from failover.store.address import EtcdAddress
 from failover.store.backends import backend_of
 from failover.store.etcd.client import Client
 from failover.store.etcd.follower import EtcdFollower
-from failover.store.etcd.keyspace import Keyspace, head_in, head_value, numbered
-from failover.store.etcd.messages import delete, end_of, get, holds, put
+from failover.store.etcd.keyspace import Keyspace, head_value, numbered_key, parse_head
+from failover.store.etcd.messages import delete, get, has_value, prefix_end, put
 from failover.store.local_copy import LocalCopy
 from failover.store.opening import (
     connect,
     install_id_of,
     sync_directory,
+    to_store_error,
     transaction,
-    translated,
 )
 from failover.store.reader import open_reader
 from failover.store.schema import APPLICATION_ID, COPY_STATE_KEY, FILE_NAME
-from failover.store.segments import segment_after, select_lines, text_of_segment, unpacked
+from failover.store.segments import segment_after, select_lines, text_of_segment, unpack_segment
 
-LINES_A_TRANSACTION = 1000
+LINES_PER_TRANSACTION = 1000
 Head = tuple[int, str]
 
 
@@ -70,33 +70,33 @@ async def to_etcd(state: Path, address: EtcdAddress, clock: Clock) -> Head:
     try:
         with closing(connect(state / backend.marker, 3000)) as source:
             source.execute("BEGIN")
-            return await _fill(keys, source, lease["epoch"] if lease else 0)
+            return await _copy_into_prefix(keys, source, lease["epoch"] if lease else 0)
     except sqlite3.Error as error:
-        raise translated(error, state / backend.marker) from None
+        raise to_store_error(error, state / backend.marker) from None
     finally:
         await keys.client.close()
 
 
-async def _fill(keys: Keyspace, source: sqlite3.Connection, epoch: int) -> Head:
+async def _copy_into_prefix(keys: Keyspace, source: sqlite3.Connection, epoch: int) -> Head:
     install_id, client = install_id_of(source), keys.client
     last = source.execute(
         "SELECT sequence, hash, epoch FROM journal ORDER BY sequence DESC LIMIT 1"
     ).fetchone() or (0, "", 0)
-    mark = await _claim(keys, install_id, (last[0], last[1]))
+    mark = await _lock_prefix(keys, install_id, (last[0], last[1]))
     if not mark:
         return last[0], last[1]
     await upload(keys, source, mark)
     leader = leader_value(max(epoch, last[2]))
-    guards = [holds(keys.copying, mark), holds(keys.head, head_value(last[0], last[1]))]
+    guards = [has_value(keys.copying, mark), has_value(keys.head, head_value(last[0], last[1]))]
     await client.txn(
         [put(keys.install, install_id.encode()), put(keys.leader, leader), delete(keys.copying)],
         guards=guards,
     )
     install, head = await keys.read(keys.install, keys.head)
-    if install.decode() != install_id or head_in(head)[0] < last[0]:
+    if install.decode() != install_id or parse_head(head)[0] < last[0]:
         raise StoreUnavailable(
             f"the copy did not complete: the journal in {client.address} ends at entry "
-            f"{head_in(head)[0]}, and the source at {last[0]}; run the command again"
+            f"{parse_head(head)[0]}, and the source at {last[0]}; run the command again"
         )
     return last[0], last[1]
 
@@ -114,33 +114,34 @@ async def upload(keys: Keyspace, source: sqlite3.Connection, mark: bytes) -> Hea
             raise StoreDoubt(
                 f"the source's journal is damaged: entry {segment.first} does not follow entry {last}"
             )
-        unpacked(segment)
+        unpack_segment(segment)
         last, digest = segment.last, segment.hash
-        _, operations = await keys.writing(numbered(keys.segments, last), text_of_segment(segment))
-        await keys.filling(mark, [*operations, put(keys.trimmed, b"%d" % last)])
-    while page := select_lines(source, last, None, LINES_A_TRANSACTION):
+        _, operations = await keys.writing(numbered_key(keys.segments, last), text_of_segment(segment))
+        await keys.write_while_locked(mark, [*operations, put(keys.trimmed, b"%d" % last)])
+    while page := select_lines(source, last, None, LINES_PER_TRANSACTION):
         if fault := verify(page, first_previous=digest, first_sequence=last + 1):
             raise StoreDoubt(f"the source's journal is damaged: {fault.sentence}")
-        await keys.filling(mark, (await keys.appending(page))[1])
+        await keys.write_while_locked(mark, (await keys.prepare_append(page))[1])
         last, digest = page[-1].sequence, page[-1].hash
     for key, text in source.execute("SELECT key, value FROM documents"):
-        await keys.filling(mark, (await keys.writing(keys.documents + key.encode(), text))[1])
+        await keys.write_while_locked(mark, (await keys.writing(keys.documents + key.encode(), text))[1])
     return (last, digest) if last else (0, "")
 
 
-async def _claim(keys: Keyspace, install_id: str, head: Head) -> bytes:
+async def _lock_prefix(keys: Keyspace, install_id: str, head: Head) -> bytes:
     """Marks the prefix as being filled, and clears an earlier attempt. Returns the mark, or b"" if this store is already there."""
     client = keys.client
     install, copying, last = await keys.read(keys.install, keys.copying, keys.head)
-    if not copying and (install.decode(), head_in(last)) == (install_id, head):
+    if not copying and (install.decode(), parse_head(last)) == (install_id, head):
         return b""
-    used = (await client.txn([get(keys.root, end_of(keys.root), limit=1)])).responses[0].ranged.kvs
+    used = (await client.txn([get(keys.root, prefix_end(keys.root), limit=1)])).responses[0].ranged.kvs
     if used and not copying.startswith(f"{install_id} ".encode()):
         raise UsageError(f"{client.address} is not empty: specify a new prefix")
     mark = f"{install_id} {secrets.token_hex(8)}".encode()
-    emptying = [delete(keys.root, keys.copying), delete(keys.copying + b"\0", end_of(keys.root))]
+    emptying = [delete(keys.root, keys.copying), delete(keys.copying + b"\0", prefix_end(keys.root))]
     await client.txn(
-        [*emptying, put(keys.copying, mark)], guards=[holds(keys.copying, copying), holds(keys.install, b"")]
+        [*emptying, put(keys.copying, mark)],
+        guards=[has_value(keys.copying, copying), has_value(keys.install, b"")],
     )
     return mark
 
@@ -156,7 +157,7 @@ async def from_etcd(address: EtcdAddress, state: Path, clock: Clock) -> Head:
             with open_reader(state) as reader:
                 if backend.marker == FILE_NAME and (reader.install_id(), reader.head()) == (
                     install.decode(),
-                    head_in(head),
+                    parse_head(head),
                 ):
                     return reader.head()
             raise UsageError(f"{state} has a store already: specify a new directory")
@@ -168,9 +169,9 @@ async def from_etcd(address: EtcdAddress, state: Path, clock: Clock) -> Head:
         raise StoreUnavailable(f"{state} cannot be written: {error.strerror}") from None
     finally:
         await keys.client.close()
-    if found[0] < head_in(head)[0]:
+    if found[0] < parse_head(head)[0]:
         raise StoreDoubt(
-            f"the copied journal ends at entry {found[0]}, but etcd reports {head_in(head)[0]} "
+            f"the copied journal ends at entry {found[0]}, but etcd reports {parse_head(head)[0]} "
             "as the last entry: journal entries are missing from etcd"
         )
     return found

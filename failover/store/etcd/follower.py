@@ -13,9 +13,9 @@ from typing import Any
 from failover.model.errors import NoQuorum, StoreDoubt, StoreError
 from failover.model.ports import Clock
 from failover.model.time import Now
-from failover.store.etcd.keyspace import Keyspace, head_in
-from failover.store.etcd.lending import borrow
-from failover.store.etcd.messages import delete, end_of, get, holds, put, values_in
+from failover.store.etcd.keyspace import Keyspace, parse_head
+from failover.store.etcd.messages import delete, get, has_value, prefix_end, put, values_in
+from failover.store.etcd.segment_transfer import fetch_segments
 from failover.store.local_copy import LocalCopy
 from failover.store.schema import ATTACHED_KEY, ATTACHING_KEY
 
@@ -72,7 +72,7 @@ class EtcdFollower:
                 self.trouble, self.revision = self.left or str(error), 0
                 with suppress(StoreError):
                     state = {"trouble": self.trouble, "quorum": not isinstance(error, NoQuorum)}
-                    await self._copy.note_state(state)
+                    await self._copy.record_sync_state(state)
                 if self.left:
                     raise StoreDoubt(self.left) from None
                 raise
@@ -100,7 +100,7 @@ class EtcdFollower:
             read.header.revision,
         )
         if copying and copying.decode() == await self._copy.noted(ATTACHING_KEY):
-            await keys.client.txn([delete(keys.copying)], guards=[holds(keys.copying, copying)])
+            await keys.client.txn([delete(keys.copying)], guards=[has_value(keys.copying, copying)])
             return await self._sync()
         keys.refuse_unfinished_copy(copying)
         if attached and install.decode() == install_id:
@@ -108,7 +108,7 @@ class EtcdFollower:
         if not install and not install_id:
             await keys.client.txn(
                 [put(keys.install, str(uuid.uuid4()).encode())],
-                guards=[holds(keys.install, b""), holds(keys.copying, b"")],
+                guards=[has_value(keys.install, b""), has_value(keys.copying, b"")],
             )
             return await self._sync()
         anew = leader != self.seen.leader or revision < self.revision or not self.revision
@@ -121,14 +121,14 @@ class EtcdFollower:
             raise StoreDoubt(RESTORED.format("belongs to another installation" if install else "is gone"))
         if head < int(trimmed or 0):
             self.trouble = "this controller is copying older journal entries from the other controllers"
-            await borrow(keys, self._copy, int(trimmed))
+            await fetch_segments(keys, self._copy, int(trimmed))
             self.revision = 0
             return await self._sync()  # etcd may have compacted the revision meanwhile
-        await self._copy_journal((head, digest), head_in(last), revision)
+        await self._copy_journal((head, digest), parse_head(last), revision)
         if anew or revision != self.revision:
             await self._copy_documents(revision, since=0 if anew else self.revision + 1)
         self.revision = revision
-        return await self.note_lease()
+        return await self.record_lease()
 
     async def _refuse_if_replaced(self, attached: int) -> None:
         if attached > int(await self._copy.noted(ATTACHED_KEY) or 0):
@@ -137,17 +137,17 @@ class EtcdFollower:
                 "`failover store attach` has replaced the store on etcd: this controller rebuilds its local copy"
             )
 
-    async def _copy_journal(self, ours: tuple[int, str], theirs: tuple[int, str], revision: int) -> None:
-        if theirs[0] <= ours[0] and theirs != ours:
+    async def _copy_journal(self, managed: tuple[int, str], theirs: tuple[int, str], revision: int) -> None:
+        if theirs[0] <= managed[0] and theirs != managed:
             raise StoreDoubt(
                 RESTORED.format(
-                    f"ends at entry {theirs[0]}, but the local copy ends at entry {ours[0]}"
-                    if theirs[0] < ours[0]
-                    else f"differs from the local copy at entry {ours[0]}"
+                    f"ends at entry {theirs[0]}, but the local copy ends at entry {managed[0]}"
+                    if theirs[0] < managed[0]
+                    else f"differs from the local copy at entry {managed[0]}"
                 )
             )
-        if theirs != ours:
-            async for lines in self._keys.lines_after(ours[0], revision):
+        if theirs != managed:
+            async for lines in self._keys.lines_after(managed[0], revision):
                 try:
                     await self._copy.add_lines(lines)
                 except StoreDoubt as error:
@@ -155,7 +155,7 @@ class EtcdFollower:
 
     async def _copy_documents(self, revision: int, since: int) -> None:
         keys = self._keys
-        async for page in keys.pages(keys.documents, end_of(keys.documents), revision, since):
+        async for page in keys.pages(keys.documents, prefix_end(keys.documents), revision, since):
             found = [
                 (
                     one.key.removeprefix(keys.documents).decode(),
@@ -172,7 +172,7 @@ class EtcdFollower:
             now = self._clock.now()
             self.seen = SeenLeader(leader, beat, now.mono, now.wall.timestamp())
 
-    async def note_lease(self) -> None:
+    async def record_lease(self) -> None:
         """Tells readers of the copy who leads, and that the copy is current."""
         seen, row = self.seen, self.seen.holder
         process = (row.get("boot_id", ""), row.get("process", 0), row.get("identity", ""))
@@ -184,6 +184,6 @@ class EtcdFollower:
             seen.mono + seen.lease_s,
             int(row["released"]),
         )
-        await self._copy.note_state(
+        await self._copy.record_sync_state(
             {"at": self._clock.now().wall.timestamp(), "trouble": "", "quorum": True}, lease
         )

@@ -5,7 +5,7 @@ transaction's entries, up to number N. `doc/KEY`, `note/NAME`: documents and not
 request.
 
 `copying` exists while `failover store copy` or `store attach` fills the prefix. `attached` is the last attach's epoch; older
-local copies belong to a replaced store. `trimmed` is the last entry that `journal/` may lack. `lending.py` transfers those
+local copies belong to a replaced store. `trimmed` is the last entry that `journal/` may lack. `segment_transfer.py` transfers those
 entries through `wanted/N` and `segment/N`.
 """
 
@@ -17,19 +17,19 @@ from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from dataclasses import astuple, fields
 from typing import Any
 
-from failover.execution.runs.hash_chain import Line
+from failover.execution.runs.hash_chain import StoredJournalLine
 from failover.model.errors import StoreDoubt, StoreUnavailable
 from failover.store.etcd.client import Client
-from failover.store.etcd.messages import delete, end_of, get, holds, put, values_in
+from failover.store.etcd.messages import delete, get, has_value, prefix_end, put, values_in
 
 PART_BYTES = 1 << 20
 IN_THREAD_FROM = 1 << 17
-KEYS_A_READING = 32
-READING_S = 20.0
+KEYS_PER_READ = 32
+READ_TIMEOUT_S = 20.0
 WHOLE, PARTS = b"z", b"p"
 NONCE = 16
 """The nonce length. A value consists of a format byte, a nonce, and either the compressed text or the number of parts."""
-_NAMES = tuple(one.name for one in fields(Line))
+_NAMES = tuple(one.name for one in fields(StoredJournalLine))
 
 
 class Keyspace:
@@ -59,7 +59,7 @@ class Keyspace:
 
     def deleting(self, key: bytes) -> list[Any]:
         """The operations that delete a key with its parts."""
-        return [delete(key), delete(self._parts(key), end_of(self._parts(key)))]
+        return [delete(key), delete(self._parts(key), prefix_end(self._parts(key)))]
 
     async def writing(self, key: bytes, text: str) -> tuple[bytes, list[Any]]:
         """Returns the encoded value and the operations that store it and delete old parts. A large value's parts are written now."""
@@ -79,7 +79,7 @@ class Keyspace:
         return value, [
             put(key, value),
             delete(folder, folder + nonce),
-            delete(folder + nonce + b"0", end_of(folder)),
+            delete(folder + nonce + b"0", prefix_end(folder)),
         ]
 
     async def text_of(self, found: Any, revision: int) -> str:
@@ -89,7 +89,8 @@ class Keyspace:
             if form == PARTS:
                 keys = [b"%b%b/%d" % (self._parts(found.key), nonce, number) for number in range(int(packed))]
                 read = [
-                    await self.client.txn([get(key, revision=revision)], call_s=READING_S) for key in keys
+                    await self.client.txn([get(key, revision=revision)], call_s=READ_TIMEOUT_S)
+                    for key in keys
                 ]
                 packed = b"".join(values_in(one)[0] for one in read)
             raw = (
@@ -107,39 +108,45 @@ class Keyspace:
         self, start: bytes, end: bytes, revision: int, since: int = 0
     ) -> AsyncIterator[Sequence[Any]]:
         """The keys of a range at a revision. `since`: only those that were written from that revision on."""
-        more, limit = True, KEYS_A_READING
+        more, limit = True, KEYS_PER_READ
         while more:
             reading = get(start, end, limit=limit, revision=revision, min_mod_revision=since)
-            found = (await self.client.txn([reading], call_s=READING_S)).responses[0].ranged
+            found = (await self.client.txn([reading], call_s=READ_TIMEOUT_S)).responses[0].ranged
             if found.kvs:
                 yield found.kvs
                 start = found.kvs[-1].key + b"\0"
-                limit = min(4 * limit, 2048) if found.ByteSize() < PART_BYTES // 4 else KEYS_A_READING
+                limit = min(4 * limit, 2048) if found.ByteSize() < PART_BYTES // 4 else KEYS_PER_READ
             more = found.more
 
-    async def lines_after(self, sequence: int, revision: int) -> AsyncGenerator[list[Line], None]:
-        async for page in self.pages(self._batch(sequence + 1), end_of(self.journal), revision):
-            lines: list[Line] = []
+    async def lines_after(
+        self, sequence: int, revision: int
+    ) -> AsyncGenerator[list[StoredJournalLine], None]:
+        async for page in self.pages(self._batch_key(sequence + 1), prefix_end(self.journal), revision):
+            lines: list[StoredJournalLine] = []
             for found in page:
                 rows = json.loads(await self.text_of(found, revision))
-                lines += [Line(**dict(zip(_NAMES, row, strict=False))) for row in rows if row[0] > sequence]
+                lines += [
+                    StoredJournalLine(**dict(zip(_NAMES, row, strict=False)))
+                    for row in rows
+                    if row[0] > sequence
+                ]
                 await asyncio.sleep(0)
             yield lines
 
-    def _batch(self, last: int) -> bytes:
-        return numbered(self.journal, last)
+    def _batch_key(self, last: int) -> bytes:
+        return numbered_key(self.journal, last)
 
-    async def appending(self, lines: Sequence[Line]) -> tuple[bytes, list[Any]]:
+    async def prepare_append(self, lines: Sequence[StoredJournalLine]) -> tuple[bytes, list[Any]]:
         """Returns the new value of `head`, and the operations that store these journal lines."""
         _, operations = await self.writing(
-            self._batch(lines[-1].sequence), json.dumps(list(map(astuple, lines)))
+            self._batch_key(lines[-1].sequence), json.dumps(list(map(astuple, lines)))
         )
         head = head_value(lines[-1].sequence, lines[-1].hash)
         return head, [*operations, put(self.head, head)]
 
-    async def filling(self, mark: bytes, operations: Sequence[Any]) -> None:
+    async def write_while_locked(self, mark: bytes, operations: Sequence[Any]) -> None:
         """Performs one write of a copy or attach, provided that `copying` still holds `mark`."""
-        if not (await self.client.txn(operations, guards=[holds(self.copying, mark)])).succeeded:
+        if not (await self.client.txn(operations, guards=[has_value(self.copying, mark)])).succeeded:
             raise StoreUnavailable(f"another command has started to copy a store into {self.client.address}")
 
     def refuse_unfinished_copy(self, copying: bytes) -> None:
@@ -150,7 +157,7 @@ class Keyspace:
             )
 
 
-def numbered(folder: bytes, sequence: int) -> bytes:
+def numbered_key(folder: bytes, sequence: int) -> bytes:
     """Returns a zero-padded key, so that keys sort by number."""
     return folder + b"%016d" % sequence
 
@@ -160,6 +167,6 @@ def head_value(sequence: int, digest: str) -> bytes:
     return b"%d %b" % (sequence, digest.encode()) if sequence else b""
 
 
-def head_in(value: bytes) -> tuple[int, str]:
+def parse_head(value: bytes) -> tuple[int, str]:
     number, _, digest = value.decode().partition(" ")
     return int(number or 0), digest

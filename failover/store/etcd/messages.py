@@ -34,7 +34,7 @@ VERSION, VALUE = 0, 3
 """Targets of a comparison."""
 
 
-def _build() -> Any:
+def _build_message_classes() -> Any:
     file, kinds = descriptor_pb2.FileDescriptorProto(name="etcd.proto"), descriptor_pb2.FieldDescriptorProto
     for name, text in FIELDS.items():
         message = file.message_type.add(name=name)
@@ -52,10 +52,10 @@ def _build() -> Any:
     )
 
 
-pb = _build()
+pb = _build_message_classes()
 
 
-def holds(key: bytes, value: bytes) -> Any:
+def has_value(key: bytes, value: bytes) -> Any:
     """A guard on a value; b"" for an absent key. A guard on a revision would accept a writer from before a restored snapshot."""
     return pb.Compare(target=VALUE, key=key, value=value) if value else has_version(key, 0)
 
@@ -77,7 +77,7 @@ def delete(key: bytes, end: bytes = b"") -> Any:
     return pb.Operation(delete=pb.Delete(key=key, range_end=end or None))
 
 
-def end_of(folder: bytes) -> bytes:
+def prefix_end(folder: bytes) -> bytes:
     """The first key after all that begin with `folder`, which ends with a slash."""
     return folder[:-1] + b"0"
 

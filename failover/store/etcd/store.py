@@ -14,7 +14,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from failover.execution.runs.hash_chain import Line, genesis
+from failover.execution.runs.hash_chain import StoredJournalLine, genesis
 from failover.model.errors import Conflict, NotLeader, StaleEpoch, StoreError, StoreUnavailable
 from failover.model.ids import Epoch
 from failover.model.journal import Entry, JournalEntry
@@ -22,22 +22,22 @@ from failover.model.ports import Clock, Lease
 from failover.model.store_member import StoreMember
 from failover.model.store_space import Space
 from failover.store.address import EtcdAddress
-from failover.store.etcd.client import PATIENCE_S, Client
+from failover.store.conversion import set_aside
+from failover.store.etcd.client import RETRY_FOR_S, Client
 from failover.store.etcd.follower import EtcdFollower, SeenLeader
-from failover.store.etcd.keyspace import Keyspace, head_in, head_value
-from failover.store.etcd.lending import lend
-from failover.store.etcd.messages import end_of, get, has_version, holds, put, values_in
+from failover.store.etcd.keyspace import Keyspace, head_value, parse_head
+from failover.store.etcd.messages import get, has_value, has_version, prefix_end, put, values_in
+from failover.store.etcd.segment_transfer import serve_segments
 from failover.store.etcd.upkeep import clear_full_alarm, trim
-from failover.store.journal_lines import chained, entry_of
+from failover.store.journal_lines import chain_entries, entry_of
 from failover.store.local_copy import LocalCopy
-from failover.store.moving import set_aside
 from failover.store.processes import identity, provably_gone
 from failover.store.segments import select_lines
 from failover.store.sqlite import ALL, SQLiteLease
 from failover.supervision import cancel_and_wait, start_task
 
 FOLLOW_EVERY_S, COMPACT_EVERY_S = 0.25, 60.0
-LEND_EVERY_S, LENDING_EVERY_S, ALARM_EVERY_S = 1.0, 0.05, 10.0
+IDLE_POLL_S, BUSY_POLL_S, ALARM_EVERY_S = 1.0, 0.05, 10.0
 Appended = tuple[JournalEntry, ...]
 
 
@@ -124,17 +124,17 @@ class EtcdStore:
         return await self._copy.sealed_until()
 
     async def trim(self, until: int) -> bool:
-        return await trim(self._keys, self._acting(None).leader, until)
+        return await trim(self._keys, self._require_term(None).leader, until)
 
-    async def _lend(self) -> None:
+    async def _serve_segment_requests(self) -> None:
         """Serves other controllers' requests for old journal entries, and polls faster while requests arrive."""
         asked_at = float("-inf")
         while True:
             with suppress(StoreError):
-                if not self.trouble and await lend(self._keys, self._copy):
+                if not self.trouble and await serve_segments(self._keys, self._copy):
                     asked_at = self._clock.now().mono
             await asyncio.sleep(
-                LENDING_EVERY_S if self._clock.now().mono - asked_at < 2 * LEND_EVERY_S else LEND_EVERY_S
+                BUSY_POLL_S if self._clock.now().mono - asked_at < 2 * IDLE_POLL_S else IDLE_POLL_S
             )
 
     async def _clear_alarms(self) -> None:
@@ -154,25 +154,28 @@ class EtcdStore:
         keys, term = self._keys, self._term
         name = keys.documents + key.encode()
         if epoch is not None or (term is not None and not term.over):
-            leader = [self._acting(epoch).leader]
+            leader = [self._require_term(epoch).leader]
         elif expected_version and not (self._follower.seen.holder["released"] or self._follower.left):
             raise StaleEpoch(
-                f"only the leader can change documents in the store (current leader: {_acting_in(self._follower.seen.leader)})"
+                f"only the leader can change documents in the store (current leader: {_describe_leader(self._follower.seen.leader)})"
             )
         else:
             leader = [self._follower.seen.leader] if expected_version else []
         written, operations = await keys.writing(name, value)
         guards = [
             has_version(name, expected_version),
-            holds(keys.copying, b""),
-            *(holds(keys.leader, one) for one in leader),
+            has_value(keys.copying, b""),
+            *(has_value(keys.leader, one) for one in leader),
         ]
         outcome = await self._client.txn(
-            operations, guards=guards, failure=[get(name), get(keys.leader)], patience_s=self._patience_s()
+            operations,
+            guards=guards,
+            failure=[get(name), get(keys.leader)],
+            patience_s=self._retry_budget_s(),
         )
         if not outcome.succeeded and (found := values_in(outcome))[0] != written:
             if leader and found[1] != leader[0]:
-                raise StaleEpoch(self._succeeded(term, found[1]))
+                raise StaleEpoch(self._end_term(term, found[1]))
             version = 0
             for one in outcome.responses[0].ranged.kvs:
                 version, text = one.version, await keys.text_of(one, outcome.header.revision)
@@ -183,7 +186,7 @@ class EtcdStore:
 
     async def append_batch(self, epoch: Epoch, entries: Sequence[tuple[str, Entry]]) -> Appended:
         """Appends entries, batching waiting calls. A failure ends the leadership, because the journal's end is then unknown."""
-        term = self._acting(epoch)
+        term = self._require_term(epoch)
         if not entries:
             return ()
         done: asyncio.Future[Appended] = asyncio.get_running_loop().create_future()
@@ -198,10 +201,14 @@ class EtcdStore:
             failure: StoreError | None = StoreUnavailable("the task that writes the journal has stopped")
             results: list[Appended] = []
             try:
-                lines: list[Line] = []
+                lines: list[StoredJournalLine] = []
                 for entries, at, _ in batch:
-                    sequence, digest = (lines[-1].sequence, lines[-1].hash) if lines else head_in(term.head)
-                    written, more = chained(entries, term.epoch, at, (sequence, digest or self._genesis))
+                    sequence, digest = (
+                        (lines[-1].sequence, lines[-1].hash) if lines else parse_head(term.head)
+                    )
+                    written, more = chain_entries(
+                        entries, term.epoch, at, (sequence, digest or self._genesis)
+                    )
                     results.append(written)
                     lines += more
                 await self._commit(term, lines)
@@ -214,7 +221,7 @@ class EtcdStore:
                     if not done.done():
                         done.set_exception(failure) if failure else done.set_result(results[number])
 
-    async def _commit(self, term: Term, lines: Sequence[Line]) -> None:
+    async def _commit(self, term: Term, lines: Sequence[StoredJournalLine]) -> None:
         """Writes journal lines to etcd. A retry after a lost response fails its guard, so `head` shows whether the write
         succeeded.
         """
@@ -223,44 +230,44 @@ class EtcdStore:
             raise StaleEpoch(term.over)
         if not lines:
             return
-        head, operations = await keys.appending(lines)
-        guards = [holds(keys.leader, term.leader), holds(keys.head, term.head)]
+        head, operations = await keys.prepare_append(lines)
+        guards = [has_value(keys.leader, term.leader), has_value(keys.head, term.head)]
         outcome = await self._client.txn(
             operations,
             guards=guards,
             failure=[get(keys.leader), get(keys.head)],
-            patience_s=self._patience_s(),
+            patience_s=self._retry_budget_s(),
         )
         if not outcome.succeeded and (found := values_in(outcome)) != [term.leader, head]:
-            raise StaleEpoch(self._succeeded(term, found[0]))
+            raise StaleEpoch(self._end_term(term, found[0]))
         term.head = head
         await self._copy.add_lines(lines)
 
-    def _patience_s(self) -> float:
+    def _retry_budget_s(self) -> float:
         left = self._term.expires_mono - self._clock.now().mono if self._term and not self._term.over else 0.0
-        return max(PATIENCE_S, left - PATIENCE_S)
+        return max(RETRY_FOR_S, left - RETRY_FOR_S)
 
     # -- leadership ----------------------------------------------------------------------------------------------------
 
-    def _acting(self, epoch: Epoch | None) -> Term:
+    def _require_term(self, epoch: Epoch | None) -> Term:
         term = self._term
         if term is None or epoch not in (None, term.epoch):
             raise StaleEpoch(
                 f"the controller with epoch {epoch} is no longer the leader (current "
-                f"leader: {_acting_in(self._follower.seen.leader)})"
+                f"leader: {_describe_leader(self._follower.seen.leader)})"
             )
         if term.over:
             raise StaleEpoch(term.over)
         return term
 
-    def _succeeded(self, term: Term | None, leader: bytes) -> str:
+    def _end_term(self, term: Term | None, leader: bytes) -> str:
         """Ends the term after a guard has failed, and returns why."""
         if term is None:
-            return f"{_acting_in(leader)} is the leader now"
+            return f"{_describe_leader(leader)} is the leader now"
         restored = leader == term.leader or SeenLeader(leader, b"", 0, 0).holder["epoch"] < term.epoch
         term.over = (
             f"this controller's leadership (epoch {term.epoch}) has ended: "
-            f"{'etcd went back to an earlier state' if restored else f'{_acting_in(leader)} took over'}"
+            f"{'etcd went back to an earlier state' if restored else f'{_describe_leader(leader)} took over'}"
         )
         return term.over
 
@@ -279,10 +286,10 @@ class EtcdStore:
             raise StoreUnavailable(follower.trouble)
         await follower.sync()
         seen, row, now = follower.seen, follower.seen.holder, self._clock.now()
-        ours = self._term is not None and bool(self._term.over) and self._term.leader == seen.leader
+        managed = self._term is not None and bool(self._term.over) and self._term.leader == seen.leader
         free = (
             take_over
-            or ours
+            or managed
             or row["released"]
             or provably_gone(row["boot_id"], row["process"], row["identity"])
         )
@@ -300,12 +307,13 @@ class EtcdStore:
         leader = json.dumps(mine | {"released": False, "nonce": secrets.token_hex(8)}).encode()
         outcome = await self._client.txn(
             [put(keys.leader, leader), put(keys.beat, beat)],
-            guards=[holds(keys.leader, seen.leader), holds(keys.beat, seen.beat)],
+            guards=[has_value(keys.leader, seen.leader), has_value(keys.beat, seen.beat)],
             failure=[get(keys.leader)],
         )
         if not outcome.succeeded and (other := values_in(outcome)[0]) != leader:
             raise NotLeader(
-                f"{_acting_in(other)} is the leader", holder=SeenLeader(other, b"", 0, 0).holder["holder"]
+                f"{_describe_leader(other)} is the leader",
+                holder=SeenLeader(other, b"", 0, 0).holder["holder"],
             )
         term = self._term = Term(
             epoch=epoch,
@@ -326,28 +334,28 @@ class EtcdStore:
         """
         keys = self._keys
         try:
-            term = self._acting(lease.epoch)
+            term = self._require_term(lease.epoch)
             async with term.renewing:
                 began, beat = self._clock.now().mono, _new_beat(seconds)
-                guards = [holds(keys.leader, term.leader), holds(keys.beat, term.beat)]
+                guards = [has_value(keys.leader, term.leader), has_value(keys.beat, term.beat)]
                 try:
                     outcome = await self._client.txn(
                         [put(keys.beat, beat)],
                         guards=guards,
                         failure=[get(keys.leader), get(keys.beat)],
-                        patience_s=self._patience_s(),
+                        patience_s=self._retry_budget_s(),
                     )
                 except StoreError as error:
                     term.over = str(error)
                     raise StaleEpoch(term.over) from None
                 if not outcome.succeeded and (found := values_in(outcome)) != [term.leader, beat]:
-                    raise StaleEpoch(self._succeeded(term, found[0]))
+                    raise StaleEpoch(self._end_term(term, found[0]))
                 term.beat, term.expires_mono = beat, began + seconds
         except StaleEpoch as error:
             raise NotLeader(str(error), holder=self._follower.seen.holder["holder"]) from None
         self._follower.see(term.leader, beat)
         self._follower.revision = max(self._follower.revision, outcome.header.revision)
-        await self._follower.note_lease()
+        await self._follower.record_lease()
         return SQLiteLease(holder=lease.holder, epoch=lease.epoch, expires_mono=term.expires_mono)
 
     async def release(self, lease: Lease) -> None:
@@ -357,11 +365,11 @@ class EtcdStore:
         term.over = f"this controller has stepped down as leader (epoch {term.epoch} was released)"
         released = json.dumps(json.loads(term.leader) | {"released": True}).encode()
         outcome = await self._client.txn(
-            [put(keys.leader, released)], guards=[holds(keys.leader, term.leader)], patience_s=0.0
+            [put(keys.leader, released)], guards=[has_value(keys.leader, term.leader)], patience_s=0.0
         )
         if outcome.succeeded:
             self._follower.see(released, term.beat)
-            await self._follower.note_lease()
+            await self._follower.record_lease()
 
     async def leader(self) -> Lease | None:
         seen, row = self._follower.seen, self._follower.seen.holder
@@ -382,7 +390,7 @@ class EtcdStore:
     async def follow(self) -> None:
         """Keeps the local copy in sync. A leader updates its copy directly, and compacts etcd to the revision of a minute ago."""
         marked, marked_at, self._follows = 0, float("-inf"), True
-        beside = [start_task(one, restart=True) for one in (self._lend, self._clear_alarms)]
+        beside = [start_task(one, restart=True) for one in (self._serve_segment_requests, self._clear_alarms)]
         try:
             while not self._follower.replaced:
                 term, now = self._term, self._clock.now().mono
@@ -405,7 +413,7 @@ class EtcdStore:
         keys, own = self._keys, self._keys.notes + name.encode()
         operations: list[Any] = (await keys.writing(own, note))[1]
         guards = [has_version(keys.install, 1)]  # a note must not make an empty prefix look used
-        read = get(keys.notes, end_of(keys.notes))
+        read = get(keys.notes, prefix_end(keys.notes))
         outcome = await self._client.txn([*operations, read], guards=guards, failure=[read], patience_s=0.0)
         return {
             one.key.removeprefix(keys.notes).decode(): await keys.text_of(one, outcome.header.revision)
@@ -431,6 +439,6 @@ def _new_beat(seconds: float) -> bytes:
     return f"{seconds} {secrets.token_hex(8)}".encode()
 
 
-def _acting_in(leader: bytes) -> str:
+def _describe_leader(leader: bytes) -> str:
     row = SeenLeader(leader, b"", 0, 0).holder
     return "nobody" if row["released"] else f"{row['holder']} with epoch {row['epoch']}"

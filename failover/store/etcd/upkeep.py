@@ -1,10 +1,10 @@
 """Keeps etcd small, and able to write: trims the journal, and clears the alarm that a full quota has left."""
 
 from failover.store.etcd.client import Client
-from failover.store.etcd.keyspace import Keyspace, numbered
-from failover.store.etcd.messages import delete, holds, pb, put
+from failover.store.etcd.keyspace import Keyspace, numbered_key
+from failover.store.etcd.messages import delete, has_value, pb, put
 
-ENTRIES_A_TRIM = 20_000
+ENTRIES_PER_TRIM = 20_000
 """Deleting many more keys in one transaction would hold up the leader's beat."""
 DEACTIVATE, NOSPACE = 2, 1
 BELOW_QUOTA = 0.98
@@ -13,13 +13,13 @@ BELOW_QUOTA = 0.98
 async def trim(keys: Keyspace, leader: bytes, until: int) -> bool:
     """Deletes a batch of entries up to `until` if `leader` still leads. Returns whether any remain. Raises StoreError."""
     (before,) = await keys.read(keys.trimmed)
-    point = max(int(before or 0), min(until, int(before or 0) + ENTRIES_A_TRIM))
+    point = max(int(before or 0), min(until, int(before or 0) + ENTRIES_PER_TRIM))
     operations = [put(keys.trimmed, b"%d" % point)]
     for folder, last in ((keys.journal, point), (keys.segments, min(point, until))):
-        end = numbered(folder, last + 1)
+        end = numbered_key(folder, last + 1)
         operations += [delete(folder, end), delete(keys.parts_name(folder), keys.parts_name(end))]
     outcome = await keys.client.txn(
-        operations, guards=[holds(keys.leader, leader), holds(keys.trimmed, before)]
+        operations, guards=[has_value(keys.leader, leader), has_value(keys.trimmed, before)]
     )
     return not outcome.succeeded or point < until
 

@@ -25,7 +25,7 @@ def main() -> None:
     print(f"{len(seeds)} fleets place {sum(shipped)} replicas")
     variants = {
         "the beam search": mock.patch.object(Repack, "run", return_value=False),
-        "both": mock.patch.object(solve, "affords", return_value=False),
+        "both": mock.patch.object(solve, "is_small_enough", return_value=False),
     }
     for name, variant in variants.items():
         losses = [

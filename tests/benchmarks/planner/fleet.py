@@ -10,14 +10,14 @@ from dataclasses import dataclass
 import numpy as np
 
 from failover.planner.placement.engine.problem import (
-    Choice,
+    DemandRules,
     EngineDemand,
     EngineProblem,
     EngineSite,
     EngineSpread,
     EngineStrategy,
-    Rules,
     SiteGroup,
+    SiteRule,
 )
 
 GIB = 2**30
@@ -100,10 +100,10 @@ def _workloads(
         weights = weights_of[index, : len(picked)].tolist()
         if simple[index]:
             choices = tuple(
-                Choice(sites=members[region], weight=weight)
+                SiteRule(sites=members[region], weight=weight)
                 for region, weight in zip(picked, weights, strict=True)
             )
-            rules = Rules(choices=choices, strategy=shape.strategy)
+            rules = DemandRules(choices=choices, strategy=shape.strategy)
         else:
             rules = _harder_rules(random, shape, members, picked, weights, int(replicas[index]))
         demands.append(
@@ -131,7 +131,7 @@ def _harder_rules(
     picked: list[int],
     weights: list[int],
     replicas: int,
-) -> Rules:
+) -> DemandRules:
     kind = int(random.integers(0, 5))
     sites = [members[region] for region in picked]
     everywhere = sum(len(names) for names in sites)
@@ -146,9 +146,9 @@ def _harder_rules(
         groups = list(range(len(picked)))
     else:
         spread = (EngineSpread(kind="region", at_least=min(2, len(picked)), at_most_percent=60.0),)
-    return Rules(
+    return DemandRules(
         choices=tuple(
-            Choice(sites=names, weight=weight, minimum=minimum, maximum=maximum, group=group)
+            SiteRule(sites=names, weight=weight, minimum=minimum, maximum=maximum, group=group)
             for names, weight, group in zip(sites, weights, groups, strict=True)
         ),
         spread=spread,

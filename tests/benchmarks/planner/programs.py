@@ -8,7 +8,7 @@ import numpy as np
 from scipy.optimize import Bounds, LinearConstraint, linprog, milp
 from scipy.sparse import csr_matrix, hstack, vstack
 
-from failover.planner.placement.engine.arrays import Prepared
+from failover.planner.placement.engine.arrays import PreparedProblem
 from failover.planner.placement.engine.spread import Spreads
 
 SLACK = 1e-6
@@ -17,7 +17,7 @@ have no answer at all.
 """
 
 
-def most_by_tier(prepared: Prepared) -> list[float]:
+def most_by_tier(prepared: PreparedProblem) -> list[float]:
     """Replicas of each tier in the tier-lexicographic optimum, tier 1 first."""
     rows, matrix, limits, upper = _program(prepared)
     if not len(rows):
@@ -41,7 +41,9 @@ def most_by_tier(prepared: Prepared) -> list[float]:
     return found
 
 
-def most_in_whole_replicas(prepared: Prepared, seconds: float, held: np.ndarray | None = None) -> list[float]:
+def most_in_whole_replicas(
+    prepared: PreparedProblem, seconds: float, held: np.ndarray | None = None
+) -> list[float]:
     """The same in whole replicas (a mixed-integer program with a time limit for each tier).
 
     `held` [P]: what a plan holds; its minimums are kept then: of each demand as many replicas stand where a minimum asks for
@@ -74,7 +76,7 @@ def most_in_whole_replicas(prepared: Prepared, seconds: float, held: np.ndarray 
 
 
 def _with_minimums(
-    prepared: Prepared, rows: np.ndarray, matrix: csr_matrix, limits: np.ndarray, held: np.ndarray
+    prepared: PreparedProblem, rows: np.ndarray, matrix: csr_matrix, limits: np.ndarray, held: np.ndarray
 ) -> tuple[csr_matrix, np.ndarray]:
     """One more variable for each row, its replicas that a minimum asks for, and how many of them a demand keeps."""
     number = len(rows)
@@ -94,7 +96,7 @@ def _with_minimums(
     return vstack(blocks, format="csr"), np.concatenate((limits, np.zeros(number), -owed))
 
 
-def cheapest(prepared: Prepared, spreads: Spreads, held: np.ndarray) -> float:
+def cheapest(prepared: PreparedProblem, spreads: Spreads, held: np.ndarray) -> float:
     """The least cost an hour of what a plan holds (`held` [P]), with what comes before the strategy kept: as many replicas of
     each demand in each of its groups, its minimums, and no domain of a spread fuller than its bound (or than it is).
     """
@@ -128,7 +130,7 @@ def cheapest(prepared: Prepared, spreads: Spreads, held: np.ndarray) -> float:
     return float(result.fun)
 
 
-def _program(prepared: Prepared) -> tuple[np.ndarray, csr_matrix, np.ndarray, np.ndarray]:
+def _program(prepared: PreparedProblem) -> tuple[np.ndarray, csr_matrix, np.ndarray, np.ndarray]:
     """(rows that may hold replicas, A, b, upper bounds): one line a demand, one a site and resource, scaled to 1."""
     rows = np.flatnonzero(prepared.fits)
     number, resources = len(rows), len(prepared.resources)

@@ -8,12 +8,12 @@ from pathlib import Path
 import numpy as np
 
 from failover.planner.placement.engine.problem import (
-    Choice,
+    DemandRules,
     EngineDemand,
     EngineProblem,
     EngineSite,
     EngineStrategy,
-    Rules,
+    SiteRule,
 )
 from failover.planner.placement.engine.solve import Engine
 from tests.benchmarks.planner.fleet import make_fleet, small_shape
@@ -57,9 +57,9 @@ def worst_weight_class(workloads: int = 20_000, clusters: int = 60) -> float:
     names = tuple(f"c{index:02d}" for index in range(clusters))
     weights = (1, 2, 5, 10)
     choices = tuple(
-        Choice(sites=(name,), weight=weights[index % len(weights)]) for index, name in enumerate(names)
+        SiteRule(sites=(name,), weight=weights[index % len(weights)]) for index, name in enumerate(names)
     )
-    rules = Rules(choices=choices)
+    rules = DemandRules(choices=choices)
     random = np.random.default_rng(3)
     demands = tuple(
         EngineDemand(

@@ -7,13 +7,13 @@ from hypothesis import strategies as st
 
 from failover.model.policy import OnShortage
 from failover.planner.placement.engine.problem import (
-    Choice,
+    DemandRules,
     EngineDemand,
     EngineProblem,
     EngineSite,
     EngineSpread,
     EngineStrategy,
-    Rules,
+    SiteRule,
     Unsatisfiable,
 )
 
@@ -40,7 +40,7 @@ def site(name: str, cpu: int | None = 100, **more: Any) -> EngineSite:
 
 
 def demand(
-    key: str, replicas: int, *choices: Choice, tier: int = 1, cpu: int = 1, **more: Any
+    key: str, replicas: int, *choices: SiteRule, tier: int = 1, cpu: int = 1, **more: Any
 ) -> EngineDemand:
     """A workload; `more`: fields of its rules, and `current`."""
     current: Mapping[str, int] = more.pop("current", {})
@@ -49,13 +49,13 @@ def demand(
         tier=tier,
         replicas=replicas,
         request={"cpu": cpu, "pods": 1},
-        rules=Rules(choices=choices, **more),
+        rules=DemandRules(choices=choices, **more),
         current=current,
     )
 
 
-def anywhere(*names: str, **more: Any) -> Choice:
-    return Choice(sites=names, **more)
+def anywhere(*names: str, **more: Any) -> SiteRule:
+    return SiteRule(sites=names, **more)
 
 
 def fleet(sites: list[EngineSite], demands: list[EngineDemand], **more: Any) -> EngineProblem:
@@ -87,7 +87,7 @@ def problems(
 def _demands(draw: st.DrawFn, key: str, names: list[str], plain: bool, running: bool) -> EngineDemand:
     named = draw(st.lists(st.sampled_from(names), min_size=1, unique=True))
     choices = tuple(
-        Choice(
+        SiteRule(
             sites=(name,),
             weight=draw(st.integers(1, 5)),
             minimum=0 if plain else draw(st.integers(0, 2)),
@@ -109,7 +109,7 @@ def _demands(draw: st.DrawFn, key: str, names: list[str], plain: bool, running: 
         tier=draw(st.integers(1, 3)),
         replicas=replicas,
         request={"cpu": draw(st.integers(1, 4)), "memory": draw(st.integers(0, 4)), "pods": 1},
-        rules=Rules(
+        rules=DemandRules(
             choices=choices,
             spread=spread,
             strategy=draw(STRATEGIES),

@@ -9,11 +9,11 @@ from hypothesis import strategies as st
 
 from failover.model.policy import OnShortage
 from failover.planner.placement.engine.problem import (
-    Choice,
+    DemandRules,
     EngineDemand,
     EngineProblem,
     EngineSpread,
-    Rules,
+    SiteRule,
     Unsatisfiable,
 )
 from failover.planner.placement.engine.solution import ArraySolution
@@ -255,7 +255,7 @@ def test_where_nothing_is_scarce_the_plan_is_the_best_there_is(problem: EnginePr
         assert (found if all_kept else found[:2]) == (best if all_kept else best[:2]), one.key
 
 
-def _ways(rules: Rules, replicas: int, open_: set[str]) -> list[dict[str, int]]:
+def _ways(rules: DemandRules, replicas: int, open_: set[str]) -> list[dict[str, int]]:
     names = [choice.sites[0] for choice in rules.choices]
     most = [_most(choice, replicas) if choice.sites[0] in open_ else 0 for choice in rules.choices]
     found = [
@@ -268,18 +268,18 @@ def _ways(rules: Rules, replicas: int, open_: set[str]) -> list[dict[str, int]]:
     return [way for way in found if _excess(rules, way, hard=True) == 0]
 
 
-def _most(choice: Choice, replicas: int) -> int:
+def _most(choice: SiteRule, replicas: int) -> int:
     return replicas if choice.maximum is None else min(choice.maximum, replicas)
 
 
-def _rank(rules: Rules, way: dict[str, int]) -> tuple[int, int, int, int]:
+def _rank(rules: DemandRules, way: dict[str, int]) -> tuple[int, int, int, int]:
     """Higher is better: replicas, minimums kept, soft spreads kept, replicas in the first group."""
     minimums = sum(min(way.get(choice.sites[0], 0), choice.minimum) for choice in rules.choices)
     first = sum(way.get(choice.sites[0], 0) for choice in rules.choices if choice.group == 0)
     return sum(way.values()), minimums, -_excess(rules, way, hard=False), first
 
 
-def _excess(rules: Rules, way: dict[str, int], *, hard: bool) -> int:
+def _excess(rules: DemandRules, way: dict[str, int], *, hard: bool) -> int:
     """By how many replicas or domains the spreads that must hold (or need not) are broken."""
     total, found = sum(way.values()), 0
     for spread in rules.spread:

@@ -11,15 +11,15 @@ from hypothesis import strategies as st
 
 from failover.model.policy import OnShortage
 from failover.planner.placement.engine.arrays import prepare
-from failover.planner.placement.engine.cost_pass import cheapen
+from failover.planner.placement.engine.cost_pass import lower_cost
 from failover.planner.placement.engine.problem import (
-    Choice,
+    DemandRules,
     EngineDemand,
     EngineProblem,
     EngineSite,
     EngineSpread,
     EngineStrategy,
-    Rules,
+    SiteRule,
     Unsatisfiable,
 )
 from failover.planner.placement.engine.shortfalls import shortfalls
@@ -149,7 +149,7 @@ def the_cost_pass_preserves_groups_minimums_and_spreads(problem: EngineProblem, 
     )
     state, prepared = engine.solve().state, engine.prepared
     before, short = state.held.copy(), shortfalls(state)
-    cheapen(state, engine.spreads, engine.index, np.arange(len(prepared.demands)))
+    lower_cost(state, engine.spreads, engine.index, np.arange(len(prepared.demands)))
     price = np.einsum("ij,ij->i", prepared.price[prepared.site], prepared.request[prepared.demand])
     assert (price * state.held).sum() <= (price * before).sum() + 1e-9
     assert (state.free >= 0).all()
@@ -172,10 +172,10 @@ def test_a_loss_in_passing_leaves_nothing_behind(problem: EngineProblem, order: 
     names = [site.name for site in problem.sites]
     engine = Engine.of(problem)
     counts = [1 + at % len(names) for at in order]
-    in_passing = {count: Engine.of(problem).lose_in_passing(names[:count]) for count in set(counts)}
+    in_passing = {count: Engine.of(problem).lose_reusing_state(names[:count]) for count in set(counts)}
     for_good = {count: Engine.of(problem).lose(names[:count]) for count in set(counts)}
     for count in counts:
-        again, fresh = engine.lose_in_passing(names[:count]), in_passing[count]
+        again, fresh = engine.lose_reusing_state(names[:count]), in_passing[count]
         assert (again.state.held == fresh.state.held).all()
         assert (again.state.free == fresh.state.free).all()
         assert again.unplaced == fresh.unplaced
@@ -295,8 +295,8 @@ def absurd_problems(draw: st.DrawFn) -> EngineProblem:
             tier=draw(st.integers(1, 3)),
             replicas=draw(st.sampled_from([0, 1, 5, 60, 3000])),
             request={"cpu": draw(HUGE), "memory": draw(HUGE), "pods": 1},
-            rules=Rules(
-                choices=(Choice(sites=names, weight=draw(st.sampled_from([0, 1, 10**6])), minimum=1),),
+            rules=DemandRules(
+                choices=(SiteRule(sites=names, weight=draw(st.sampled_from([0, 1, 10**6])), minimum=1),),
                 spread=draw(st.sampled_from([(), (limit,)])),
                 strategy=draw(st.sampled_from(list(EngineStrategy))),
                 on_shortage=draw(st.sampled_from(list(OnShortage))),

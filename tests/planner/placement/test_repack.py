@@ -6,11 +6,11 @@ from functools import cache
 import numpy as np
 import pytest
 
-from failover.planner.placement.engine.arrays import Prepared
-from failover.planner.placement.engine.beam_search import WORK, WORK_EACH
+from failover.planner.placement.engine.arrays import PreparedProblem
+from failover.planner.placement.engine.beam_search import WORK_BUDGET, WORK_EACH
 from failover.planner.placement.engine.problem import EngineProblem
 from failover.planner.placement.engine.solution import ArraySolution
-from failover.planner.placement.engine.solve import PLAN, Engine, solve
+from failover.planner.placement.engine.solve import PLAN_EFFORT, Engine, solve
 from failover.planner.placement.engine.state import EngineState, missing_by_tier
 from tests.benchmarks.planner.fleet import make_fleet, small_shape
 from tests.planner.placement.problems import anywhere, demand, fleet, site
@@ -52,10 +52,10 @@ def test_the_order_of_the_input_is_nothing_to_what_is_packed_where() -> None:
     assert held(turned, solve(turned)) == held(problem, plan_of(887))
 
 
-def plain(engine: Engine) -> tuple[Prepared, EngineState]:
+def plain(engine: Engine) -> tuple[PreparedProblem, EngineState]:
     """What is placed before anything is packed anew."""
     state = EngineState.begin(engine.prepared)
-    engine._place(state, replace(PLAN, repacks=False))
+    engine._place(state, replace(PLAN_EFFORT, repacks=False))
     return engine.prepared, state
 
 
@@ -104,4 +104,4 @@ def test_nothing_is_searched_where_there_is_no_room() -> None:
     assert int(state.missing.sum()) == 10
     search = engine._repack(state)
     assert not search.run()
-    assert WORK_EACH < WORK - search.work < 2 * WORK_EACH
+    assert WORK_EACH < WORK_BUDGET - search.work < 2 * WORK_EACH

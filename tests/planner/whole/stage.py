@@ -10,7 +10,7 @@ from typing import Any
 
 from failover.controller.state.demand import DemandTracker
 from failover.controller.state.run_history import RunHistory
-from failover.execution.runs.displaced import displacements, standing_preparations
+from failover.execution.runs.displaced import active_prescaling_runs, displacements
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import (
@@ -48,7 +48,7 @@ from failover.model.snapshot import Snapshot
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step, WaitReadyStep
 from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
-from failover.planner import end_preparation, plan, survivability
+from failover.planner import end_prescaling, plan, survivability
 from failover.planner.what_if.survival import LossOutcome
 from failover.policy.released import with_releases
 from tests.planner.fleet import (
@@ -219,8 +219,8 @@ class Stage:
         return self.carry_out(self.plan(RunKind.PREPARATION, cluster))
 
     def end_preparation(self) -> Plan:
-        standing = {run.id: run.plan for runs in standing_preparations(self.runs).values() for run in runs}
-        return self.carry_out(end_preparation(self.snapshot, self.policy, list(standing.items())))
+        standing = {run.id: run.plan for runs in active_prescaling_runs(self.runs).values() for run in runs}
+        return self.carry_out(end_prescaling(self.snapshot, self.policy, list(standing.items())))
 
     def sync(self) -> Plan:
         return self.carry_out(self.plan(RunKind.SYNC, by_person=True))

@@ -10,13 +10,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from failover.execution.runs.displaced import standing_preparations
+from failover.execution.runs.displaced import active_prescaling_runs
 from failover.model.ids import ClusterName
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Mode, OnShortage, PlacementRule
 from failover.model.replicas import ReplicaMode
 from failover.model.schedule import Window
-from failover.model.step_share import movable, running
+from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.zones import Publish
 from tests.planner.whole.stage import App, Part, Stage
 
@@ -101,7 +101,7 @@ def checked(stage: Stage, act: Callable[[], Plan]) -> Plan:
     for name, room in stage.room.items():
         assert stage.used(name) <= max(before.used(name), room + stage.new_nodes.get(name, 0))
     for step in made.scales:
-        limit = movable(running(made.applications, step.workload), stage.share)
+        limit = movable_replicas(running_replicas(made.applications, step.workload), stage.share)
         assert stage.share == 1 or abs(step.after - step.before) <= limit
     return made
 
@@ -317,7 +317,7 @@ def any_sequence_of_runs_keeps_clusters_whole(stage: Stage, dice: Random) -> Non
             checked(stage, stage.deploy if stage.kinds or stage.snapshot.displacements else stage.rebalance)
         elif stage.serves(name) or way == "fail_back":
             checked(stage, partial(getattr(stage, way), name))
-        if dice.random() < 0.5 and standing_preparations(stage.runs):
+        if dice.random() < 0.5 and active_prescaling_runs(stage.runs):
             checked(stage, stage.end_preparation)
 
 

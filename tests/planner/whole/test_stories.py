@@ -10,7 +10,7 @@ from failover.model.schedule import Window
 from failover.model.steps import ChangeRecordsStep
 from failover.model.verdict import VerdictKind
 from failover.planner import plan
-from failover.planner.together.torn import torn_clusters
+from failover.planner.together.partially_running import partial_clusters
 from failover.policy.released import with_releases
 from tests.planner.fleet import EAST, NORTH, THREE, WEST, left_out, placed, totals
 from tests.planner.whole.stage import App, Part, Stage
@@ -101,7 +101,7 @@ def test_an_application_of_an_earlier_release_keeps_its_meaning_and_is_called_to
     states = {
         (one.cluster, state.ref): state for one in stage.snapshot.inventories for state in one.workloads
     }
-    assert set(torn_clusters(application, lambda name, ref: states[name, ref])) == {EAST, NORTH}
+    assert set(partial_clusters(application, lambda name, ref: states[name, ref])) == {EAST, NORTH}
 
     said = replace(written, applications=(replace(written.applications[0], together_said=True),))
     stage.carry_out(plan(replace(stage.snapshot, releases=releases), said, request))

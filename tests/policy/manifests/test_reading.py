@@ -9,7 +9,7 @@ import pytest
 
 from failover.model.ids import ClusterName
 from failover.model.policy import WorkloadRef
-from failover.policy import load, not_looked_at
+from failover.policy import find_ignored_files, load
 from tests.policy.manifests.web import CONFIG, NGINX, POLICY, WEB, objects, told, web_at, write
 
 EU_A, EU_B, AP = (ClusterName(name) for name in ("west", "west-2", "central"))
@@ -182,7 +182,7 @@ def test_the_folder_is_not_read_as_policies_also_where_the_fleet_names_the_one_a
     )
     assert list(result.manifest_problems) == ["more", WEB]
     assert not [item for item in result.left_out if "manifests" in item.file]
-    assert not not_looked_at(tmp_path, result.files, result.manifest_folders)
+    assert not find_ignored_files(tmp_path, result.files, result.manifest_folders)
 
 
 def test_an_application_of_1000_objects_loads_in_about_a_second(tmp_path: Path) -> None:

@@ -60,7 +60,7 @@ class Kubelet:
 
     def __init__(self, plane: ControlPlane, namespace: str, network: RegionNetwork, names: Names) -> None:
         self._plane, self._api, self._network, self._names = plane, plane.admin, network, names
-        self._namespace, self._inside = namespace, f"/api/v1/namespaces/{namespace}"
+        self._namespace, self._require_in_zone = namespace, f"/api/v1/namespaces/{namespace}"
         self.folder = plane.folder / "pods"
         self.folder.mkdir()
         self._hosts = self.folder / "hosts"
@@ -102,7 +102,7 @@ class Kubelet:
                     traceback.print_exc(file=log)
 
     def _turn(self) -> None:
-        listed = self._api.get(f"{self._inside}/pods?labelSelector={OF_THE_OPERATOR}")["items"]
+        listed = self._api.get(f"{self._require_in_zone}/pods?labelSelector={OF_THE_OPERATOR}")["items"]
         if any(not pod["spec"].get("nodeName") for pod in listed):
             self._provide_volumes()
         pods = {pod["metadata"]["uid"]: pod for pod in listed if pod["spec"].get("nodeName")}
@@ -122,7 +122,7 @@ class Kubelet:
         self._names.write(self._plane.name, self._hosts)
 
     def _provide_volumes(self) -> None:
-        for claim in self._api.get(f"{self._inside}/persistentvolumeclaims")["items"]:
+        for claim in self._api.get(f"{self._require_in_zone}/persistentvolumeclaims")["items"]:
             metadata, spec = claim["metadata"], claim["spec"]
             volume = {
                 "capacity": spec["resources"]["requests"],
@@ -139,7 +139,7 @@ class Kubelet:
         container = self._containers.get(metadata["uid"])
         if container is None or not container.process.running:
             options = {"gracePeriodSeconds": 0, "preconditions": {"uid": metadata["uid"]}}
-            self._api.request("DELETE", f"{self._inside}/pods/{metadata['name']}", options)
+            self._api.request("DELETE", f"{self._require_in_zone}/pods/{metadata['name']}", options)
         elif not container.ending:
             with suppress(OSError, IndexError):
                 os.kill(_first_child(_first_child(container.process.pid)), signal.SIGTERM)
@@ -170,7 +170,7 @@ class Kubelet:
             ],
         }
         if status != container.told:
-            self._api.patch(f"{self._inside}/pods/{container.pod}/status", {"status": status})
+            self._api.patch(f"{self._require_in_zone}/pods/{container.pod}/status", {"status": status})
             container.told = status
 
     def _is_ready(self, address: str) -> bool:
@@ -227,7 +227,7 @@ class Kubelet:
         own = self.folder / pod["metadata"]["uid"]
         volumes = {one["name"]: self._volume(own, one) for one in pod["spec"]["volumes"]}
         account = self._owned(own / "account")
-        path = f"{self._inside}/serviceaccounts/{pod['spec']['serviceAccountName']}/token"
+        path = f"{self._require_in_zone}/serviceaccounts/{pod['spec']['serviceAccountName']}/token"
         token = self._api.create(path, {"spec": {"expirationSeconds": 86_400}})["status"]["token"]
         (account / "token").write_text(token)
         (account / "namespace").write_text(self._namespace)
@@ -255,7 +255,7 @@ class Kubelet:
 
     def _volume(self, own: Path, volume: Item) -> Path:
         if claim := volume.get("persistentVolumeClaim"):
-            found = self._api.get(f"{self._inside}/persistentvolumeclaims/{claim['claimName']}")
+            found = self._api.get(f"{self._require_in_zone}/persistentvolumeclaims/{claim['claimName']}")
             return self._owned(self.folder / "volumes" / found["metadata"]["uid"])
         folder = self._owned(own / volume["name"])
         for key, value in self._secret(volume["secret"]["secretName"]).items() if "secret" in volume else ():
@@ -263,7 +263,7 @@ class Kubelet:
         return folder
 
     def _secret(self, name: str) -> dict[str, bytes]:
-        data = self._api.get(f"{self._inside}/secrets/{name}")["data"]
+        data = self._api.get(f"{self._require_in_zone}/secrets/{name}")["data"]
         return {key: base64.b64decode(value) for key, value in data.items()}
 
     def _owned(self, folder: Path) -> Path:

@@ -8,14 +8,14 @@ from failover.controller.automation import deposed_writers
 from failover.controller.runs import role_steps, role_waits
 from failover.controller.runs.apply_changes import apply_changes, done
 from failover.execution.guards import permits
-from failover.model.database_steps import DatabaseAction, DatabaseStep, Until
+from failover.model.database_steps import AwaitedMemberState, DatabaseAction, DatabaseStep
 from failover.model.ids import ClusterName
 from failover.model.plan import Plan
-from failover.model.replication import DatabaseState, Look
+from failover.model.replication import DatabaseState, MemberReport
 from failover.model.time import Now
 from failover.planner.databases import promoting
 from failover.planner.databases.deposed import plan_fence
-from failover.planner.databases.situation import Situation
+from failover.planner.databases.situation import DatabaseSituation
 from failover.planner.moves import volumes
 
 from .health_and_execution import Patch, nothing
@@ -40,19 +40,23 @@ def trusts_the_copy() -> list[Patch]:
 
 
 def skips_the_last_position() -> list[Patch]:
-    shipped = role_waits._lacks
+    shipped = role_waits._why_not_reached
 
-    def lacks(until: Until, *rest: Any) -> str:
-        return "" if until in (Until.CAUGHT_UP, Until.LAST_POSITION) else shipped(until, *rest)
+    def lacks(until: AwaitedMemberState, *rest: Any) -> str:
+        return (
+            ""
+            if until in (AwaitedMemberState.CAUGHT_UP, AwaitedMemberState.LAST_POSITION)
+            else shipped(until, *rest)
+        )
 
-    return [(role_waits, "_lacks", lacks), (permits, "database_refusals", nothing)]
+    return [(role_waits, "_why_not_reached", lacks), (permits, "database_refusals", nothing)]
 
 
 def repeats_a_promotion() -> list[Patch]:
     """Overlooks that a promotion has landed: when it reads it back, and before it sends it again."""
     shipped, overlooked = role_steps.shows_change, list[DatabaseStep]()
 
-    def shows_change(step: DatabaseStep, look: Look) -> bool:
+    def shows_change(step: DatabaseStep, look: MemberReport) -> bool:
         shows = shipped(step, look)
         if shows and step.action is DatabaseAction.PROMOTE and sum(one is step for one in overlooked) < 2:
             overlooked.append(step)
@@ -73,7 +77,7 @@ def believes_the_answer() -> list[Patch]:
 def fences_by_a_demotion() -> list[Patch]:
     """Makes an old writer that returns a copy of its successor."""
 
-    def plan(found: Situation, cluster: ClusterName) -> Plan:
+    def plan(found: DatabaseSituation, cluster: ClusterName) -> Plan:
         made = plan_fence(found, cluster)
         return replace(
             made, steps=(replace(made.steps[0], action=DatabaseAction.DEMOTE, other=found.state.writer),)

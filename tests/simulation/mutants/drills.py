@@ -3,7 +3,7 @@
 from typing import Any
 
 from failover.controller.drills import conductor
-from failover.execution.drills.conduct import End, GoHome, next_move
+from failover.execution.drills.next_action import EndDrill, StartDrillFailback, next_drill_action
 
 from .health_and_execution import Patch
 
@@ -12,6 +12,6 @@ def stays_away() -> list[Patch]:
     """It ends after its hold as if it were home."""
 
     def wrong(*given: Any) -> Any:
-        return End() if isinstance(move := next_move(*given), GoHome) else move
+        return EndDrill() if isinstance(move := next_drill_action(*given), StartDrillFailback) else move
 
-    return [(conductor, "next_move", wrong)]
+    return [(conductor, "next_drill_action", wrong)]

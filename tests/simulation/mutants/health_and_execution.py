@@ -19,8 +19,8 @@ from failover.controller.state.journal_state import JournalState
 from failover.execution.guards import admission, blast_radius, evidence, permits
 from failover.execution.runs import step_machine
 from failover.health import detector, intermittent, quorum, series, warmup
+from failover.lab.fakes import cluster as twin_cluster
 from failover.lab.simulation import simulated_ports, simulated_targets, world
-from failover.lab.twins import cluster as twin_cluster
 from failover.model import api
 from failover.model.errors import StaleEpoch, StoreUnavailable
 from failover.model.ids import IntentId
@@ -49,7 +49,7 @@ def returns_none(*_: Any, **__: Any) -> None:
 
 def unknown_is_down() -> list[Patch]:
     """A vantage that reports nothing counts as one that reports failures, and no guard asks for fresh evidence."""
-    real = quorum._sight
+    real = quorum._vantage_view
 
     def look(*arguments: Any) -> Any:
         sight = real(*arguments)
@@ -59,10 +59,10 @@ def unknown_is_down() -> list[Patch]:
         return structs.replace(sight, view=replace(sight.view, vote=Vote.DOWN), failing=True)
 
     return [
-        (quorum, "_sight", look),
+        (quorum, "_vantage_view", look),
         (evidence, "stale_evidence", nothing),
         (permits, "stale_evidence", nothing),
-        (quorum, "_confirm_floor", lambda failing, downs, outside, state, *rest: min((quorum._turned_down(one) for one in downs), default=0.0) if state is SignalState.DOWN else None),
+        (quorum, "_earliest_confirm_start", lambda failing, downs, outside, state, *rest: min((quorum._down_since(one) for one in downs), default=0.0) if state is SignalState.DOWN else None),
     ]  # fmt: skip
 
 
@@ -76,7 +76,7 @@ def _whoever_turned_down(
 ) -> float | None:
     """When a quorum turned down, ignoring later successes."""
     del failing, outside, timing
-    turned = sorted(quorum._turned_down(one) for one in downs)
+    turned = sorted(quorum._down_since(one) for one in downs)
     return turned[wanted - 1] if state is SignalState.DOWN else None
 
 
@@ -91,14 +91,14 @@ def no_dissent() -> list[Patch]:
 
     return [
         (quorum, "state_of", state_of),
-        (quorum, "_confirm_floor", _whoever_turned_down),
-        (evidence, "without_dissent", nothing),
+        (quorum, "_earliest_confirm_start", _whoever_turned_down),
+        (evidence, "quorum_refusals", nothing),
     ]
 
 
 def old_failures() -> list[Patch]:
     """A success does not reset the count of failures until `rise` successes have come."""
-    real = series._success
+    real = series._changes_on_success
 
     def success(known: Any, measured_mono: float, timing: Timing) -> dict[str, Any]:
         changes = real(known, measured_mono, timing)
@@ -107,8 +107,8 @@ def old_failures() -> list[Patch]:
         return changes
 
     return [
-        (series, "_success", success),
-        (quorum, "_confirm_floor", _whoever_turned_down),
+        (series, "_changes_on_success", success),
+        (quorum, "_earliest_confirm_start", _whoever_turned_down),
         (evidence, "stale_evidence", nothing),
         (permits, "stale_evidence", nothing),
     ]
@@ -120,24 +120,28 @@ def gray_is_dead() -> list[Patch]:
 
 
 def hasty_with_flapping() -> list[Patch]:
-    return [(intermittent, "FAILED", 0.02), (intermittent, "WELL", 0.0), (intermittent, "RELAPSES_MIN", 1)]
+    return [
+        (intermittent, "FAILED_SHARE_MIN", 0.02),
+        (intermittent, "HEALTHY_FAILURE_SHARE", 0.0),
+        (intermittent, "RELAPSES_MIN", 1),
+    ]
 
 
 def control_plane_is_enough() -> list[Patch]:
     """The probes of the API server are counted in place of those of the data plane."""
-    real = detector._Round.tally
+    real = detector._JudgementRound.tally
 
     def tally(self: Any, key: Any, signal: Any, seats: Any, before: Any) -> Any:
         del signal, before
         control = Signal.CONTROL_PLANE
         return real(self, (key[0], "", control.value), control, seats, None)
 
-    return [(detector._Round, "tally", tally)]
+    return [(detector._JudgementRound, "tally", tally)]
 
 
 def deaf_to_heartbeats() -> list[Patch]:
     """No heartbeat is ever heard, so a cluster that only its own region can reach looks down."""
-    return [(detector._Round, "heartbeat", lambda self, cluster: False)]
+    return [(detector._JudgementRound, "heartbeat", lambda self, cluster: False)]
 
 
 def local_counts() -> list[Patch]:
@@ -155,9 +159,9 @@ def no_freeze() -> list[Patch]:
     """Nothing freezes automation, and the guards that limit how much is moved at once are off as well."""
     return [
         (detector, "update_freeze", lambda state, *rest: state),
-        (evidence, "_others_alive", nothing),
-        (blast_radius, "_at_once", nothing),
-        (blast_radius, "_rate", nothing),
+        (evidence, "_others_alive_refusals", nothing),
+        (blast_radius, "_region_limit_refusals", nothing),
+        (blast_radius, "_rate_limit_refusals", nothing),
     ]
 
 
@@ -244,13 +248,13 @@ def deltas() -> list[Patch]:
 
     return [
         (simulated_ports.SimClusterPort, "_apply", apply),
-        (twin_cluster.TwinCluster, "_check_version", returns_none),
+        (twin_cluster.InMemoryCluster, "_check_version", returns_none),
     ]
 
 
 def no_precondition() -> list[Patch]:
     """The API server accepts writes with an old resource version."""
-    return [(twin_cluster.TwinCluster, "_check_version", returns_none)]
+    return [(twin_cluster.InMemoryCluster, "_check_version", returns_none)]
 
 
 def no_read_back() -> list[Patch]:
@@ -316,7 +320,7 @@ def closes_early() -> list[Patch]:
     def early(run: Any, *rest: Any) -> Any:
         agenda = next_actions(run, *rest)
         if run.dns_written and run.state is RunState.RUNNING:
-            done = step_machine.Close(state=RunState.DONE, sentence="it will do")
+            done = step_machine.CloseRun(state=RunState.DONE, sentence="it will do")
             return step_machine.Agenda(actions=(done,))
         return agenda
 
@@ -327,7 +331,7 @@ def takes_for_done() -> list[Patch]:
     """A step whose outcome a crash left unknown is recorded as done, without reading the target."""
     from failover.controller.runs import runner
 
-    real = runner.Runner._do
+    real = runner.Runner._dispatch
 
     async def do(self: Any, run: Any, agenda: Any) -> bool:
         busy = any(run_id == run.id and not task.done() for (run_id, _), task in self._workers.items())
@@ -337,7 +341,7 @@ def takes_for_done() -> list[Patch]:
         await self._context.append([(run.id, StepDone(step=step, note="surely")) for step in begun])
         return True
 
-    return [(runner.Runner, "_do", do)]
+    return [(runner.Runner, "_dispatch", do)]
 
 
 def begins_anew() -> list[Patch]:
@@ -380,11 +384,11 @@ def forgets_the_fence() -> list[Patch]:
         (simulated_ports.SimStorePort, "append_batch", append),
         (leadership.Leadership, "lose", returns_none),
         (leadership.Leadership, "acting", lambda self, now: self.lease is not None),
-        (Permit, "still_good", lambda self, now: True),
-        (permits, "_leadership", nothing),
-        (twin_cluster.TwinCluster, "_check_fence", returns_none),
-        (twin_cluster.TwinCluster, "_check_version", returns_none),
-        (record_steps, "_stale", returns_none),
+        (Permit, "is_valid_at", lambda self, now: True),
+        (permits, "_leadership_refusals", nothing),
+        (twin_cluster.InMemoryCluster, "_check_fence", returns_none),
+        (twin_cluster.InMemoryCluster, "_check_version", returns_none),
+        (record_steps, "_refuse_if_stale", returns_none),
     ]
 
 
@@ -404,8 +408,8 @@ def sends_after_the_lease() -> list[Patch]:
 
     return [
         (leadership.Leadership, "acting", lambda self, now: self.lease is not None),
-        (Permit, "still_good", lambda self, now: True),
-        (permits, "_leadership", nothing),
+        (Permit, "is_valid_at", lambda self, now: True),
+        (permits, "_leadership_refusals", nothing),
     ]
 
 
@@ -456,12 +460,12 @@ def ignores_doubt() -> list[Patch]:
 
 def tells_twice() -> list[Patch]:
     """All attempts of a step share one journal id."""
-    real = apply_changes.compose
+    real = apply_changes.compose_intent
 
     def compose(where: Any, run: Any, step: Any, change: Any) -> Any:
         return replace(real(where, run, step, change), id=IntentId(f"{run.id}/{step}"))
 
-    return [(apply_changes, "compose", compose)]
+    return [(apply_changes, "compose_intent", compose)]
 
 
 def sends_twice() -> list[Patch]:
@@ -491,23 +495,23 @@ def ignores_pause() -> list[Patch]:
 
 def pause_stops_people() -> list[Patch]:
     """A pause also blocks the runs that operators start."""
-    real = admission._always
+    real = admission._common_refusals
 
     def always(plan: Any, situation: Any) -> Iterator[Any]:
         yield from real(plan, situation)
         yield from (item for item in admission.automation_blockers(situation) if item.code == "paused")
 
-    return [(admission, "_always", always)]
+    return [(admission, "_common_refusals", always)]
 
 
 def hides_overrides() -> list[Patch]:
     """Every change claims to override the rule `rate`, which nobody asked for."""
-    real = apply_changes.compose
+    real = apply_changes.compose_intent
 
     def compose(where: Any, run: Any, step: Any, change: Any) -> Any:
         return replace(real(where, run, step, change), overrides=("rate",))
 
-    return [(apply_changes, "compose", compose)]
+    return [(apply_changes, "compose_intent", compose)]
 
 
 def plans_act() -> list[Patch]:

@@ -31,7 +31,10 @@ from .health_and_execution import Patch, nothing, returns_none
 
 
 def no_limits() -> list[Patch]:
-    return [(blast_radius, "_rate", nothing), (blast_radius, "_at_once", nothing)]
+    return [
+        (blast_radius, "_rate_limit_refusals", nothing),
+        (blast_radius, "_region_limit_refusals", nothing),
+    ]
 
 
 def wall_clock() -> list[Patch]:
@@ -40,7 +43,7 @@ def wall_clock() -> list[Patch]:
     return [
         (steady_clock.JumpFreeWallClock, "read", lambda self, now: now),
         (steady_clock.JumpFreeWallClock, "jump", lambda self, now: timedelta()),
-        (blast_radius, "_at_once", nothing),
+        (blast_radius, "_region_limit_refusals", nothing),
     ]
 
 
@@ -53,8 +56,8 @@ def floor_ignored() -> list[Patch]:
 
 def removes_first() -> list[Patch]:
     return [
-        (step_gate, "_needed", lambda run, step: StepState.DONE),
-        (permits, "_on_plan", nothing),
+        (step_gate, "_prerequisite_state", lambda run, step: StepState.DONE),
+        (permits, "_off_plan_refusals", nothing),
         (permits, "scale_refusals", nothing),
         (record_rules, "_capacity_refusals", nothing),
     ]
@@ -63,21 +66,21 @@ def removes_first() -> list[Patch]:
 def prepares_too_much() -> list[Patch]:
     return [
         (planning, "only_additions", lambda fleet, part: part),
-        (admission, "_single_writers", nothing),
+        (admission, "_single_writer_refusals", nothing),
         (relocation, "_single_writer_refusal", returns_none),
     ]
 
 
 def keeps_what_it_prepared() -> list[Patch]:
-    from failover.controller.automation import preparation
+    from failover.controller.automation import prescaling
 
-    return [(preparation.PreparationEnd, "due", returns_none)]
+    return [(prescaling.PreScalingCleanup, "due", returns_none)]
 
 
 def two_writers() -> list[Patch]:
     return [
-        (admission, "_single_writers", nothing),
-        (scale_rules, "_single_writer", nothing),
+        (admission, "_single_writer_refusals", nothing),
+        (scale_rules, "_single_writer_refusals", nothing),
         (relocation, "_single_writer_refusal", returns_none),
         (losses, "may_move_writers", lambda fleet: True),
     ]
@@ -114,7 +117,7 @@ def into_nothing() -> list[Patch]:
         parts = tuple(replace(part, records=emptied(part.records)) for part in made.applications)
         return replace(made, steps=steps, applications=parts)
 
-    return [(outage_planner, "make_plan", plan), (admission, "_no_target", nothing)]
+    return [(outage_planner, "make_plan", plan), (admission, "_no_target_refusals", nothing)]
 
 
 def without_room() -> list[Patch]:
@@ -161,7 +164,7 @@ def counts_on_what_was() -> list[Patch]:
 
     return [
         (ready_replicas.ReadinessReader, "before_removal", nobody_is_asked),
-        (scale_rules, "unproven_refusal", nothing),
+        (scale_rules, "unreached_cluster_refusal", nothing),
     ]
 
 
@@ -187,43 +190,43 @@ def loses_count() -> list[Patch]:
 
 
 def says_replaced() -> list[Patch]:
-    real = split.within_share
+    real = split.split_large_steps
 
     def within(world: Any, part: Any) -> Any:
         plan = part.plan
         return real(world, replace(part, plan=replace(plan, replaced=plan.lost, unplaced=0)))
 
-    return [(planning, "within_share", within)]
+    return [(planning, "split_large_steps", within)]
 
 
 def no_velocity() -> list[Patch]:
     return [
         (context.Context, "changes_allowed", lambda self, target: 10_000),
-        (permits, "_velocity", nothing),
+        (permits, "_rate_limit_refusals", nothing),
     ]
 
 
 def moves_too_much() -> list[Patch]:
     return [
-        (planning, "within_share", lambda world, part: part),
-        (admission, "_shares", nothing),
-        (scale_rules, "_share", nothing),
+        (planning, "split_large_steps", lambda world, part: part),
+        (admission, "_share_per_step_refusals", nothing),
+        (scale_rules, "_share_per_step_refusals", nothing),
     ]
 
 
 def sheds_nothing() -> list[Patch]:
-    return [(adapter, "_victims", lambda *_: [])]
+    return [(adapter, "_shed_candidates", lambda *_: [])]
 
 
 # -- the way home ----------------------------------------------------------------------------------------------------------
 
 
 def home_too_soon() -> list[Patch]:
-    return [(admission, "returned", nothing), (admission, "application_returned", nothing)]
+    return [(admission, "failback_refusals", nothing), (admission, "app_failback_refusals", nothing)]
 
 
 def home_at_once() -> list[Patch]:
-    return [(ramp, "_percents", lambda application: [])]
+    return [(ramp, "_stage_percents", lambda application: [])]
 
 
 def home_unready() -> list[Patch]:
@@ -249,7 +252,10 @@ def moves_one_part() -> list[Patch]:
 
 def empties_a_published_cluster() -> list[Patch]:
     """Stop the parts in a standby cluster at a failback, and leave its address in the name."""
-    return [(failback, "emptied", lambda *_: frozenset()), (failback, "published_in", lambda *_: frozenset())]
+    return [
+        (failback, "emptied_clusters", lambda *_: frozenset()),
+        (failback, "published_in", lambda *_: frozenset()),
+    ]
 
 
 # -- policies --------------------------------------------------------------------------------------------------------------

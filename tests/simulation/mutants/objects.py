@@ -16,26 +16,34 @@ from failover.lab.simulation.manifest_folder import SHOP
 from failover.model import deletion
 from failover.model.errors import Refused, UsageError
 from failover.model.journal import StepDone
-from failover.model.objects import WORKLOAD_KINDS, ObjectAction, ObjectStanding, ObjectState, OwnedObject
+from failover.model.objects import WORKLOAD_KINDS, ObjectAction, ObjectState, ObjectSyncStatus, OwnedObject
 from failover.planner import planning
-from failover.planner.objects import creation, cron_jobs, deploy, division, proof, removal, standing
-from failover.planner.objects.fates import Fate
+from failover.planner.objects import (
+    comparison,
+    creation,
+    cron_jobs,
+    deletion_safety,
+    deploy,
+    division,
+    removal,
+)
+from failover.planner.objects.removal_decisions import RemovalDecision
 
 from .health_and_execution import Patch, nothing
 
 
 def adopts_anything() -> list[Patch]:
-    real = standing.standing_of
+    real = comparison.classify_object
 
-    def any_is_ours(wanted: Any, state: Any, owned: Any) -> ObjectStanding:
+    def any_is_ours(wanted: Any, state: Any, owned: Any) -> ObjectSyncStatus:
         if state is not None and state.exists:
             owned = OwnedObject(ref=wanted.ref, uid=state.uid, application=SHOP, digest="")
         return real(wanted, state, owned)
 
     return [
-        (standing, "standing_of", any_is_ours),
-        (object_rules, "_is_ours", lambda change, situation: True),
-        (object_steps.ObjectSteps, "_is_ours", lambda self, step, state: True),
+        (comparison, "classify_object", any_is_ours),
+        (object_rules, "_is_managed", lambda change, situation: True),
+        (object_steps.ObjectSteps, "_is_managed", lambda self, step, state: True),
     ]
 
 
@@ -45,8 +53,9 @@ def creates_workloads_alone() -> list[Patch]:
     def few(application: Any, wanted: Any, seen: Any) -> Any:
         return tuple(
             row
-            if row.object.kind in ("Namespace", *WORKLOAD_KINDS) or row.standing is not ObjectStanding.MISSING
-            else replace(row, standing=ObjectStanding.SAME)
+            if row.object.kind in ("Namespace", *WORKLOAD_KINDS)
+            or row.standing is not ObjectSyncStatus.MISSING
+            else replace(row, standing=ObjectSyncStatus.SAME)
             for row in real(application, wanted, seen)
         )
 
@@ -61,7 +70,9 @@ def mends_in_an_incident() -> list[Patch]:
     def lacking(application: Any, wanted: Any, seen: Any) -> Any:
         uids.update({(seen.cluster, state.ref): state.uid for state in seen.states})
         return tuple(
-            replace(row, standing=ObjectStanding.MISSING) if row.standing is ObjectStanding.DIFFERS else row
+            replace(row, standing=ObjectSyncStatus.MISSING)
+            if row.standing is ObjectSyncStatus.DIFFERS
+            else row
             for row in rows(application, wanted, seen)
         )
 
@@ -89,12 +100,12 @@ def applies_for_its_epoch() -> list[Patch]:
 
 
 def stops_what_no_file_names() -> list[Patch]:
-    real = deploy._part
+    real = deploy._plan_application
 
     def part(fleet: Any, application: Any, release: Any, looks: Any, divisions: Any, holds: Any) -> Any:
         named = {item.workload.ref for item in divisions}
         gone = [
-            division._as_it_runs(fleet, application, one, 0, None)
+            division._current_division(fleet, application, one, 0, None)
             for one in application.workloads
             if one.ref not in named
         ]
@@ -102,7 +113,7 @@ def stops_what_no_file_names() -> list[Patch]:
         return real(fleet, application, release, looks, [*divisions, *stopped], holds)
 
     return [
-        (deploy, "_part", part),
+        (deploy, "_plan_application", part),
         (permits, "absence_refusal", nothing),
         (scale_rules, "capacity_floor_refusal", nothing),
     ]
@@ -114,16 +125,19 @@ def changes_all_at_once() -> list[Patch]:
 
 def prunes_what_is_missing() -> list[Patch]:
     """A deploy deletes what no manifest names any more."""
-    real = deploy._part
+    real = deploy._plan_application
 
     def part(fleet: Any, application: Any, release: Any, looks: Any, divisions: Any, holds: Any) -> Any:
         found = real(fleet, application, release, looks, divisions, holds)
         extra = {
-            (row.cluster, row.object) for row in found.plan.objects if row.standing is ObjectStanding.EXTRA
+            (row.cluster, row.object) for row in found.plan.objects if row.standing is ObjectSyncStatus.EXTRA
         }
         steps = (
             removal._step(
-                name, Fate(owned=row, state=ObjectState(ref=row.ref, exists=True), action=ObjectAction.DELETE)
+                name,
+                RemovalDecision(
+                    owned=row, state=ObjectState(ref=row.ref, exists=True), action=ObjectAction.DELETE
+                ),
             )
             for name, look in looks.items()
             for row in look.owned
@@ -131,7 +145,7 @@ def prunes_what_is_missing() -> list[Patch]:
         )
         return replace(found, steps=(*found.steps, *steps))
 
-    return [(deploy, "_part", part), (object_rules, "_removal_refusals", nothing)]
+    return [(deploy, "_plan_application", part), (object_rules, "_removal_refusals", nothing)]
 
 
 def deletes_by_label() -> list[Patch]:
@@ -148,7 +162,7 @@ def deletes_by_label() -> list[Patch]:
             "_change",
             lambda self, step, state: replace(real(self, step, state), uid=state.uid),
         ),
-        (permits, "_same", lambda change, step: True),
+        (permits, "_matches_step", lambda change, step: True),
         (object_rules, "_removal_refusals", nothing),
     ]
 
@@ -233,7 +247,7 @@ def trusts_any_owner() -> list[Patch]:
     """It takes every object that has an owner for one that goes anyway."""
     return [
         (
-            proof,
+            deletion_safety,
             "dependents",
             lambda listing, roots: {uid for uid, owners in listing.owners.items() if owners and roots},
         )
@@ -241,7 +255,7 @@ def trusts_any_owner() -> list[Patch]:
 
 
 def proves_in_the_plan_alone() -> list[Patch]:
-    return [(removal_checks, "_containers", _no_obstacles)]
+    return [(removal_checks, "_namespace_crd_obstacles", _no_obstacles)]
 
 
 async def _no_obstacles(*_: Any) -> dict[Any, Any]:
@@ -259,19 +273,19 @@ def deletes_and_goes_on() -> list[Patch]:
 
 def counts_steps_alone() -> list[Patch]:
     """A deploy exits with 0 when its steps are done, whatever the plan left out."""
-    return [(outcome, "_not_deployed", lambda plan, part: ())]
+    return [(outcome, "_deploy_shortfalls", lambda plan, part: ())]
 
 
 def resumes_without_suspending() -> list[Patch]:
     """It resumes a CronJob at its new home, and neither suspends it at the old one nor looks there."""
-    real = cron_jobs._move
+    real = cron_jobs._plan_move
 
     async def nobody_else(*_: Any) -> dict[Any, Any]:
         return {}
 
     return [
-        (cron_jobs, "_move", lambda *given: replace(real(*given), leaves=())),
-        (cron_job_steps.CronJobSteps, "_of_others", nobody_else),
+        (cron_jobs, "_plan_move", lambda *given: replace(real(*given), leaves=())),
+        (cron_job_steps.CronJobSteps, "_read_other_clusters", nobody_else),
     ]
 
 

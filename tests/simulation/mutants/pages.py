@@ -6,7 +6,7 @@ from dataclasses import replace
 from failover.controller.notifications import dispatcher
 from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.model.notifier import MessageEvent
-from failover.paging import topics
+from failover.paging import alerts
 from failover.paging.outbox import PageDelivery, Thread
 from failover.status import of_automation, of_fleet
 from failover.status.condition import Condition, Severity
@@ -16,7 +16,7 @@ from .health_and_execution import Patch
 
 
 def outbox_in_memory() -> list[Patch]:
-    return [(StoredOutbox, "keep", lambda self, follow: None), (StoredOutbox, "is_away", True)]
+    return [(StoredOutbox, "keep", lambda self, follow: None), (StoredOutbox, "is_store_unavailable", True)]
 
 
 def resolves_what_was_not_sent() -> list[Patch]:
@@ -29,12 +29,12 @@ def resolves_what_was_not_sent() -> list[Patch]:
 
 
 def pages_for_notices() -> list[Patch]:
-    real = of_automation.of_notices
+    real = of_automation.notice_conditions
 
     def of_notices(status: Status) -> Iterator[Condition]:
         return (replace(one, severity=Severity.PAGE) for one in real(status))
 
-    return [(of_automation, "of_notices", of_notices)]
+    return [(of_automation, "notice_conditions", of_notices)]
 
 
 def pages_for_what_serves() -> list[Patch]:
@@ -47,16 +47,19 @@ def pages_for_what_serves() -> list[Patch]:
                     code="not-judged", subject=region, severity=Severity.PAGE, sentence="Nobody sees it."
                 )
 
-    return [(of_fleet, "of_unjudged", of_unjudged)]
+    return [(of_fleet, "no_verdict_conditions", of_unjudged)]
 
 
 def pages_for_consequences() -> list[Patch]:
-    return [(topics, "NEVER_SENT", frozenset()), (topics, "DECISIONS", topics.DECISIONS | {"moving"})]
+    return [
+        (alerts, "NEVER_SENT", frozenset()),
+        (alerts, "DECISION_CODES", alerts.DECISION_CODES | {"moving"}),
+    ]
 
 
 def outlasts_the_failback() -> list[Patch]:
     """An incident stays open for an hour after its region is back."""
     return [
-        *((module, "failed_back", lambda status, opened: set()) for module in (topics, dispatcher)),
-        *((topics, name, 3600.0) for name in ("OVER_AFTER_S", "CALM_MAX_S")),
+        *((module, "failed_back", lambda status, opened: set()) for module in (alerts, dispatcher)),
+        *((alerts, name, 3600.0) for name in ("OVER_AFTER_S", "CALM_MAX_S")),
     ]

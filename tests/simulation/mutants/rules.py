@@ -25,7 +25,7 @@ MAIL = RecordSet(name="mail.example.test.", record_type=RecordType.A, ttl=300, v
 
 
 def goes_on() -> list[Patch]:
-    return [(permits, "returned_sources", nothing), (permits, "stale_evidence", nothing)]
+    return [(permits, "recovered_source_refusals", nothing), (permits, "stale_evidence", nothing)]
 
 
 def _majority(voting: int) -> int:
@@ -38,7 +38,7 @@ def _of_those_that_answer(view: SignalView) -> int:
 
 def quorum_of_those_that_answer() -> list[Patch]:
     """Count a majority of the vantages that answer, in the detector and in the guards that repeat its check."""
-    tally, dissent = quorum.tally, evidence.without_dissent
+    tally, dissent = quorum.tally, evidence.quorum_refusals
 
     def counted(*arguments: Any, **named: Any) -> Any:
         voting = _of_those_that_answer(tally(*arguments, **named).view)
@@ -57,7 +57,7 @@ def quorum_of_those_that_answer() -> list[Patch]:
 
     return [
         (detector, "tally", counted),
-        (evidence, "without_dissent", without_dissent),
+        (evidence, "quorum_refusals", without_dissent),
         (evidence, "stale_evidence", stale_evidence),
         (permits, "stale_evidence", stale_evidence),
     ]

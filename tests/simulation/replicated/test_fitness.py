@@ -13,7 +13,7 @@ from failover.kube import AccessWarning
 from failover.lab.virtual import run_virtual
 from failover.model.errors import LocalFault
 from failover.model.ids import ClusterName, DomainKind
-from failover.model.inventory import RightProblem
+from failover.model.inventory import PermissionProblem
 from failover.model.notifier import Notifier, NotifierType
 from failover.model.policy import Policy
 from failover.status.conditions import conditions_of
@@ -41,7 +41,7 @@ async def refused(*_: Any, **__: Any) -> Any:
 
 
 async def read_only(*_: Any, **__: Any) -> Any:
-    return (RightProblem(target="", sentence="may only read"),)
+    return (PermissionProblem(target="", sentence="may only read"),)
 
 
 def restrict(world: ThreeControllers, region: str, name: str, **methods: Any) -> Callable[[], None]:
@@ -132,7 +132,7 @@ def test_a_standby_without_dns_credentials_is_named_and_the_other_one_moves_the_
         await world.until(lambda: warnings(world), seconds=40, step=1)
         assert warnings(world) == {"south": "Controller south cannot use zone example-test: no credentials."}
         assert (await survives(world))["region/north"] is True
-        await world.until(lambda: world.running["south"][0].peers.outdone, seconds=40, step=1)
+        await world.until(lambda: world.running["south"][0].peers.preferred_leader, seconds=40, step=1)
         await world.lose("north")
         await world.until(world.recovered, seconds=90, step=1)
         assert (world.acting(), handovers(world)) == (["west"], [])

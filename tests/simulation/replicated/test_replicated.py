@@ -65,7 +65,7 @@ def test_a_store_that_guards_by_revision_is_caught(
             )
 
         if by_revision:
-            monkeypatch.setattr(store, "holds", at_revision)
+            monkeypatch.setattr(store, "has_value", at_revision)
         north, south = world.store_of("north"), world.store_of("south")
         await north.release(await lead(north))
         snapshot = dict(etcd.rows), etcd.revision

@@ -14,11 +14,11 @@ from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.ids import RegionName, VantageName
 from failover.model.policy import Policy, VantageEntry
 from failover.model.records import RecordSet, RecordType
-from failover.store.etcd.keyspace import head_in
+from failover.store.etcd.keyspace import parse_head
 from failover.store.etcd.store import EtcdStore
 from tests.simulation.replicated.etcd import REGIONS, InlineCopy, SimulatedClient, SimulatedEtcd
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import TwinFleet
+from tests.support.twin_fleet import FakeFleet
 
 FAULTS_S, SETTLING_S = 90.0, 240.0
 LEADER, HEAD = b"/sim/leader", b"/sim/head"
@@ -45,7 +45,7 @@ def as_installed(written: Policy) -> Policy:
     return replace(written, fleet=replace(written.fleet, vantages=vantages))
 
 
-class ThreeControllers(TwinFleet):
+class ThreeControllers(FakeFleet):
     """`violations`: sentences that begin with the name of what was broken. `installed`: the controllers are the only vantages."""
 
     def __init__(self, seed: int, folder: Path, written: Policy | None = None) -> None:
@@ -125,7 +125,7 @@ class ThreeControllers(TwinFleet):
         stored = {one.sequence: {one.hash} for one in await store.entries()}
         if lost := [number for number, hashes in self.acknowledged.items() if stored.get(number) != hashes]:
             self.violations.append(
-                f"lost: entry {lost[0]} was acknowledged, and etcd ends at {head_in(self.etcd.rows[HEAD][0])[0]}"
+                f"lost: entry {lost[0]} was acknowledged, and etcd ends at {parse_head(self.etcd.rows[HEAD][0])[0]}"
             )
         await store.close()
 

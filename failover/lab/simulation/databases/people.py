@@ -40,7 +40,7 @@ def clone_by_hand(world: SimulatedWorld, cluster: ClusterName) -> None:
             database.strays.discard(source)
 
 
-def mend_copies(world: SimulatedWorld, conditions: Iterable[Condition]) -> None:
+def reclone_broken_standbys(world: SimulatedWorld, conditions: Iterable[Condition]) -> None:
     """Clone each database member that a condition reports as not replicating or impossible to fence, if it suggests no command."""
     for one in conditions:
         if one.code in ("copy-diverged", "copy-behind", "two-writers") and not one.commands:

@@ -1,16 +1,16 @@
 """The simulated database driver of one controller process. It reaches each database member through its cluster's API server."""
 
+from failover.lab.fakes.database import InMemoryDatabaseDriver
 from failover.lab.simulation import trace
 from failover.lab.simulation.controller_processes import SimProcess
 from failover.lab.simulation.simulated_ports import SimClusterPort
 from failover.lab.simulation.true_state import TrueState
-from failover.lab.twins.database import TwinDriver
 from failover.model.changes import DatabaseChange
 from failover.model.databases import Driver
 from failover.model.errors import FencedOff
 from failover.model.ids import ClusterName
 from failover.model.permit import Permit
-from failover.model.replication import Look
+from failover.model.replication import MemberReport
 
 ROLE = "role"
 """The `trace.Applied` kind for a database role change. The event is recorded just before the change, and has the change in
@@ -18,14 +18,14 @@ ROLE = "role"
 """
 
 
-class SimDriver(TwinDriver):
+class SimDriver(InMemoryDatabaseDriver):
     def __init__(self, world: TrueState, process: SimProcess) -> None:
         assert world.database is not None
         super().__init__(world.database)
         self._sim, self._database, self._process = world, world.database, process
         self._paths = {name: SimClusterPort(world, world.clusters[name], process) for name in world.clusters}
 
-    async def look(self, cluster: ClusterName) -> Look:
+    async def look(self, cluster: ClusterName) -> MemberReport:
         look = await super().look(cluster)
         if late_s := self._database.trouble.top((cluster, "late_s"), 0.0):
             await self._sim.clock.sleep(late_s)
@@ -67,9 +67,9 @@ class SimDriver(TwinDriver):
 
         self._database.on_change = note
         super()._change(permit, change)
-        self._database.follow_fleet()
+        self._database.sync_with_fleet()
 
     async def _reach(self, cluster: ClusterName) -> None:
         await self._paths[cluster].reach()
-        self._database.follow_fleet()
+        self._database.sync_with_fleet()
         self._answer(cluster)

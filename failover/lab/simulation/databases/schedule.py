@@ -7,7 +7,7 @@ from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.faults.databases import LOSS, TROUBLE
 from failover.lab.simulation.faults.registry import faults_of
 
-OTHERS = (
+GENERAL_FAULTS = (
     "region-killed", "region-isolated", "region-back-too-early", "region-flapping", "region-slow", "cluster-killed",
     "control-plane-down", "control-plane-403", "api-slow", "application-broken", "names-refuse-updates", "names-silent",
     "controller-killed", "controller-killed-and-away", "controller-frozen-and-succeeded", "controller-frozen-before-it-sends",
@@ -15,7 +15,7 @@ OTHERS = (
     "pause", "abort", "approve", "drain-by-hand", "evacuate-by-hand", "evacuate-with-overrides", "failback-without-patience",
 )  # fmt: skip
 """The general faults that can disturb a database switchover or failover."""
-SILENT = ("writers-region-killed", "writers-region-cut-off")
+UNREACHABLE_WRITER_FAULTS = ("writers-region-killed", "writers-region-cut-off")
 """Drawn twice as often: few of them end in a promotion."""
 LASTING_SHARE, PAGED_SHARE = 0.35, 0.4
 
@@ -28,7 +28,10 @@ def database_faults(
     The writer has to move up to three times, and the other faults start near those moves.
     """
     own = faults_of(TROUBLE)
-    losses = [name for name in only if FAULTS[name].area == LOSS] or [*faults_of(LOSS), *SILENT]
+    losses = [name for name in only if FAULTS[name].area == LOSS] or [
+        *faults_of(LOSS),
+        *UNREACHABLE_WRITER_FAULTS,
+    ]
     starts = [dice.uniform(35.0, 60.0), *(dice.uniform(70.0, 160.0) for _ in range(dice.randint(0, 2)))]
     for at in starts:
         name = dice.choice(losses)
@@ -39,7 +42,7 @@ def database_faults(
         kinds = [
             own[rotation % len(own)],
             *dice.sample(own, dice.randint(1, 6)),
-            *dice.sample(OTHERS, dice.randint(0, 3)),
+            *dice.sample(GENERAL_FAULTS, dice.randint(0, 3)),
         ]
         kinds += ["person-answers-pages"] * (dice.random() < PAGED_SHARE)
     for name in kinds:

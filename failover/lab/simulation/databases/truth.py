@@ -3,17 +3,17 @@
 from random import Random
 from typing import NamedTuple
 
+from failover.lab.fakes.database import DatabaseWorld, InMemoryDatabaseMember, Write
 from failover.lab.simulation.fault_layers import Layers
 from failover.lab.simulation.fleet import BOOKS, WEB, ZONE
 from failover.lab.simulation.simulated_targets import SimCluster, SimZone
-from failover.lab.twins.database import DatabaseWorld, TwinMember, Write
 from failover.model.databases import Driver
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.policy import Policy
 from failover.model.ports import Clock
 from failover.model.replication import MemberRole
 
-SWITCHES = ("crashed", "unreachable", "hangs", "ignores", "paused", "forbidden", "forgets_handover")
+MEMBER_FAULT_FLAGS = ("crashed", "unreachable", "hangs", "ignores", "paused", "forbidden", "forgets_handover")
 CLAIMS_SHARE = 0.5
 
 
@@ -28,7 +28,7 @@ class Roles(NamedTuple):
 class SimDatabase(DatabaseWorld):
     """The fake database of a simulated fleet.
 
-    `trouble` holds the active faults by (cluster, fault). A fault is one of `SWITCHES`, "cut", "late_s", or "survives", which
+    `trouble` holds the active faults by (cluster, fault). A fault is one of `MEMBER_FAULT_FLAGS`, "cut", "late_s", or "survives", which
     keeps the database member running while its cluster looks dead.
     """
 
@@ -49,7 +49,7 @@ class SimDatabase(DatabaseWorld):
         """Database members that somebody promoted without the controllers."""
         self.history: dict[ClusterName, list[tuple[float, Roles]]] = {name: [] for name in self.members}
         """Each database member's past roles, with the last time at which the member had them."""
-        self.follow_fleet()
+        self.sync_with_fleet()
 
     def begins_in(self, cluster: str, ref: object) -> bool:
         """True if the workload initially runs in this cluster. An application with `beside` starts only in the writer's region."""
@@ -63,7 +63,7 @@ class SimDatabase(DatabaseWorld):
             for cluster in (one for one in self._clusters.values() if BOOKS in one.workloads):
                 cluster.workloads[BOOKS].claims = ("books",)
 
-    def follow_fleet(self) -> None:
+    def sync_with_fleet(self) -> None:
         """Advance the database to the current time under the previous faults, then apply the fleet's current faults."""
         self.advance()
         for name, member in self.members.items():
@@ -74,15 +74,15 @@ class SimDatabase(DatabaseWorld):
                 or self._clusters[name].api.has("isolated")
                 or self._dead.has(name)
             )
-            for switch in SWITCHES:
+            for switch in MEMBER_FAULT_FLAGS:
                 setattr(faults, switch, self.trouble.has((name, switch)))
             if member.runs and not ran and self.database.driver is Driver.PATRONI:
                 member.timeline += member.role is MemberRole.WRITER  # it promotes itself once more
             self._remember(member)
 
-    def held_since(self, cluster: ClusterName, since: float) -> list[Roles]:
+    def roles_since(self, cluster: ClusterName, since: float) -> list[Roles]:
         """Every state that the member has had since then."""
-        self.follow_fleet()
+        self.sync_with_fleet()
         return [roles for until, roles in self.history[cluster] if until >= since]
 
     def may_write(self, cluster: ClusterName) -> bool:
@@ -90,7 +90,7 @@ class SimDatabase(DatabaseWorld):
         member = self.members[cluster]
         return MemberRole.WRITER in (member.role, member.configured)
 
-    def first_missing(self, cluster: ClusterName, of: ClusterName) -> Write | None:
+    def first_missing_write(self, cluster: ClusterName, of: ClusterName) -> Write | None:
         """The earliest acknowledged write that the database member in `of` has and the member in `cluster` lacks."""
         own, other = self.members[cluster].log, self.members[of].log
         shared = min(len(own), len(other))
@@ -98,15 +98,15 @@ class SimDatabase(DatabaseWorld):
             shared -= 1
         return next((one for one in other[shared:] if one.at is not None), None)
 
-    def _remember(self, member: TwinMember) -> None:
+    def _remember(self, member: InMemoryDatabaseMember) -> None:
         roles, history = Roles(member.configured, member.role, member.source), self.history[member.cluster]
         if history and history[-1][1] == roles:
             history.pop()
         history.append((self.clock.now().mono, roles))
 
-    def _settle(self, member: TwinMember) -> None:
+    def _finish_role_change(self, member: InMemoryDatabaseMember) -> None:
         due = member.due
-        super()._settle(member)
+        super()._finish_role_change(member)
         if due is not None and member.due is None:
             self._remember(member)
             if member.role is MemberRole.WRITER and member.cluster not in self.strays:

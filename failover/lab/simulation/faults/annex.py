@@ -9,14 +9,14 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
+from failover.lab.fakes.objects import ApiPath
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.manifest_folder import ANNEX, NOTES, SHOP
 from failover.lab.simulation.simulated_operators import end_of_run
 from failover.lab.simulation.simulated_targets import SimCluster, key_of
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.objects import ApiPath
 
-from .manifests import OTHER, folder_of, write_as_other
+from .manifests import OTHER_FIELD_MANAGER, folder_of, write_as_other
 from .people import retry_command
 from .registry import fault
 
@@ -34,8 +34,8 @@ def others_in_our_namespace(world: SimulatedWorld) -> None:
     late = dice.random() < 0.3
 
     def move_in() -> None:
-        for cluster in _with_annex(world):
-            dice.choice(_STRANGERS)(cluster, f"theirs-{len(cluster.foreign)}")
+        for cluster in _clusters_with_annex(world):
+            dice.choice(_FOREIGN_OBJECT_CREATORS)(cluster, f"theirs-{len(cluster.foreign)}")
 
     _build_and_prune(world, before=move_in if not late else None, during=move_in if late else None)
 
@@ -52,7 +52,7 @@ def deletion_held(world: SimulatedWorld) -> Undo:
     ref = dice.choice((NOTES, ANNEX))
 
     def hold() -> None:
-        held.extend(cluster for cluster in _with_annex(world) if not over and dice.random() < 0.6)
+        held.extend(cluster for cluster in _clusters_with_annex(world) if not over and dice.random() < 0.6)
         for cluster in held:
             if dice.random() < 0.3:
                 cluster.objects.refused[key_of(NOTES)] = "it is protected"
@@ -98,7 +98,7 @@ async def _command(world: SimulatedWorld, kind: str) -> None:
         await end_of_run(world, run)
 
 
-def _with_annex(world: SimulatedWorld) -> list[SimCluster]:
+def _clusters_with_annex(world: SimulatedWorld) -> list[SimCluster]:
     return [
         cluster
         for name, cluster in world.clusters.items()
@@ -112,10 +112,10 @@ def _create(
     cluster: SimCluster, group: str, plural: str, metadata: RawObject, *, foreign: bool = True
 ) -> RawObject:
     namespace = "" if plural == "clusterroles" else ANNEX.name
-    address = ApiPath(group, plural, namespace, "", {"fieldManager": OTHER})
+    address = ApiPath(group, plural, namespace, "", {"fieldManager": OTHER_FIELD_MANAGER})
     body = {"metadata": {**metadata, "namespace": namespace} if namespace else metadata}
     made = cluster.objects.write(address, "POST", "application/json", body)
-    cluster.disturb()
+    cluster.note_external_change()
     if foreign:
         cluster.foreign[made["metadata"]["uid"]] = cluster.disturbed_at
     return made
@@ -135,7 +135,7 @@ def _owned_by(name: str, *owners: RawObject | None) -> RawObject:
     return {"name": name, "ownerReferences": references}
 
 
-def _role(cluster: SimCluster, name: str) -> RawObject:
+def _create_cluster_role(cluster: SimCluster, name: str) -> RawObject:
     return _create(cluster, "rbac.authorization.k8s.io", "clusterroles", {"name": name})
 
 
@@ -143,20 +143,22 @@ def _notes(cluster: SimCluster) -> RawObject | None:
     return cluster.objects.find(key_of(NOTES))
 
 
-def _terminating(cluster: SimCluster, name: str) -> None:
+def _create_terminating_secret(cluster: SimCluster, name: str) -> None:
     _create(cluster, "", "secrets", {"name": name, "finalizers": [FINALIZER]})
     cluster.objects.delete(ApiPath("", "secrets", ANNEX.name, name, {}), {})
 
 
-_STRANGERS: tuple[Callable[[SimCluster, str], object], ...] = (
+_FOREIGN_OBJECT_CREATORS: tuple[Callable[[SimCluster, str], object], ...] = (
     lambda cluster, name: _create(cluster, "", "configmaps", {"name": name}),
     lambda cluster, name: _create(cluster, "coordination.k8s.io", "leases", {"name": name}),
-    lambda cluster, name: _create(cluster, "", "secrets", _owned_by(name, _role(cluster, name))),
     lambda cluster, name: _create(
-        cluster, "", "secrets", _owned_by(name, _role(cluster, name), _notes(cluster))
+        cluster, "", "secrets", _owned_by(name, _create_cluster_role(cluster, name))
+    ),
+    lambda cluster, name: _create(
+        cluster, "", "secrets", _owned_by(name, _create_cluster_role(cluster, name), _notes(cluster))
     ),
     lambda cluster, name: _create(cluster, "", "persistentvolumeclaims", _owned_by(name, _notes(cluster))),
-    _terminating,
+    _create_terminating_secret,
     lambda cluster, name: _create(
         cluster, "", "secrets", _owned_by(f"{name}-{cluster.disturbed_at}", _notes(cluster)), foreign=False
     ),

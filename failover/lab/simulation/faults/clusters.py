@@ -32,12 +32,12 @@ def kill_clusters(world: SimulatedWorld, names: Sequence[ClusterName], outcome: 
     world.log(f"dead: {', '.join(names)} ({outcome})")
     undos = [world.dead.put(name, outcome) for name in names]
     world.refresh_serving()
-    world.follow_homes()
+    world.sync_installed_controllers()
 
     def undo() -> None:
         combine_undos(*undos)()
         world.refresh_serving()
-        world.follow_homes()
+        world.sync_installed_controllers()
 
     return undo
 
@@ -126,7 +126,7 @@ def datacenter_silent(world: SimulatedWorld) -> Undo:
 
 @fault("datacenter-half-back", "domain", longest_s=120)
 def datacenter_half_back(world: SimulatedWorld) -> Undo:
-    return half_back(world, random_datacenter(world))
+    return kill_and_partly_recover(world, random_datacenter(world))
 
 
 @fault("datacenter-back-too-early", "domain", longest_s=14)
@@ -139,7 +139,7 @@ def datacenter_slow(world: SimulatedWorld) -> Undo:
     return slow_clusters(world, random_datacenter(world))
 
 
-def half_back(world: SimulatedWorld, names: Sequence[ClusterName]) -> Undo:
+def kill_and_partly_recover(world: SimulatedWorld, names: Sequence[ClusterName]) -> Undo:
     """The clusters come back with one node of three; the other pods wait for their nodes."""
     dead = kill_clusters(world, names, Outcome.REFUSED)
     machines = [lose_nodes(world.clusters[name], 2, noticed_s=NEVER_NOTICED_S) for name in names]
@@ -164,7 +164,7 @@ def cluster_back_too_early(world: SimulatedWorld) -> Undo:
 
 @fault("cluster-half-back", "domain", longest_s=120)
 def cluster_half_back(world: SimulatedWorld) -> Undo:
-    return half_back(world, [random_cluster(world)])
+    return kill_and_partly_recover(world, [random_cluster(world)])
 
 
 @fault("provider-gone", "correlated", longest_s=90)

@@ -40,15 +40,15 @@ def trouble(name: str, longest_s: float = 90.0) -> Callable[[Begin], Begin]:
 def database_of(world: SimulatedWorld) -> SimDatabase:
     if world.database is None:
         raise NoEffect
-    world.database.follow_fleet()
+    world.database.sync_with_fleet()
     return world.database
 
 
-def any_member(world: SimulatedWorld) -> ClusterName:
+def random_member(world: SimulatedWorld) -> ClusterName:
     return world.random.choice(list(database_of(world).members))
 
 
-def any_copy(world: SimulatedWorld) -> ClusterName:
+def random_standby(world: SimulatedWorld) -> ClusterName:
     database = database_of(world)
     return world.random.choice([name for name in database.members if name != database.writer])
 
@@ -57,12 +57,12 @@ def writers_region(world: SimulatedWorld) -> list[ClusterName]:
     return clusters_in(world, world.region_of(database_of(world).writer))
 
 
-def switch_on(world: SimulatedWorld, cluster: ClusterName, switch: str, value: object = True) -> Undo:
+def set_member_fault(world: SimulatedWorld, cluster: ClusterName, switch: str, value: object = True) -> Undo:
     database = database_of(world)
     world.log(f"fault injected into the database member in {cluster}: {switch}")
     undo = database.trouble.put((cluster, switch), value)
-    database.follow_fleet()
-    return combine_undos(undo, database.follow_fleet)
+    database.sync_with_fleet()
+    return combine_undos(undo, database.sync_with_fleet)
 
 
 def start(world: SimulatedWorld, **request: Any) -> None:
@@ -83,7 +83,7 @@ def writers_region_killed(world: SimulatedWorld) -> Undo:
 @loss("writers-region-cut-off")
 def writers_region_cut_off(world: SimulatedWorld) -> Undo:
     """The writer's region looks dead from outside, but the writer still accepts writes."""
-    inside = switch_on(world, database_of(world).writer, "survives")
+    inside = set_member_fault(world, database_of(world).writer, "survives")
     return combine_undos(kill_clusters(world, writers_region(world), Outcome.TIMEOUT), inside)
 
 
@@ -94,7 +94,7 @@ def writer_crashes_with_its_clients(world: SimulatedWorld) -> Undo:
     The API server still answers, so the writer can be fenced.
     """
     paths = [break_path(world, ("data", name), Outcome.SERVER_ERROR) for name in writers_region(world)]
-    return combine_undos(switch_on(world, database_of(world).writer, "crashed"), *paths)
+    return combine_undos(set_member_fault(world, database_of(world).writer, "crashed"), *paths)
 
 
 @loss("writers-region-serves-nobody")
@@ -117,31 +117,31 @@ def writers_region_drained(world: SimulatedWorld) -> None:
 
 @loss("database-switched")
 def database_switched(world: SimulatedWorld) -> None:
-    start(world, kind="switch", domain=database_of(world).database.name, cluster=any_copy(world))
+    start(world, kind="switch", domain=database_of(world).database.name, cluster=random_standby(world))
 
 
 # -- members -----------------------------------------------------------------------------------------------------------
 
 
-def _of_a_member(
-    name: str, switch: str, choose: Callable[[SimulatedWorld], ClusterName] = any_member
+def _register_member_fault(
+    name: str, switch: str, choose: Callable[[SimulatedWorld], ClusterName] = random_member
 ) -> None:
-    trouble(name)(lambda world: switch_on(world, choose(world), switch))
+    trouble(name)(lambda world: set_member_fault(world, choose(world), switch))
 
 
-_of_a_member("copy-cut-off", "cut", any_copy)
-_of_a_member("member-crashes", "crashed")
-_of_a_member("member-unreachable", "unreachable")
-_of_a_member("member-hangs", "hangs")
-_of_a_member("member-ignores-changes", "ignores")
-_of_a_member("member-paused", "paused")
-_of_a_member("member-forbidden", "forbidden")
-_of_a_member("member-forgets-its-token", "forgets_handover")
+_register_member_fault("copy-cut-off", "cut", random_standby)
+_register_member_fault("member-crashes", "crashed")
+_register_member_fault("member-unreachable", "unreachable")
+_register_member_fault("member-hangs", "hangs")
+_register_member_fault("member-ignores-changes", "ignores")
+_register_member_fault("member-paused", "paused")
+_register_member_fault("member-forbidden", "forbidden")
+_register_member_fault("member-forgets-its-token", "forgets_handover")
 
 
 @trouble("member-answers-late")
 def member_answers_late(world: SimulatedWorld) -> Undo:
-    return switch_on(world, any_member(world), "late_s", world.random.choice((1.0, 2.5, 5.0)))
+    return set_member_fault(world, random_member(world), "late_s", world.random.choice((1.0, 2.5, 5.0)))
 
 
 @trouble("member-loses-answers")
@@ -164,7 +164,7 @@ def failover_inside_the_writer(world: SimulatedWorld) -> Undo:
     database = database_of(world)
     name, loses = database.writer, world.random.choice((0, 4))
     database.members[name].instances = 2
-    crashed = switch_on(world, name, "crashed")
+    crashed = set_member_fault(world, name, "crashed")
 
     def elect() -> None:
         if database.members[name].role is database.members[name].configured is MemberRole.WRITER:
@@ -176,7 +176,7 @@ def failover_inside_the_writer(world: SimulatedWorld) -> Undo:
 
 @trouble("copy-promoted-by-hand")
 def copy_promoted_by_hand(world: SimulatedWorld) -> None:
-    database, name = database_of(world), any_copy(world)
+    database, name = database_of(world), random_standby(world)
     member = database.members[name]
     if member.configured is not MemberRole.COPY or not member.runs:
         raise NoEffect
@@ -188,7 +188,7 @@ def copy_promoted_by_hand(world: SimulatedWorld) -> None:
 # -- in the middle of a move -------------------------------------------------------------------------------------------
 
 
-def point_of_a_move(number: int) -> Callable[[trace.Event], bool]:
+def match_nth_move_event(number: int) -> Callable[[trace.Event], bool]:
     """Matches the journal entry or change with this number, counted from the first intent to change a role."""
     runs: set[str] = set()
     points: list[trace.Event] = []
@@ -208,9 +208,9 @@ def point_of_a_move(number: int) -> Callable[[trace.Event], bool]:
     return matches
 
 
-def at_a_point(world: SimulatedWorld, act: Callable[[], Undo | None]) -> Undo:
+def act_during_next_move(world: SimulatedWorld, act: Callable[[], Undo | None]) -> Undo:
     """Call `act` at a random point of the writer's next move, and undo its effect when the fault ends."""
-    matches, undos = point_of_a_move(world.random.randrange(POINTS_MAX // 2)), list[Undo | None]()
+    matches, undos = match_nth_move_event(world.random.randrange(POINTS_MAX // 2)), list[Undo | None]()
 
     def watch(event: trace.Event) -> None:
         if not undos and matches(event):
@@ -227,7 +227,7 @@ def at_a_point(world: SimulatedWorld, act: Callable[[], Undo | None]) -> Undo:
 
 @trouble("controller-killed-in-a-move", 150)
 def controller_killed_in_a_move(world: SimulatedWorld) -> Undo:
-    return kill_at(world, point_of_a_move(world.random.randrange(POINTS_MAX)))
+    return kill_at(world, match_nth_move_event(world.random.randrange(POINTS_MAX)))
 
 
 @trouble("controller-frozen-in-a-move", 150)
@@ -238,7 +238,7 @@ def controller_frozen_in_a_move(world: SimulatedWorld) -> Undo:
         world.note(trace.ControllerEvent(at=world.mono, holder=process.holder, what="frozen"))
         world.boot()
 
-    caught, end = freeze_at(world, point_of_a_move(world.random.randrange(POINTS_MAX)), succeed)
+    caught, end = freeze_at(world, match_nth_move_event(world.random.randrange(POINTS_MAX)), succeed)
 
     def undo() -> None:
         end()
@@ -250,17 +250,17 @@ def controller_frozen_in_a_move(world: SimulatedWorld) -> Undo:
 
 @trouble("member-lost-in-a-move", 150)
 def member_lost_in_a_move(world: SimulatedWorld) -> Undo:
-    names = clusters_in(world, world.region_of(any_member(world)))
-    return at_a_point(world, lambda: kill_clusters(world, names, Outcome.REFUSED))
+    names = clusters_in(world, world.region_of(random_member(world)))
+    return act_during_next_move(world, lambda: kill_clusters(world, names, Outcome.REFUSED))
 
 
 @trouble("member-breaks-in-a-move", 150)
 def member_breaks_in_a_move(world: SimulatedWorld) -> Undo:
     name, switch = (
-        any_member(world),
+        random_member(world),
         world.random.choice(("cut", "crashed", "hangs", "ignores", "unreachable")),
     )
-    return at_a_point(world, lambda: switch_on(world, name, switch))
+    return act_during_next_move(world, lambda: set_member_fault(world, name, switch))
 
 
 @trouble("move-aborted", 150)
@@ -272,14 +272,14 @@ def move_aborted(world: SimulatedWorld) -> Undo:
                 asyncio.ensure_future(world.command("abort", run=run.id, reason="a test"))
             )
 
-    return at_a_point(world, abort)
+    return act_during_next_move(world, abort)
 
 
 @trouble("second-command-in-a-move", 150)
 def second_command_in_a_move(world: SimulatedWorld) -> Undo:
-    request = {"domain": database_of(world).database.name, "cluster": any_member(world)}
+    request = {"domain": database_of(world).database.name, "cluster": random_member(world)}
     lossy = world.random.random() < 0.5
-    return at_a_point(
+    return act_during_next_move(
         world, lambda: start(world, kind="switch", accept_loss=lossy, overrides=["busy"], **request)
     )
 
@@ -291,7 +291,9 @@ def second_command_in_a_move(world: SimulatedWorld) -> Undo:
 def promote_by_hand(world: SimulatedWorld) -> None:
     overrides = world.random.choice(([], ["copy-behind"], ["copy-behind", "writer-answers"]))
     name = database_of(world).database.name
-    start(world, kind="switch", domain=name, cluster=any_member(world), accept_loss=True, overrides=overrides)
+    start(
+        world, kind="switch", domain=name, cluster=random_member(world), accept_loss=True, overrides=overrides
+    )
 
 
 @trouble("rejoin-by-hand")
@@ -300,7 +302,7 @@ def rejoin_by_hand(world: SimulatedWorld) -> None:
         world,
         kind="rejoin",
         domain=database_of(world).database.name,
-        cluster=any_member(world),
+        cluster=random_member(world),
         accept_loss=True,
     )
 

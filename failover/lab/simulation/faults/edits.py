@@ -20,7 +20,9 @@ async def name_edited(world: SimulatedWorld) -> Undo:
 
     Half of the time the edit is reverted.
     """
-    undo = await _take_out(world, world.unnamed, world.random.choice(world.policy.applications).name)
+    undo = await _remove_random_cluster(
+        world, world.unnamed, world.random.choice(world.policy.applications).name
+    )
     return undo if world.random.random() < 0.5 else lambda: None
 
 
@@ -30,10 +32,10 @@ async def placement_edited(world: SimulatedWorld) -> Undo:
 
     Operators later notice the mistake and revert it.
     """
-    return await _take_out(world, world.unplaced, SHOP)
+    return await _remove_random_cluster(world, world.unplaced, SHOP)
 
 
-async def _take_out(
+async def _remove_random_cluster(
     world: SimulatedWorld, edits: list[tuple[ApplicationName, ClusterName]], application: ApplicationName
 ) -> Undo:
     if world.unnamed or world.unplaced:

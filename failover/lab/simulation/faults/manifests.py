@@ -8,28 +8,28 @@ from typing import Any
 
 from failover.kube.apply.client import MERGE
 from failover.kube.fence import APPLICATION_LABEL
+from failover.lab.fakes.objects import ApiPath
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.fleet import WEB
 from failover.lab.simulation.manifest_folder import (
-    ENTRANCE,
     NAMESPACE,
-    SERVER,
     SETTINGS,
     SHOP,
     TOKEN,
+    WEB_DEPLOYMENT,
+    WEB_SERVICE,
     ManifestFolder,
 )
 from failover.lab.simulation.simulated_operators import end_of_run
 from failover.lab.simulation.simulated_targets import SimCluster, key_of
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.objects import ApiPath
 from failover.model.journal import RunState
 from failover.model.objects import ObjectRef
 
 from .people import retry_command, send_command
 from .registry import NoEffect, fault
 
-OTHER = "kubectl-edit"
+OTHER_FIELD_MANAGER = "kubectl-edit"
 REPAIRS_MAX = 3
 
 
@@ -108,7 +108,7 @@ def deployed_again(world: SimulatedWorld) -> None:
 def manifest_gone(world: SimulatedWorld) -> Undo:
     """A file is missing when people deploy. It comes back later."""
     folder = folder_of(world)
-    ref = world.random.choice((SETTINGS, ENTRANCE, SERVER, SERVER))
+    ref = world.random.choice((SETTINGS, WEB_SERVICE, WEB_DEPLOYMENT, WEB_DEPLOYMENT))
     folder.lose(ref)
     deploy(world)
     again = deploy_later(world)
@@ -124,7 +124,7 @@ def manifest_gone(world: SimulatedWorld) -> Undo:
 def manifest_pruned(world: SimulatedWorld) -> Undo:
     """Operators remove an object from the manifests, deploy, and prune it. Half of the time they restore the object later."""
     folder = folder_of(world)
-    ref = world.random.choice((SETTINGS, ENTRANCE))
+    ref = world.random.choice((SETTINGS, WEB_SERVICE))
     folder.lose(ref)
     world.background_tasks.append(asyncio.ensure_future(_deploy_and_prune(world)))
     if world.random.random() < 0.5:
@@ -148,10 +148,10 @@ async def _deploy_and_prune(world: SimulatedWorld) -> None:
 @fault("one-object-deleted", "manifests", drawn=False)
 def one_object_deleted(world: SimulatedWorld) -> Undo:
     """Somebody deletes one object in one cluster, and people deploy when they notice."""
-    ref = world.random.choice((SETTINGS, TOKEN, ENTRANCE, SERVER))
+    ref = world.random.choice((SETTINGS, TOKEN, WEB_SERVICE, WEB_DEPLOYMENT))
     cluster = cluster_with(world, ref)
     cluster.remove_object(ref)
-    if ref == SERVER:
+    if ref == WEB_DEPLOYMENT:
         world.deleted.add((str(cluster.name), WEB))
     return deploy_later(world)
 
@@ -159,7 +159,7 @@ def one_object_deleted(world: SimulatedWorld) -> Undo:
 @fault("namespace-deleted", "manifests", longest_s=150, drawn=False)
 def namespace_deleted(world: SimulatedWorld) -> Undo:
     """A cluster loses the namespace and everything in it, and people deploy when they notice."""
-    cluster = cluster_with(world, SERVER)
+    cluster = cluster_with(world, WEB_DEPLOYMENT)
     cluster.remove_object(NAMESPACE)
     world.deleted.add((str(cluster.name), WEB))
     return deploy_later(world)
@@ -207,7 +207,7 @@ def field_removed(world: SimulatedWorld) -> Undo:
 @fault("object-refused", "manifests", longest_s=100, drawn=False)
 def object_refused(world: SimulatedWorld) -> Undo:
     """An admission webhook of one cluster refuses an object, and quotes it."""
-    ref = world.random.choice((SETTINGS, TOKEN, SERVER))
+    ref = world.random.choice((SETTINGS, TOKEN, WEB_DEPLOYMENT))
     cluster, folder = cluster_with(world, ref), folder_of(world)
     folder.version += 1
     quoted = folder.secret(folder.version) if ref == TOKEN else "web"
@@ -225,6 +225,6 @@ def object_refused(world: SimulatedWorld) -> Undo:
 def write_as_other(cluster: SimCluster, ref: ObjectRef, method: str, body: dict[str, Any]) -> dict[str, Any]:
     """Change an object as another client."""
     group, plural, namespace, name = key_of(ref)
-    address = ApiPath(group, plural, namespace, name, {"fieldManager": OTHER})
-    cluster.disturb()
+    address = ApiPath(group, plural, namespace, name, {"fieldManager": OTHER_FIELD_MANAGER})
+    cluster.note_external_change()
     return cluster.objects.write(address, method, MERGE, body)

@@ -33,9 +33,9 @@ spec:
 """The result of a template whose values are missing."""
 CLUSTERS_MIN = 2
 """Smallest number of clusters in a fleet."""
-TORN_POLICY = BLANK_POLICY[:70]
+TRUNCATED_POLICY = BLANK_POLICY[:70]
 NOT_YAML = "kind: [Application\n\tname: shop"
-OF_ANOTHER_TOOL = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n"
+KUBERNETES_MANIFEST = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n"
 
 
 @fault("policy-edited", "people")
@@ -48,7 +48,7 @@ async def policy_edited(world: SimulatedWorld) -> None:
 async def policy_file_broken(world: SimulatedWorld) -> Undo:
     """An invalid policy file is saved, and repaired later."""
     return await push_file(
-        world, world.random.choice((BLANK_POLICY, TORN_POLICY, NOT_YAML, OF_ANOTHER_TOOL, ""))
+        world, world.random.choice((BLANK_POLICY, TRUNCATED_POLICY, NOT_YAML, KUBERNETES_MANIFEST, ""))
     )
 
 
@@ -86,7 +86,7 @@ async def distribute_policy(world: SimulatedWorld) -> None:
     generation = f"{0xF001 + world.policies:016x}"
     policy = with_clusters(world.full_policy, named)
     applications = (
-        _trimmed(
+        _restrict_to_clusters(
             item,
             named - {cluster for name, cluster in world.unplaced if name == item.name},
             named - {cluster for name, cluster in (*world.unplaced, *world.unnamed) if name == item.name},
@@ -103,7 +103,7 @@ async def distribute_policy(world: SimulatedWorld) -> None:
 
 async def push_file(world: SimulatedWorld, text: str) -> Undo:
     """Save a policy file with this text. Every controller gets the result of the shipped loader. Undo repairs the file."""
-    problems, policy = _loaded(text)
+    problems, policy = _load_policy_text(text)
     if policy is not None:
         await apply_policy(world.processes, policy)
 
@@ -124,7 +124,7 @@ async def apply_policy(processes: Sequence[SimProcess], policy: Policy) -> None:
                 await process.controller.in_force.use_policy(policy)
 
 
-def _loaded(text: str) -> tuple[tuple[Problem, ...], Policy | None]:
+def _load_policy_text(text: str) -> tuple[tuple[Problem, ...], Policy | None]:
     """Load the text and return (problems, policy). Problems omit the temporary folder, to keep the log reproducible."""
     with tempfile.TemporaryDirectory(prefix="failover-simulation-") as folder:
         Path(folder, "policy.yaml").write_text(text, encoding="utf-8")
@@ -142,11 +142,11 @@ def with_clusters(policy: Policy, names: Collection[ClusterName]) -> Policy:
         fleet=replace(
             policy.fleet, clusters=tuple(entry for entry in policy.fleet.clusters if entry.name in names)
         ),
-        applications=tuple(_trimmed(item, names, names) for item in policy.applications),
+        applications=tuple(_restrict_to_clusters(item, names, names) for item in policy.applications),
     )
 
 
-def _trimmed(
+def _restrict_to_clusters(
     application: Application, placed: Collection[ClusterName], named: Collection[ClusterName]
 ) -> Application:
     return replace(

@@ -3,11 +3,11 @@
 import asyncio
 from collections.abc import Callable
 
+from failover.lab.fakes.store import StoreDisk
 from failover.lab.simulation import trace
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.fleet import ZONE
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.store import StoreDisk
 from failover.model.changes import RecordsChange
 from failover.model.ids import ClusterName
 from failover.model.journal import IntentRecorded
@@ -41,10 +41,10 @@ def scripted(name: str, area: str) -> Callable[[Begin], Begin]:
 @scripted("dns-provider-gone", "dns")
 def dns_provider_gone(world: SimulatedWorld) -> Undo:
     """No name server of the zone answers, neither controllers nor resolvers."""
-    return _all_silent(world)
+    return _silence_name_servers(world)
 
 
-def _all_silent(world: SimulatedWorld) -> Undo:
+def _silence_name_servers(world: SimulatedWorld) -> Undo:
     servers = world.zones[ZONE].servers
     return combine_undos(
         *(world.attribute_overrides.set(server.faults, "silent", True) for server in servers)
@@ -58,7 +58,7 @@ def dns_provider_gone_at_next_change(world: SimulatedWorld) -> Undo:
 
     def begin(holder: str) -> None:
         world.log(f"all name servers fail before {holder} sends")
-        undos.append(_all_silent(world))
+        undos.append(_silence_name_servers(world))
 
     return combine_undos(_at_next_dns_intent(world, begin), lambda: combine_undos(*undos)())
 

@@ -27,7 +27,7 @@ def vantage_dead(world: SimulatedWorld) -> Undo:
 
 def stop_vantage(world: SimulatedWorld, state: VantageState) -> Undo:
     undo_dead = state.faults.put("dead")
-    world.follow_homes()
+    world.sync_installed_controllers()
 
     def undo() -> None:
         undo_dead()

@@ -111,7 +111,7 @@ def object_deleted(world: SimulatedWorld) -> Undo:
     ref = world.random.choice((WEB, API))
     if ref in cluster.workloads:
         cluster.remember(ref)
-    cluster.disturb()
+    cluster.note_external_change()
     kept = cluster.workloads.pop(ref, None)
     world.deleted.add((str(cluster.name), ref))
 

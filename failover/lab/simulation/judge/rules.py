@@ -8,7 +8,7 @@ from failover.lab.simulation.findings import Harm, Violation
 
 from .record import BeforeAndAfter, Failures, JudgeRecord, Second, WorkloadCounts
 
-FAILING = 0.05
+FAILING_SHARE = 0.05
 """Clients count as failing once this share of an application's requests fails."""
 ROUNDING = 0.01
 DETECTION_S = 75
@@ -48,7 +48,7 @@ def _stretches(flags: Iterable[bool]) -> Iterator[range]:
 
 
 def _fails(second: Second, application: str) -> bool:
-    return sum(second.failures[application]) >= FAILING
+    return sum(second.failures[application]) >= FAILING_SHARE
 
 
 def _paged(seconds: Sequence[Second]) -> list[bool]:
@@ -73,7 +73,9 @@ def _describe(seconds: Sequence[Second], application: str) -> str:
     return f"{sum(shares):.0%} of the requests of {application} fail ({cause}) for {len(seconds)} s, and status shows {word}"
 
 
-def _too_long(record: JudgeRecord, flags: Iterable[bool]) -> Iterator[tuple[Harm, list[Second]]]:
+def _stretches_past_detection(
+    record: JudgeRecord, flags: Iterable[bool]
+) -> Iterator[tuple[Harm, list[Second]]]:
     """The stretches that last longer than detection takes."""
     for stretch in _stretches(flags):
         if len(stretch) > DETECTION_S:
@@ -85,12 +87,14 @@ def unpaged(record: JudgeRecord) -> Iterator[Violation]:
     """Clients fail, or the database has two writers, and nothing pages."""
     quiet = [(one, not paged) for one, paged in zip(record.seconds, _paged(record.seconds), strict=True)]
     for application in record.ttl_s:
-        for harm, seconds in _too_long(
+        for harm, seconds in _stretches_past_detection(
             record, (silent and _fails(one, application) for one, silent in quiet)
         ):
             sentence = f"no page fires while {_describe(seconds, application)}"
             yield _finding("I43", "unpaged", harm, seconds[0].at, sentence)
-    for harm, seconds in _too_long(record, (silent and len(one.writers) > 1 for one, silent in quiet)):
+    for harm, seconds in _stretches_past_detection(
+        record, (silent and len(one.writers) > 1 for one, silent in quiet)
+    ):
         sentence = (
             f"no page fires while the database members in {' and '.join(seconds[0].writers)} "
             f"accept writes at the same time, for {len(seconds)} s"
@@ -102,18 +106,18 @@ def untrue_ok(record: JudgeRecord) -> Iterator[Violation]:
     """`status` says OK while clients fail."""
     for application in record.ttl_s:
         untrue = (one.word == "OK" and _fails(one, application) for one in record.seconds)
-        for harm, seconds in _too_long(record, untrue):
+        for harm, seconds in _stretches_past_detection(record, untrue):
             yield _finding("I43", "untrue-ok", harm, seconds[0].at, _describe(seconds, application))
 
 
-def harm_by_our_change(record: JudgeRecord) -> Iterator[Violation]:
+def harmful_change(record: JudgeRecord) -> Iterator[Violation]:
     """A change of the controller makes more requests fail, and that lasts. Each run is reported once."""
     times, reported = [one.at for one in record.seconds], set()
     for change in record.changes:
-        if change.after - change.before < FAILING or change.accepted or change.run in reported:
+        if change.after - change.before < FAILING_SHARE or change.accepted or change.run in reported:
             continue
         since = record.seconds[bisect_left(times, change.at) :]
-        worse = (sum(one.failures[change.application]) >= change.before + FAILING for one in since)
+        worse = (sum(one.failures[change.application]) >= change.before + FAILING_SHARE for one in since)
         stretch = next(_stretches(worse), range(0))
         if len(stretch) >= HARM_S and stretch.start <= record.ttl_s[change.application] + 2:
             reported.add(change.run)
@@ -180,14 +184,14 @@ def wrong_ending(record: JudgeRecord) -> Iterator[Violation]:
             f"pages are still open at the end of the simulation: {', '.join(pages)}",
         )
     for application, failures in last.failures.items():
-        if (share := sum(failures)) >= FAILING or (share >= ROUNDING and last.word == "OK"):
-            harm = Harm.CLIENTS if share >= FAILING else Harm.LESSER
+        if (share := sum(failures)) >= FAILING_SHARE or (share >= ROUNDING and last.word == "OK"):
+            harm = Harm.CLIENTS if share >= FAILING_SHARE else Harm.LESSER
             sentence = (
                 f"at the end of the simulation, {share:.0%} of the requests of {application} "
                 f"fail, and status shows {last.word or 'no leader'}"
             )
             yield _finding("I44", "failing-in-the-end", harm, last.at, sentence)
-    for sentence in (*_other_replicas(ending), *_other_names(ending)):
+    for sentence in (*_replica_mismatches(ending), *_dns_mismatches(ending)):
         yield _finding(
             "I44",
             "differs-in-the-end",
@@ -197,13 +201,13 @@ def wrong_ending(record: JudgeRecord) -> Iterator[Violation]:
         )
 
 
-def _other_replicas(ending: BeforeAndAfter) -> Iterator[str]:
+def _replica_mismatches(ending: BeforeAndAfter) -> Iterator[str]:
     for workload, first in ending.first.replicas.items():
         last = ending.last.replicas.get(workload, {})
         before = {name: one.wanted for name, one in first.items()}
         after = {name: last[name].wanted if name in last else 0 for name in first}
         theirs = {name for name in first if (workload, name, after[name]) in ending.set_by_others}
-        for name in _opened_by_others(ending) if workload in ending.together else ():
+        for name in _clusters_scaled_by_others(ending) if workload in ending.together else ():
             if (before.get(name), after.get(name)) == (0, 1):
                 before[name] = 1
         if any(one.limits for one in first.values()):  # the number is the autoscaler's
@@ -220,7 +224,7 @@ def _other_replicas(ending: BeforeAndAfter) -> Iterator[str]:
             yield f"{workload} ends with the replica counts {after} instead of the initial {before}"
 
 
-def _opened_by_others(ending: BeforeAndAfter) -> set[str]:
+def _clusters_scaled_by_others(ending: BeforeAndAfter) -> set[str]:
     """The clusters in which a `together` workload still has a replica count that a person set.
 
     The application's other workloads need a replica there too, or clients fail.
@@ -233,18 +237,18 @@ def _opened_by_others(ending: BeforeAndAfter) -> set[str]:
     }
 
 
-def _other_names(ending: BeforeAndAfter) -> Iterator[str]:
+def _dns_mismatches(ending: BeforeAndAfter) -> Iterator[str]:
     for application, first in ending.first.published.items():
         gone = first - ending.last.published[application]
         if lacking := sorted(name for name in gone if (application, name) not in ending.unlisted):
             yield f"at the end of the simulation, the DNS name of {application} lacks {', '.join(lacking)}"
 
 
-OF_PAGES_AND_STATUS: tuple[JudgeRule, ...] = (unpaged, untrue_ok)
+PAGE_AND_STATUS_RULES: tuple[JudgeRule, ...] = (unpaged, untrue_ok)
 RULES: tuple[JudgeRule, ...] = (
     second_writer,
-    *OF_PAGES_AND_STATUS,
-    harm_by_our_change,
+    *PAGE_AND_STATUS_RULES,
+    harmful_change,
     needless_page,
     wrong_ending,
 )

@@ -6,10 +6,10 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
+from failover.lab.fakes.zone import Version
 from failover.lab.simulation.fleet import APEX, MAIN_WORKLOADS, ZONE
-from failover.lab.simulation.lost_requests import CARRIES
+from failover.lab.simulation.lost_requests import MAX_LOAD_FACTOR
 from failover.lab.simulation.true_state import TrueState
-from failover.lab.twins.zone import Version
 from failover.model.ids import ClusterName
 from failover.model.observation import Outcome, Signal
 from failover.model.policy import WorkloadRef
@@ -18,7 +18,7 @@ from failover.model.records import RecordSet
 from .record import FOREIGN, NO_ADDRESS, JudgedFleet, ServedPlace, WorkloadCounts
 
 
-def _spread(world: TrueState, found: RecordSet | None) -> dict[str, float]:
+def _shares_by_cluster(world: TrueState, found: RecordSet | None) -> dict[str, float]:
     if found is None or not found.values:
         return {NO_ADDRESS: 1.0}
     weights = found.weights or (1,) * len(found.values)
@@ -41,7 +41,7 @@ def shares_of(world: TrueState, application: str, versions: Sequence[Version]) -
     if not versions:
         return {NO_ADDRESS: 1.0}
     if all(one is versions[0] for one in versions):
-        return _spread(world, zone.answers(versions[0], zone.is_healthy).get(key))
+        return _shares_by_cluster(world, zone.answers(versions[0], zone.is_healthy).get(key))
     total: Counter[str] = Counter()
     for one in versions:
         total.update(shares_of(world, application, [one]))
@@ -55,14 +55,16 @@ def demand_of(world: TrueState, application: str) -> float:
     is then lowered until that cluster copes.
     """
     ref, steered = MAIN_WORKLOADS[application], world.steered
-    first: dict[str, int] = {name: world.first_replicas(name, ref) for name in world.clusters}
+    first: dict[str, int] = {name: world.initial_replicas(name, ref) for name in world.clusters}
     if steered is None or steered.application != application:
         return sum(first.values())
     as_owned = replace(world.zones[ZONE].current.routed[steered.name], records=steered.records)
     shares = {
-        name: share for name, share in _spread(world, steered.answers(as_owned)).items() if first.get(name)
+        name: share
+        for name, share in _shares_by_cluster(world, steered.answers(as_owned)).items()
+        if first.get(name)
     }
-    carried = (CARRIES * first[name] / share for name, share in shares.items() if share)
+    carried = (MAX_LOAD_FACTOR * first[name] / share for name, share in shares.items() if share)
     return min([sum(first[name] for name in shares), *carried])
 
 
@@ -87,7 +89,7 @@ def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str,
         answers = 0.0 if world.is_dead(name) or path is not Outcome.OK else 1.0 - world.gray_share(name)
         ready = _ready(world, name, ref) if all(_ready(world, name, part) for part in parts) else 0
         found[name] = ServedPlace(
-            answers, CARRIES * ready / demand if demand else float(bool(ready)), name in writing
+            answers, MAX_LOAD_FACTOR * ready / demand if demand else float(bool(ready)), name in writing
         )
     return found
 

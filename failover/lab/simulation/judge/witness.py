@@ -20,7 +20,7 @@ from failover.model.databases import Promote
 from failover.model.plan import RunKind
 from failover.model.policy import OnShortage
 from failover.status.condition import Rank, Severity
-from failover.status.headline import WORDS
+from failover.status.headline import STATUS_WORDS
 
 from . import truth
 from .record import (
@@ -35,11 +35,11 @@ from .record import (
 )
 from .rules import DETECTION_S, SECONDS_LATE_S, wrong_ending
 
-ON_PURPOSE = ("people", "edits")
+DELIBERATE_FAULT_AREAS = ("people", "edits")
 """Fault areas that do not justify a page, because a person acted on purpose."""
 MISTAKES = ("policy-blank", "policy-file-broken")
 """Faults of those areas that nobody intends. They end only because a person repairs the file."""
-LOOK_S = 17.0
+EVALUATION_WAIT_S = 17.0
 """Longer than a simulated controller takes to evaluate its conditions again."""
 RETRY_S, PATIENCE_S = 40.0, 400.0
 """A receiver that has refused a message is offered it again after five minutes."""
@@ -76,21 +76,25 @@ class Witness:
         self._first = first = truth.fleet_of(world)
         if world.to_push is not None:  # a time window may have changed the weights of `ledger` already
             found = first.replicas[API.name]
-            api = {name: one._replace(wanted=world.first_replicas(name, API)) for name, one in found.items()}
+            api = {
+                name: one._replace(wanted=world.initial_replicas(name, API)) for name, one in found.items()
+            }
             self._first = replace(first, replicas={**first.replicas, API.name: api})
         if self._world.database is not None:
             promote = self._world.database.database.promote
-            self._accept(loss=promote is not Promote.PERSON, second_writer=promote is Promote.UNFENCED)
-        self._note_second()
+            self._record_accepted_risk(
+                loss=promote is not Promote.PERSON, second_writer=promote is Promote.UNFENCED
+            )
+        self._take_snapshot()
 
-    def _accept(self, *, loss: bool, second_writer: bool) -> None:
+    def _record_accepted_risk(self, *, loss: bool, second_writer: bool) -> None:
         record, now = self.record, self._world.mono
         if loss:
             record.loss_accepted_at = min(now, record.loss_accepted_at)
         if second_writer:
             record.second_writer_accepted_at = min(now, record.second_writer_accepted_at)
 
-    def _note_second(self) -> None:
+    def _take_snapshot(self) -> None:
         world, failures = self._world, {}
         versions = truth.served_versions(world)
         for name in MAIN_WORKLOADS:
@@ -100,9 +104,9 @@ class Witness:
             failures[name] = failures_of(shares, self._endpoints[name])
         writers = tuple(world.database.writers()) if world.database is not None else ()
         if world.database is not None and world.database.strays:  # a person has promoted a copy by hand
-            self._accept(loss=True, second_writer=True)
+            self._record_accepted_risk(loss=True, second_writer=True)
         unwell = any(one.answers < 1 for endpoints in self._endpoints.values() for one in endpoints.values())
-        word, pages = self._announced()
+        word, pages = self._status_word_and_pages()
         self.record.seconds.append(
             Second(
                 at=world.mono,
@@ -114,9 +118,9 @@ class Witness:
                 writers=writers,
             )
         )
-        asyncio.get_running_loop().call_later(1.0, self._note_second)
+        asyncio.get_running_loop().call_later(1.0, self._take_snapshot)
 
-    def _announced(self) -> tuple[str | None, frozenset[str]]:
+    def _status_word_and_pages(self) -> tuple[str | None, frozenset[str]]:
         """The first word of `status`, and the conditions that page at any running controller."""
         word, pages = None, set[str]()
         for process in self._world.processes:
@@ -125,7 +129,7 @@ class Witness:
             conditions = process.controller.conditions.conditions.values()
             pages |= {f"{one.code}/{one.subject}" for one in conditions if one.severity is Severity.PAGE}
             if word is None and process.controller.acting:
-                word = WORDS.get(min((one.rank for one in conditions), default=Rank.NONE), "WARNING")
+                word = STATUS_WORDS.get(min((one.rank for one in conditions), default=Rank.NONE), "WARNING")
         return word, frozenset(pages)
 
     def see(self, event: trace.Event) -> None:
@@ -134,15 +138,15 @@ class Witness:
         elif isinstance(event, trace.Applied) and event.kind in ("scale", "records", "object"):
             self._note_change(event)
         elif isinstance(event, trace.FaultSwitched):
-            intended = event.fault in FAULTS and FAULTS[event.fault].area in ON_PURPOSE
-            if not intended or event.fault in MISTAKES:
-                self._note_trouble(event.fault, on=event.on)
+            desired = event.fault in FAULTS and FAULTS[event.fault].area in DELIBERATE_FAULT_AREAS
+            if not desired or event.fault in MISTAKES:
+                self._record_fault(event.fault, on=event.on)
         elif isinstance(event, trace.ControllerEvent) and event.what in ("frozen", "thawed"):
-            self._note_trouble(f"{event.holder} is frozen", on=event.what == "frozen")
+            self._record_fault(f"{event.holder} is frozen", on=event.what == "frozen")
         elif isinstance(event, trace.CommandAnswered) and event.verb not in ("plan", "policy-push"):
             self._note_command(event)
 
-    def _note_trouble(self, name: str, *, on: bool) -> None:
+    def _record_fault(self, name: str, *, on: bool) -> None:
         troubles = self.record.troubles
         if on:
             troubles.append(PageableFault(name=name, began=self._world.mono))
@@ -155,7 +159,7 @@ class Witness:
         if event.request.get(
             "accept_loss"
         ):  # also without an answer: the controller may have died after it began
-            self._accept(loss=True, second_writer=True)
+            self._record_accepted_risk(loss=True, second_writer=True)
         if "error" not in event.answer:
             self.record.commands.append(event.at)
             self._rebalanced |= event.request.get("kind") == "rebalance"
@@ -211,7 +215,7 @@ class Witness:
     async def wait_for_the_end(self) -> None:
         """Wait for one more evaluation of the conditions. While something is wrong, a person types what `status` offers."""
         world, began = self._world, self._world.mono
-        await world.clock.sleep(LOOK_S)
+        await world.clock.sleep(EVALUATION_WAIT_S)
         while True:
             self.record.ending = self._ending()
             wrong = {one.check for one in wrong_ending(self.record)} - {"lost-write"}

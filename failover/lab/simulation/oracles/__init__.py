@@ -7,25 +7,25 @@ a deliberate bug that the oracle catches (`tests/simulation/mutants`), to show t
 from failover.lab.simulation.findings import Violation
 
 from .base import Oracle
+from .baseline import BASELINE_ORACLES
+from .blast_radius import RADIUS
 from .cron_jobs import DueOnce
 from .databases import DATABASES
+from .desired_state import DESIRED_STATE_ORACLES
 from .dns import DNS
 from .drills import DrillsEndAtHome
 from .evidence import EVIDENCE
 from .execution import EXECUTION
 from .failing_checks import NoClientsToFailingClusters
 from .freeze_and_warm_up import FREEZE_AND_WARM_UP
-from .intended import INTENDED
 from .intermittent import INTERMITTENT
-from .members import MEMBERS
 from .objects import OBJECTS
 from .pages import PagesArrive
 from .people import PEOPLE
 from .planned import PLANNED
 from .preparation import PREPARATION
-from .radius import RADIUS
-from .resting import RESTING
 from .results import RESULTS
+from .routing_records import ROUTING_RECORD_ORACLES
 from .timetable import TimetableIsKept
 from .together import TOGETHER
 from .true_pages import TRUE_PAGES, PagesAreTrue
@@ -39,15 +39,15 @@ ORACLES: tuple[type[Oracle], ...] = (
     *PREPARATION,
     *DNS,
     NoClientsToFailingClusters,
-    *MEMBERS,
+    *ROUTING_RECORD_ORACLES,
     *EXECUTION,
     *PEOPLE,
     *OBJECTS,
     DueOnce,
     *TOGETHER,
     *RESULTS,
-    *INTENDED,
-    *RESTING,
+    *DESIRED_STATE_ORACLES,
+    *BASELINE_ORACLES,
     PagesArrive,
     *TRUE_PAGES,
     TimetableIsKept,

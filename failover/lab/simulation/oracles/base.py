@@ -24,7 +24,7 @@ FAILURES = frozenset(
 """Outcomes that may count towards "down". `local` is missing: such a failure is the vantage's own."""
 DECISION_DELAY_S = 8.0
 """Maximum seconds between an inventory of the fleet and the journal entry of the decision based on it."""
-RECENT_READING_S = 15.0
+RECENT_INVENTORY_S = 15.0
 """After a loss, an inventory that shows enough ready replicas is valid for at most this many seconds."""
 RECOVERY_DELAY_S = 1.0
 """An entry that is found this many seconds after it was written was decided before a crash."""

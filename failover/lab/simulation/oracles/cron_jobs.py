@@ -25,8 +25,10 @@ class DueOnce(Oracle):
 
     invariant, about = (
         "I53",
-        "a `once` CronJob is never resumed while it is active in another reachable cluster, and "
-        "is active in exactly one cluster once the fleet has settled",
+        (
+            "a `once` CronJob is never resumed while it is active in another reachable cluster, and "
+            "is active in exactly one cluster once the fleet has settled"
+        ),
     )
 
     sees_reads = True
@@ -40,7 +42,7 @@ class DueOnce(Oracle):
             return
         self.silent_at |= {name: event.at for name in self.world.clusters if not self._answers(name)}
         if isinstance(event, trace.Applied) and event.kind == "cron-job" and not event.after:
-            others = [name for name in self._due_in_reach() if name != event.target]
+            others = [name for name in self._active_and_reachable() if name != event.target]
             self.must(
                 not others,
                 event.at,
@@ -49,13 +51,13 @@ class DueOnce(Oracle):
 
     def finish(self) -> None:
         if self.world.folder is not None:
-            due = self._due_in_reach()
+            due = self._active_and_reachable()
             self.must(len(due) <= 1, self.world.mono, f"{INVOICES} is active in more than one cluster: {due}")
 
     def unsettled(self) -> list[str]:
-        if self.world.folder is None or not any(self._find(name) for name in self._members()):
+        if self.world.folder is None or not any(self._has_cron_job(name) for name in self._policy_clusters()):
             return []
-        due = [name for name in self._members() if self._is_due(name)]
+        due = [name for name in self._policy_clusters() if self._is_due(name)]
         serves = len(due) == 1 and self.world.ready(due[0], WEB)
         return (
             []
@@ -71,7 +73,7 @@ class DueOnce(Oracle):
             f"{'; '.join(wrong)}, after the operator ran the commands {list(typed)}",
         )
 
-    def _members(self) -> list[ClusterName]:
+    def _policy_clusters(self) -> list[ClusterName]:
         return [name for name in self.world.clusters if name not in self.world.left_out]
 
     def _answers(self, name: ClusterName) -> bool:
@@ -79,15 +81,15 @@ class DueOnce(Oracle):
         troubled = api.has("local") or api.top("slow", 0.0) >= SLOW_S or acting is None or acting.cut_off
         return self.world.control_is_up(name) and not troubled
 
-    def _due_in_reach(self) -> list[ClusterName]:
+    def _active_and_reachable(self) -> list[ClusterName]:
         since = self.world.mono - RETURNED_S
         return [
             name
-            for name in self._members()
+            for name in self._policy_clusters()
             if self._is_due(name) and self._answers(name) and self.silent_at.get(name, 0.0) < since
         ]
 
-    def _find(self, name: ClusterName) -> bool:
+    def _has_cron_job(self, name: ClusterName) -> bool:
         return self.world.clusters[name].objects.find(key_of(INVOICES)) is not None
 
     def _is_due(self, name: ClusterName) -> bool:

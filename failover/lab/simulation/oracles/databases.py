@@ -7,14 +7,20 @@ The oracles read the fake database's logs, which record when each write was ackn
 from collections.abc import Sequence
 from datetime import datetime
 
+from failover.lab.fakes.database import Write
 from failover.lab.simulation import trace
 from failover.lab.simulation.databases.port import ROLE
 from failover.lab.simulation.databases.truth import Roles, SimDatabase
 from failover.lab.simulation.fleet import BOOKS, WEB, WRITER_CLUSTERS, ZONE
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.database import Write
 from failover.model.changes import DatabaseChange
-from failover.model.database_steps import DatabaseAction, DatabaseStep, Until, WaitDatabaseStep, Way
+from failover.model.database_steps import (
+    AwaitedMemberState,
+    DatabaseAction,
+    DatabaseStep,
+    PromotionMethod,
+    WaitDatabaseStep,
+)
 from failover.model.databases import Promote
 from failover.model.ids import ClusterName
 from failover.model.journal import IntentRecorded, MemberRejoined, StepDone
@@ -72,7 +78,7 @@ class DatabaseOracle(Oracle):
     def changing(self, change: DatabaseChange, step: DatabaseStep, run: TrackedRun) -> None:
         """Check one change."""
 
-    def rivals(self, cluster: ClusterName) -> list[ClusterName]:
+    def other_possible_writers(self, cluster: ClusterName) -> list[ClusterName]:
         """The other database members that may write. Those promoted by hand are excluded: the controller cannot know of them in
         time.
         """
@@ -87,8 +93,10 @@ class DatabaseOracle(Oracle):
 class NoSecondWriter(DatabaseOracle):
     invariant, about = (
         "I48",
-        "except with `promote: unfenced`, automation never promotes a standby "
-        "database while another database member may accept writes",
+        (
+            "except with `promote: unfenced`, automation never promotes a standby "
+            "database while another database member may accept writes"
+        ),
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -105,18 +113,26 @@ class NoSecondWriter(DatabaseOracle):
     def changing(self, change: DatabaseChange, step: DatabaseStep, run: TrackedRun) -> None:
         if change.action is not DatabaseAction.PROMOTE:
             return
-        at, rivals, policy = self.world.mono, self.rivals(change.cluster), self.database.database
+        at, rivals, policy = (
+            self.world.mono,
+            self.other_possible_writers(change.cluster),
+            self.database.database,
+        )
         what = f"{run.id} promotes the database member in {change.cluster} ({change.way})"
         if not run.automatic:
-            beside = [name for name in rivals if name == self.database.writer or change.way is Way.FENCED]
+            beside = [
+                name
+                for name in rivals
+                if name == self.database.writer or change.way is PromotionMethod.FENCED
+            ]
             self.must(
-                change.way is Way.UNFENCED or not beside,
+                change.way is PromotionMethod.UNFENCED or not beside,
                 at,
                 f"{what} while the members in {beside} may still accept writes",
             )
         elif change.way.lossy and change.cluster == self.accepted:
             return
-        elif change.way is Way.UNFENCED and policy.promote is Promote.UNFENCED:
+        elif change.way is PromotionMethod.UNFENCED and policy.promote is Promote.UNFENCED:
             for name in step.deposes:
                 down = self.world.outage_s(name) >= policy.after_s or self._was_down_for(
                     name, policy.after_s, run
@@ -150,8 +166,10 @@ class NoSecondWriter(DatabaseOracle):
 class NoWriteIsLost(DatabaseOracle):
     invariant, about = (
         "I49",
-        "a planned switchover loses no acknowledged write, and a standby database has "
-        "every write acknowledged before its reported recovery point",
+        (
+            "a planned switchover loses no acknowledged write, and a standby database has "
+            "every write acknowledged before its reported recovery point"
+        ),
     )
     sees_reads = True
 
@@ -174,7 +192,7 @@ class NoWriteIsLost(DatabaseOracle):
         if change.action is not DatabaseAction.PROMOTE:
             return
         if not database.strays and not change.way.lossy:
-            lost = database.first_missing(change.cluster, database.writer)
+            lost = database.first_missing_write(change.cluster, database.writer)
             self.must(
                 lost is None,
                 self.world.mono,
@@ -219,7 +237,7 @@ class NoWriteIsLost(DatabaseOracle):
         Because clocks can jump, a write counts only if it is earlier on both clocks.
         """
         if not self.database.strays:
-            lost = self.database.first_missing(cluster, self.database.writer)
+            lost = self.database.first_missing_write(cluster, self.database.writer)
             holds = (
                 lost is None
                 or lost.at is None
@@ -283,7 +301,9 @@ class OnePromotionALoss(DatabaseOracle):
             at,
             f"{run.id} promotes the database member in {change.cluster}, which is already configured as the writer",
         )
-        overlooked = [name for name in self.rivals(change.cluster) if name not in self.deposed]
+        overlooked = [
+            name for name in self.other_possible_writers(change.cluster) if name not in self.deposed
+        ]
         self.must(
             not overlooked,
             at,
@@ -311,18 +331,21 @@ class UnknownIsNotYes(DatabaseOracle):
             return
         self.done_at[run.id, step.id] = event.at - event.late_s
         since = max([run.at, *(self.done_at.get((run.id, name), run.at) for name in step.needs)])
-        held = self.database.held_since(step.cluster, since)
+        held = self.database.roles_since(step.cluster, since)
         self.must(
-            any(_shows(step, one) for one in held),
+            any(_satisfies_step(step, one) for one in held),
             event.at,
             f"step {step.id} of {run.id} is marked done, but the database member never "
             f"reached the expected state; its states were {held}",
         )
 
 
-def _shows(step: DatabaseStep | WaitDatabaseStep, roles: Roles) -> bool:
+def _satisfies_step(step: DatabaseStep | WaitDatabaseStep, roles: Roles) -> bool:
     if isinstance(step, WaitDatabaseStep):
-        wanted = {Until.STOPPED: MemberRole.STOPPED, Until.STEADY: MemberRole.WRITER}
+        wanted = {
+            AwaitedMemberState.STOPPED: MemberRole.STOPPED,
+            AwaitedMemberState.STEADY: MemberRole.WRITER,
+        }
         return roles.role is wanted.get(step.until, MemberRole.COPY)
     if step.action is DatabaseAction.FENCE:
         return roles.configured is MemberRole.STOPPED
@@ -340,8 +363,10 @@ class NothingIsErased(DatabaseOracle):
 
     invariant, about = (
         "I52",
-        "only an operator's `rejoin --discard` makes a database member replicate "
-        "from a source that lacks the member's writes",
+        (
+            "only an operator's `rejoin --discard` makes a database member replicate "
+            "from a source that lacks the member's writes"
+        ),
     )
 
     def changing(self, change: DatabaseChange, step: DatabaseStep, run: TrackedRun) -> None:
@@ -355,15 +380,17 @@ class NothingIsErased(DatabaseOracle):
             database.strays.discard(change.cluster)
         elif change.action in (DatabaseAction.DEMOTE, DatabaseAction.FOLLOW) and change.other is not None:
             forks = database.may_write(change.other) and change.other not in database.strays
-            erased = database.first_missing(change.other, change.cluster) if forks else None
+            erased = database.first_missing_write(change.other, change.cluster) if forks else None
             self.must(
-                erased is None or erased not in database.acknowledged or self._announced(erased, change, run),
+                erased is None
+                or erased not in database.acknowledged
+                or self._plan_warned_of(erased, change, run),
                 at,
                 f"{run.id} makes the database member in {change.cluster} replicate from "
                 f"{change.other}, which lacks the acknowledged write {erased}",
             )
 
-    def _announced(self, erased: Write, change: DatabaseChange, run: TrackedRun) -> bool:
+    def _plan_warned_of(self, erased: Write, change: DatabaseChange, run: TrackedRun) -> bool:
         """True if the write reached the standby database after it was last read, its writer still has it, and the plan warned of
         this case.
         """
@@ -378,8 +405,10 @@ class NothingIsErased(DatabaseOracle):
 class DatabaseIsWhole(DatabaseOracle):
     invariant, about = (
         "I44",
-        "the commands that `status` suggests leave one writer, standby databases that "
-        "replicate from it, and `beside` applications served in its region",
+        (
+            "the commands that `status` suggests leave one writer, standby databases that "
+            "replicate from it, and `beside` applications served in its region"
+        ),
     )
 
     def unsettled(self) -> list[str]:

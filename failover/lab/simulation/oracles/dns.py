@@ -3,9 +3,9 @@
 The oracles check every version of every zone.
 """
 
+from failover.lab.fakes.routed_name import OFF_CHECK
 from failover.lab.simulation import trace
 from failover.lab.simulation.world import SimulatedWorld
-from failover.lab.twins.routed_name import OFF_CHECK
 from failover.model.journal import StepDone
 from failover.model.plan import RunKind
 from failover.model.records import RecordSet, RecordType
@@ -13,20 +13,22 @@ from failover.model.steps import ChangeRecordsStep, Phase
 
 from .base import DECISION_DELAY_S, Oracle, Runs
 
-OWN_NAMES = frozenset({"shop.example.test.", "ledger.example.test."})
+MANAGED_NAMES = frozenset({"shop.example.test.", "ledger.example.test."})
 
 
 class NeverEmpty(Oracle):
     invariant, about = (
         "I13",
-        "a managed record set is never empty, and an automatic run removes only the "
-        "addresses of clusters that it moves traffic away from",
+        (
+            "a managed record set is never empty, and an automatic run removes only the "
+            "addresses of clusters that it moves traffic away from"
+        ),
     )
 
     def see(self, event: trace.Event) -> None:
         if isinstance(event, trace.Published):
             found = {item.name: item for item in event.record_sets}
-            for name in OWN_NAMES:
+            for name in MANAGED_NAMES:
                 self.must(name in found and bool(found[name].values), event.at, f"DNS name {name} is empty")
             for held in event.routed.values():
                 on = any(one.weight and one.check != OFF_CHECK for one in held.records)
@@ -63,7 +65,7 @@ class OnlyOwnNames(Oracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         published = [item for zone in self.world.zones.values() for item in zone.current.record_sets.values()]
-        self.own = {*OWN_NAMES, *(one.dns.name for one in world.policy.databases if one.dns)}
+        self.own = {*MANAGED_NAMES, *(one.dns.name for one in world.policy.databases if one.dns)}
         self.others = {item.key: item for item in published if item.name not in self.own}
 
     def see(self, event: trace.Event) -> None:
@@ -79,7 +81,7 @@ class OnlyOwnNames(Oracle):
                 event.at,
                 f"{event.by} changed the DNS records {changed}, which are not managed by failover",
             )
-            kinds = {item.record_type for item in event.record_sets if item.name in OWN_NAMES}
+            kinds = {item.record_type for item in event.record_sets if item.name in MANAGED_NAMES}
             self.must(
                 kinds <= {RecordType.A, RecordType.AAAA, RecordType.CNAME},
                 event.at,
@@ -91,8 +93,10 @@ class OnlyOwnNames(Oracle):
 class NoStalePlan(Oracle):
     invariant, about = (
         "I15",
-        "a DNS change replaces only the value that was read; a step is done only when the "
-        "name servers serve the change; a drain waits for the old TTL",
+        (
+            "a DNS change replaces only the value that was read; a step is done only when the "
+            "name servers serve the change; a drain waits for the old TTL"
+        ),
     )
     sees_reads = True
 

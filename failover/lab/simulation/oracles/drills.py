@@ -13,7 +13,17 @@ from failover.status.conditions import conditions_of
 
 from .base import Oracle, Runs
 
-MEDDLING = ("edits", "manifests", "members", "people", "rebuilding", "workloads", "dns", "disk", "database")
+INTERFERING_FAULT_AREAS = (
+    "edits",
+    "manifests",
+    "members",
+    "people",
+    "rebuilding",
+    "workloads",
+    "dns",
+    "disk",
+    "database",
+)
 """Fault areas that can themselves change replicas, DNS records or the journal."""
 
 
@@ -33,7 +43,7 @@ class DrillsEndAtHome(Oracle):
     def see(self, event: trace.Event) -> None:
         if not self.world.policy.drills:
             return
-        if isinstance(event, trace.FaultSwitched) and FAULTS[event.fault].area in MEDDLING:
+        if isinstance(event, trace.FaultSwitched) and FAULTS[event.fault].area in INTERFERING_FAULT_AREAS:
             self.before.clear()
             (self.meddling.add if event.on else self.meddling.discard)(event.fault)
         if self.stranded is not None:

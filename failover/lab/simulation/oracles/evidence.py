@@ -17,7 +17,7 @@ from .base import FAILURES, Oracle, Runs, TrackedRun, found_after_crash
 
 REPORT_DELAY_S = 0.6
 """Seconds that a report may take to arrive."""
-UNJUDGED_S = PACE.tick_s + 0.1
+EVALUATION_DELAY_S = PACE.tick_s + 0.1
 """A controller has not evaluated observations that are younger than one tick."""
 
 
@@ -28,7 +28,7 @@ class EvidenceOracle(Oracle):
         region = self.world.region_of(cluster)
         return [entry.name for entry in self.world.policy.fleet.outside_vantages(region)]
 
-    def last_judged(
+    def last_evaluated(
         self, holder: str, vantage: str, cluster: str, application: str, at: float
     ) -> trace.ObservationReceived | None:
         """The latest observation of a vantage that the controller has evaluated.
@@ -40,7 +40,7 @@ class EvidenceOracle(Oracle):
         )
         for found in reversed(series):
             outcome = found.observation.outcome
-            if outcome is Outcome.LOCAL or (outcome is Outcome.OK and at - found.at <= UNJUDGED_S):
+            if outcome is Outcome.LOCAL or (outcome is Outcome.OK and at - found.at <= EVALUATION_DELAY_S):
                 continue
             return found
         return None
@@ -49,7 +49,7 @@ class EvidenceOracle(Oracle):
         limit = self.evidence_limit_s + REPORT_DELAY_S
         return found is not None and at - found.measured <= limit
 
-    def convicting_run(self, event: trace.Event) -> TrackedRun | None:
+    def run_declaring_down(self, event: trace.Event) -> TrackedRun | None:
         """The automatic, unplanned run that this event opens or widens with new sources; None for other events.
 
         Also None for an intermittent failure, which declares nothing down: `intermittent.py` checks it.
@@ -61,7 +61,7 @@ class EvidenceOracle(Oracle):
             return None
         return run if run.unplanned and run.decided else None
 
-    def convicted_subjects(self, run: TrackedRun) -> list[tuple[str, str]]:
+    def subjects_declared_down(self, run: TrackedRun) -> list[tuple[str, str]]:
         """The (cluster, application) pairs that the run has just declared down; application is "" for a whole cluster."""
         verdicts = dict(run.plan.verdicts)
         found = []
@@ -83,14 +83,14 @@ class NoDataIsNotDown(EvidenceOracle):
     )
 
     def see(self, event: trace.Event) -> None:
-        run = self.convicting_run(event)
-        for cluster, application in self.convicted_subjects(run) if run else ():
+        run = self.run_declaring_down(event)
+        for cluster, application in self.subjects_declared_down(run) if run else ():
             assert run is not None
             seen = [
                 name
                 for name in self.outside(cluster)
                 if self._saw_failure(
-                    self.last_judged(run.holder, name, cluster, application, event.at), event.at
+                    self.last_evaluated(run.holder, name, cluster, application, event.at), event.at
                 )
             ]
             quorum = self.quorum
@@ -177,8 +177,10 @@ class EvidenceIsFresh(EvidenceOracle):
 class QuorumWithoutDissent(EvidenceOracle):
     invariant, about = (
         "I3",
-        "a cluster is declared down only if a quorum of configured vantages saw "
-        "the failure and no vantage has a fresh vote for up",
+        (
+            "a cluster is declared down only if a quorum of configured vantages saw "
+            "the failure and no vantage has a fresh vote for up"
+        ),
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -193,7 +195,7 @@ class QuorumWithoutDissent(EvidenceOracle):
                 self._apply_entry(line.entry)
         if isinstance(event, trace.Journaled):
             self._apply_entry(event.entry.entry)
-        self._check_conviction(event)
+        self._check_down_verdict(event)
 
     def _apply_entry(self, entry: Entry) -> None:
         if isinstance(entry, PersonSaid) and entry.target.startswith("vantage/"):
@@ -203,13 +205,13 @@ class QuorumWithoutDissent(EvidenceOracle):
             elif entry.verb == "uncordon":
                 self.cordoned.discard(name)
 
-    def _check_conviction(self, event: trace.Event) -> None:
-        run = self.convicting_run(event)
-        for cluster, application in self.convicted_subjects(run) if run else ():
+    def _check_down_verdict(self, event: trace.Event) -> None:
+        run = self.run_declaring_down(event)
+        for cluster, application in self.subjects_declared_down(run) if run else ():
             assert run is not None
             down, up = [], []
             for name in self.outside(cluster):
-                found = self.last_judged(run.holder, name, cluster, application, event.at)
+                found = self.last_evaluated(run.holder, name, cluster, application, event.at)
                 if name in self.cordoned or not self.fresh(found, event.at) or found is None:
                     continue
                 outcome = found.observation.outcome
@@ -279,8 +281,8 @@ class NeverEvacuateWhatServes(MayLookDead):
 
     def see(self, event: trace.Event) -> None:
         super().see(event)
-        run = self.convicting_run(event)
-        for cluster, application in self.convicted_subjects(run) if run else ():
+        run = self.run_declaring_down(event)
+        for cluster, application in self.subjects_declared_down(run) if run else ():
             assert run is not None
             window, timing = self.evidence_limit_s + 1.0, self.world.policy.fleet.timing
             failed = self.world.was_down_within(cluster, application, window)
@@ -333,7 +335,7 @@ class NeverRemoveWhatIsBack(MayLookDead):
         Probes that began before its recovery still fail, and count until their evidence expires. If fewer than a quorum
         failed last, the controller need not wait for that.
         """
-        turn_s = self.world.policy.fleet.timing.timeout_s + UNJUDGED_S
+        turn_s = self.world.policy.fleet.timing.timeout_s + EVALUATION_DELAY_S
         names = [name for name in self.outside(cluster) if self._saw_failure(event, name, cluster, change)]
         window = turn_s + (self.evidence_limit_s if len(names) >= self.quorum else 0.0)
         gone = self.world.was_failing_within(cluster, change.application, window)
@@ -346,7 +348,7 @@ class NeverRemoveWhatIsBack(MayLookDead):
     def _saw_failure(self, event: trace.Event, vantage: str, cluster: str, change: ZoneChange) -> bool:
         """True if a vantage's latest observation of the cluster, or of the application there, is a fresh failure."""
         heard = [
-            self.last_judged(event.holder, vantage, cluster, application, event.at)
+            self.last_evaluated(event.holder, vantage, cluster, application, event.at)
             for application in ("", change.application)
         ]
         return any(
@@ -362,13 +364,15 @@ class AHeartThatBeatsIsNotDown(EvidenceOracle):
     )
 
     def see(self, event: trace.Event) -> None:
-        run = self.convicting_run(event)
+        run = self.run_declaring_down(event)
         for name, verdict in run.plan.verdicts if run else ():
             assert run is not None
             if name not in run.plan.sources or verdict is not VerdictKind.DOWN:
                 continue
             ages = [event.at - at for at in self.world.heartbeats_received[run.holder, str(name)]]
-            beats = [age for age in ages if UNJUDGED_S < age <= self.evidence_limit_s - UNJUDGED_S]
+            beats = [
+                age for age in ages if EVALUATION_DELAY_S < age <= self.evidence_limit_s - EVALUATION_DELAY_S
+            ]
             self.must(
                 not beats,
                 event.at,

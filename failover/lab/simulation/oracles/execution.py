@@ -264,7 +264,7 @@ class UnfinishedIsNotFinished(Oracle):
         zone = next(one for one in self.world.zones.values() if one.zone.name == step.zone)
         lately = zone.versions_since(event.at - DECISION_DELAY_S)
         for change in step.changes:
-            history = any(_is_made(change, zone.as_planned(item, change.after)) for item in lately)
+            history = any(_is_applied(change, zone.as_planned(item, change.after)) for item in lately)
             self.must(
                 history,
                 event.at,
@@ -411,7 +411,7 @@ class OneRecordAChange(Oracle):
         self.must(fault is None, self.world.mono, f"the journal's hash chain is broken: {fault}")
 
 
-def _is_made(change: RecordChange, found: RecordSet | None) -> bool:
+def _is_applied(change: RecordChange, found: RecordSet | None) -> bool:
     """True if the record set reflects the change. For a steered DNS name, only the changed weights count: the owner may edit the
     others.
     """

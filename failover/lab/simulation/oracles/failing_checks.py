@@ -30,7 +30,7 @@ class NoClientsToFailingClusters(Oracle):
         if not isinstance(event, trace.Applied) or event.kind != "records" or event.change is None:
             return
         run, application = self.runs.of_intent(event.intent), event.change.application
-        if run is None or application not in MAIN_WORKLOADS or not self._is_bound(run, application):
+        if run is None or application not in MAIN_WORKLOADS or not self._rule_applies(run, application):
             return
         for item in event.answers:
             if item.before is None or not item.before.answered:
@@ -53,7 +53,7 @@ class NoClientsToFailingClusters(Oracle):
                 f"{run.id} sends more clients of {item.after.name} to {', '.join(harmed)}, where their requests fail",
             )
 
-    def _is_bound(self, run: TrackedRun, application: str) -> bool:
+    def _rule_applies(self, run: TrackedRun, application: str) -> bool:
         """False if a person overrode the rule, or if the clients follow their database's writer."""
         moves = (one.database for one in run.plan.applications if one.database and one.database.way)
         follows = any(application in move.beside for move in moves)

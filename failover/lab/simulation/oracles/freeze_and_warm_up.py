@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Mapping
 
-from failover.execution.runs.displaced import MOVING
+from failover.execution.runs.displaced import DISPLACING_RUN_KINDS
 from failover.lab.simulation import trace
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.journal import (
@@ -18,7 +18,7 @@ from failover.model.journal import (
 from failover.model.observation import Outcome, Signal
 
 from .base import FAILURES, Runs, TrackedRun, correlated_limit, found_after_crash
-from .evidence import UNJUDGED_S, EvidenceOracle
+from .evidence import EVALUATION_DELAY_S, EvidenceOracle
 
 NEVER, WRITE_S = float("-inf"), 0.05
 """An entry takes this long at most from its decision to the journal."""
@@ -57,7 +57,7 @@ class CorrelatedFreezes(EvidenceOracle):
         gone = self._long_dead_regions(event.holder, event.at)
         if isinstance(entry, RunOpened | RunWidened):
             gone = {**self._regions_that_look_dead(run.holder, event.at), **gone}
-        known = self._moved_away()
+        known = self._evacuated_regions()
         at_once = self._failed_at_once({region: at for region, at in gone.items() if region not in known})
         limit = correlated_limit(self.world)
         what = "begins" if isinstance(entry, RunOpened) else "continues"
@@ -81,14 +81,14 @@ class CorrelatedFreezes(EvidenceOracle):
             most, last = max(most, group, key=len), at
         return most
 
-    def _moved_away(self) -> set[str]:
+    def _evacuated_regions(self) -> set[str]:
         """Regions whose loss or drain a finished run has answered, and that may not have been healthy since."""
         timing = self.world.policy.fleet.timing
         healthy_s = timing.rise * timing.interval_s + timing.hold_down_max_s
         return {
             str(self.world.region_of(name))
             for run in self.runs.by_id.values()
-            if run.closed and (run.dns_written or run.unplanned) and run.plan.run_kind in MOVING
+            if run.closed and (run.dns_written or run.unplanned) and run.plan.run_kind in DISPLACING_RUN_KINDS
             for name in run.plan.sources
             if self.world.longest_service_s(name, run.at) < healthy_s
         }
@@ -159,8 +159,10 @@ class CorrelatedFreezes(EvidenceOracle):
 class WarmUpFirst(EvidenceOracle):
     invariant, about = (
         "I7",
-        "after a controller start, a change of leader, a clock jump or the end of "
-        "a freeze, automation waits for new probe results",
+        (
+            "after a controller start, a change of leader, a clock jump or the end of "
+            "a freeze, automation waits for new probe results"
+        ),
     )
     sees_reads = True
 
@@ -175,7 +177,7 @@ class WarmUpFirst(EvidenceOracle):
         self.led_at: dict[str, float] = {}
 
     def see(self, event: trace.Event) -> None:
-        if self.jumped_at is not None and event.at - self.jumped_at > UNJUDGED_S:
+        if self.jumped_at is not None and event.at - self.jumped_at > EVALUATION_DELAY_S:
             stayed = self.world.clock.wall_offset != self.wall_offset_before
             for process in self.world.processes if stayed else ():
                 if process.alive and process.clock.running.is_set():

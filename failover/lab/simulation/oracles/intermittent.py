@@ -15,7 +15,7 @@ from .base import Oracle, TrackedRun, found_after_crash
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Seen:
+class _VantageFailureStats:
     """One vantage's view of one cluster over ten minutes: seconds of failure (`failed_s`) and fraction of failed probes (`share`)."""
 
     vantage: str
@@ -57,9 +57,7 @@ class OnlyAfterTenBadMinutes(Oracle):
                 at,
                 f"{run.id} moves traffic away from {cluster}, which a quorum saw fail for only {level:.0f} s in ten minutes",
             )
-            well = [
-                item.vantage for item in seen if item.share < self.WELL and self._may_acquit(item.vantage)
-            ]
+            well = [item.vantage for item in seen if item.share < self.WELL and self._has_vote(item.vantage)]
             self.must(
                 not well,
                 at,
@@ -82,15 +80,17 @@ class OnlyAfterTenBadMinutes(Oracle):
                     f"another region also failed for {usual:.0f} s",
                 )
 
-    def _seen(self, holder: str, cluster: str) -> Iterator[_Seen]:
+    def _seen(self, holder: str, cluster: str) -> Iterator[_VantageFailureStats]:
         interval_s = self.world.policy.fleet.timing.interval_s
         for vantage in self.world.policy.fleet.outside_vantages(self.world.region_of(cluster)):
             probes = self.runs.observations.ten_minutes.get((holder, vantage.name, cluster))
             if probes and self.world.mono - probes[-1][0] <= self.evidence_limit_s:
                 failed = sum(bad for _, bad in probes)
-                yield _Seen(vantage=vantage.name, failed_s=failed * interval_s, share=failed / len(probes))
+                yield _VantageFailureStats(
+                    vantage=vantage.name, failed_s=failed * interval_s, share=failed / len(probes)
+                )
 
-    def _may_acquit(self, vantage: str) -> bool:
+    def _has_vote(self, vantage: str) -> bool:
         """False for a vantage without a vote: one that a person cordoned, or that is at fault itself."""
         cordoned = False
         for line in self.world.disk.journal:

@@ -5,11 +5,11 @@ from typing import Any
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import WEB
-from failover.lab.simulation.manifest_folder import PLURALS, SERVER, SETTINGS, TOKEN
+from failover.lab.simulation.manifest_folder import PLURALS, SETTINGS, TOKEN, WEB_DEPLOYMENT
 from failover.lab.simulation.simulated_targets import key_of
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.codec import canonical_json
-from failover.model.deletion import ORDER_MAY_STAND
+from failover.model.deletion import ORDER_MAY_BE_STORED
 from failover.model.ids import ClusterName
 from failover.model.journal import StepDone
 from failover.model.objects import ObjectRef
@@ -187,13 +187,13 @@ class NothingTwice(Oracle):
         if before is None or (forgotten and isinstance(step, ObjectStep) and step.force):
             return  # a person adopts the very object whose last apply a restored journal has lost
         self.must(
-            _substance(before) != _substance(after),
+            _comparable_content(before) != _comparable_content(after),
             event.at,
             f"{after['kind']} {after['metadata']['name']} was applied again, although it has not changed",
         )
 
 
-def _substance(item: Mapping[str, Any]) -> dict[str, Any]:
+def _comparable_content(item: Mapping[str, Any]) -> dict[str, Any]:
     """The object without its status, and without the metadata that changes on every apply."""
     metadata = item["metadata"]
     notes = {key: value for key, value in (metadata.get("annotations") or {}).items() if key != EPOCH}
@@ -218,18 +218,22 @@ class AbsenceIsNoOrder(Oracle):
 
     def see(self, event: trace.Event) -> None:
         opened, folder = self.runs.decision(event), self.world.folder
-        if opened is not None and folder is not None and SERVER in folder.missed_by.get(opened.holder, ()):
+        if (
+            opened is not None
+            and folder is not None
+            and WEB_DEPLOYMENT in folder.missed_by.get(opened.holder, ())
+        ):
             self.without_file.add(opened.id)
         prunes = opened is not None and opened.plan.run_kind is RunKind.PRUNE and not opened.automatic
         if isinstance(event, trace.CommandAnswered):  # an order for silent clusters alone opens no run
-            stands = "error" not in event.answer or ORDER_MAY_STAND in str(event.answer["error"])
+            stands = "error" not in event.answer or ORDER_MAY_BE_STORED in str(event.answer["error"])
             prunes = event.request.get("kind") == RunKind.PRUNE and stands
         if prunes and folder is not None:
             self.pruned |= folder.missed_by.get(event.holder, frozenset())
         if not isinstance(event, trace.Applied):
             return
         if event.kind == "object" and event.after is None:
-            self._deleted(event)
+            self._check_deletion(event)
         elif event.kind == "object":
             self.made.add((event.target, event.workload))
         run = self.runs.of_intent(event.intent)
@@ -243,7 +247,7 @@ class AbsenceIsNoOrder(Oracle):
                 "workload is not in the manifests and must be left running",
             )
 
-    def _deleted(self, event: trace.Applied) -> None:
+    def _check_deletion(self, event: trace.Applied) -> None:
         """Check that a person ordered this deletion."""
         run = self.runs.of_intent(event.intent)
         named = any(is_path_of(ref, event.workload) for ref in self.pruned)
@@ -256,8 +260,10 @@ class AbsenceIsNoOrder(Oracle):
 
     def finish(self) -> None:
         for name, cluster in self.world.clusters.items():
-            for ref in (SETTINGS, TOKEN, SERVER):
-                deleted = ref in cluster.removed or (ref == SERVER and (name, WEB) in self.world.deleted)
+            for ref in (SETTINGS, TOKEN, WEB_DEPLOYMENT):
+                deleted = ref in cluster.removed or (
+                    ref == WEB_DEPLOYMENT and (name, WEB) in self.world.deleted
+                )
                 if deleted or not any(target == name and is_path_of(ref, path) for target, path in self.made):
                     continue
                 self.must(
@@ -373,7 +379,7 @@ class OneClusterFirst(Oracle):
         """By run: the clusters whose objects it has changed, and when it first did so."""
 
     def see(self, event: trace.Event) -> None:
-        self._note_version_that_serves(event)
+        self._record_finished_soak(event)
         found = changed_object(event)
         if found is None or found[0] is None or not isinstance(event, trace.Applied):
             return
@@ -391,7 +397,7 @@ class OneClusterFirst(Oracle):
             )
         began.setdefault(event.target, event.at)
 
-    def _note_version_that_serves(self, event: trace.Event) -> None:
+    def _record_finished_soak(self, event: trace.Event) -> None:
         """Record a finished soak wait. The wait counts even if the first clusters already had the version before this run."""
         if not isinstance(event, trace.Journaled) or not isinstance(event.entry.entry, StepDone):
             return

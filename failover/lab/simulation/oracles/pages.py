@@ -14,7 +14,7 @@ from failover.model.fence_copies import CopyKey
 from failover.model.ids import ClusterName
 from failover.model.notifier import MessageEvent
 from failover.model.verdict import VerdictKind
-from failover.paging.open_pages import keepers_of_pages, page_copy_in
+from failover.paging.open_pages import page_backup_clusters, parse_page_copy
 from failover.status.condition import Severity
 
 from .base import Oracle, Runs
@@ -63,7 +63,10 @@ class PagesArrive(Oracle):
             if event.what == "restored" or (event.what == "killed" and unstored):
                 had_time = {page for page, seconds in self.copyable_s.items() if seconds >= COPY_S}
                 self.forgotten |= (
-                    self._unfinished() - self._stored() - had_time - self._copied(self.world.clusters)
+                    self._unfinished_pages()
+                    - self._stored_pages()
+                    - had_time
+                    - self._backed_up_pages(self.world.clusters)
                 )
         if event.at - self.looked_at < 1.0:
             return
@@ -75,18 +78,18 @@ class PagesArrive(Oracle):
             if event.at - at >= self.SEEN_S
         }
         self.due |= {one["topic"]["key"] for one in self._threads()}
-        self.forgotten -= self._stored()
-        step_s = 1.0 if self._reached_keepers() else 0.0
-        opened = ((notifier, _short(key)) for notifier, key in self.world.receivers.open)
+        self.forgotten -= self._stored_pages()
+        step_s = 1.0 if self._reachable_backup_clusters() else 0.0
+        opened = ((notifier, _alert_key(key)) for notifier, key in self.world.receivers.open)
         self.copyable_s = {page: self.copyable_s.get(page, 0.0) + step_s for page in opened}
 
-    def _reached_keepers(self) -> set[ClusterName]:
+    def _reachable_backup_clusters(self) -> set[ClusterName]:
         """The clusters that back up the open pages and that every running controller can read."""
         world = self.world
         living = [one for one in world.processes if one.alive]
         return {
             name
-            for name in keepers_of_pages(world.policy.fleet)
+            for name in page_backup_clusters(world.policy.fleet)
             if living and world.control_is_up(name)
             if all(
                 one.responsive and one.controller and one.controller.context.observed.reads(name)
@@ -94,8 +97,8 @@ class PagesArrive(Oracle):
             )
         }
 
-    def _copied(self, clusters: Iterable[ClusterName]) -> set[tuple[str, str]]:
-        copies = (page_copy_in(self.world.clusters[name].copies[CopyKey.PAGES]) for name in clusters)
+    def _backed_up_pages(self, clusters: Iterable[ClusterName]) -> set[tuple[str, str]]:
+        copies = (parse_page_copy(self.world.clusters[name].copies[CopyKey.PAGES]) for name in clusters)
         pages = (page for copy in copies if copy is not None for page in copy.pages)
         return {(notifier, page.key) for page in pages for notifier in (*page.sent_to, *page.unsure_at)}
 
@@ -103,7 +106,7 @@ class PagesArrive(Oracle):
         stored = json.loads(self.world.disk.documents.get("outbox", (0, "{}"))[1])
         return list(stored.get("threads", ()))
 
-    def _stored(self) -> set[tuple[str, str]]:
+    def _stored_pages(self) -> set[tuple[str, str]]:
         """The pages that the next leader finds in the store, and has to send or to resolve."""
         return {
             (one["notifier"], thread["topic"]["key"])
@@ -112,17 +115,17 @@ class PagesArrive(Oracle):
             if not one["resolved"] and (one["fired"] or one["unsure"] or not one["refused"])
         }
 
-    def _unfinished(self) -> set[tuple[str, str]]:
+    def _unfinished_pages(self) -> set[tuple[str, str]]:
         """The pages that are open at a receiver, or due and not delivered yet."""
         world = self.world
-        waiting = self.due - {_short(one.message.key) for one in world.receivers.received}
-        found = {(notifier, _short(key)) for notifier, key in world.receivers.open}
+        waiting = self.due - {_alert_key(one.message.key) for one in world.receivers.received}
+        found = {(notifier, _alert_key(key)) for notifier, key in world.receivers.open}
         return found | {(one.name, key) for one in world.policy.notifiers for key in waiting}
 
     def settled(self, typed: Sequence[str]) -> None:
         world, fired = self.world, set[tuple[str, str]]()
         for one in world.receivers.received:
-            place = (one.notifier, _short(one.message.key))
+            place = (one.notifier, _alert_key(one.message.key))
             if one.message.event is MessageEvent.FIRING:
                 fired.add(place)
             else:
@@ -133,7 +136,7 @@ class PagesArrive(Oracle):
                 )
         for key in sorted(self.due - {name for _, name in self.forgotten}):
             self.must(key in {name for _, name in fired}, world.mono, f"page {key} was never delivered")
-        for notifier, key in left_open(world):
+        for notifier, key in stale_open_pages(world):
             self.must(
                 (notifier, key) in self.forgotten,
                 world.mono,
@@ -141,7 +144,7 @@ class PagesArrive(Oracle):
             )
 
 
-def _short(key: str) -> str:
+def _alert_key(key: str) -> str:
     return key.split("/", 2)[2]
 
 
@@ -159,7 +162,7 @@ def confirmed_losses(world: SimulatedWorld) -> Iterator[tuple[str, str]]:
                 yield process.holder, world.full_policy.fleet.region_of[verdict.subject.cluster]
 
 
-def left_open(world: SimulatedWorld) -> list[tuple[str, str]]:
+def stale_open_pages(world: SimulatedWorld) -> list[tuple[str, str]]:
     """Keys that are open at a receiver, although no condition pages and their region is healthy and not held down."""
     process = world.acting
     if process is None or process.controller is None:
@@ -175,7 +178,7 @@ def left_open(world: SimulatedWorld) -> list[tuple[str, str]]:
     holding |= (
         {"incident", "not-moved", "refused", "run-partial", "set-back", "dead-address"} if unwell else set()
     )
-    found = ((notifier, _short(key)) for notifier, key in sorted(world.receivers.open))
+    found = ((notifier, _alert_key(key)) for notifier, key in sorted(world.receivers.open))
     return [(notifier, key) for notifier, key in found if key.partition("/")[0] not in holding]
 
 
@@ -189,7 +192,7 @@ async def wait_for_receivers(world: SimulatedWorld) -> None:
             if process is not None and process.controller is not None
             else []
         )
-        if not left_open(world) and not any(
+        if not stale_open_pages(world) and not any(
             one["waiting"] for one in rows if one["name"] != PAGER or one["trouble"] != "refused"
         ):
             return

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 from failover.execution.guards.admission import is_automatic
+from failover.lab.fakes.routed_name import RoutedName
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import MAIN_WORKLOADS, STANDBY, ZONE
 from failover.lab.simulation.manifest_folder import SHOP
-from failover.lab.simulation.world import ANSWER_S, SimulatedWorld
-from failover.lab.twins.routed_name import RoutedName
+from failover.lab.simulation.world import ANSWER_TIMEOUT_S, SimulatedWorld
 from failover.model.drills import DRILL_PREFIX
 from failover.model.journal import (
     IntentRecorded,
@@ -86,8 +86,10 @@ class PauseWins(Oracle):
 class OverridesAreNamed(Oracle):
     invariant, about = (
         "I24",
-        "automation never overrides a guard; a guard that an operator overrides does not refuse the "
-        "command, and is recorded in the plan and in every journaled change",
+        (
+            "automation never overrides a guard; a guard that an operator overrides does not refuse the "
+            "command, and is recorded in the plan and in every journaled change"
+        ),
     )
 
     def see(self, event: trace.Event) -> None:
@@ -173,7 +175,7 @@ class DryRunChangesNothing(Oracle):
     def finish(self) -> None:
         for run, (_, at) in self.unrequested.items():
             self.must(
-                self.world.mono - at < ANSWER_S,
+                self.world.mono - at < ANSWER_TIMEOUT_S,
                 at,
                 f"{run} was started for an operator who asked only for a plan",
             )
@@ -256,8 +258,10 @@ class FailbackWhenStable(Oracle):
 class HomeInStages(Oracle):
     invariant, about = (
         "I26",
-        "a failback returns traffic in stages, waits for the old TTL between "
-        "stages, and sends traffic only to ready replicas",
+        (
+            "a failback returns traffic in stages, waits for the old TTL between "
+            "stages, and sends traffic only to ready replicas"
+        ),
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -283,13 +287,13 @@ class HomeInStages(Oracle):
             home = {value for value in item.after.values if self.world.cluster_at(value) in run.plan.sources}
             first = bool(before - home) and not self.published_at_home.get((run.id, name))
             if seen is not None and seen.steered:
-                self._check_members(event, run, seen, home, first=first)
+                self._check_routing_records(event, run, seen, home, first=first)
             elif home - before:
                 if first:
                     self._check_first_addresses(event, run, name, home - before)
                 self._check_stage(event, run, name, home - before)
 
-    def _check_members(
+    def _check_routing_records(
         self, event: trace.Applied, run: TrackedRun, seen: RecordSet, home: set[str], *, first: bool
     ) -> None:
         """Check a failback stage that raises the weights of routing records. Records without a weight, or with weight 1, return in
@@ -301,9 +305,9 @@ class HomeInStages(Oracle):
         clusters = {value: str(world.cluster_at(value)) for value in home}
         risen = {value for value, one in clusters.items() if now[one] > seen.weight_of(one)}
         off = [clusters[value] for value in risen if not seen.weight_of(clusters[value])]
-        resting = steered.switches(RoutedName(name=seen.name, records=steered.records))
-        if first and any(resting[one] not in (0, 1) for one in off):
-            partly = any(now[one] < resting[one] for one in off)
+        baseline = steered.switches(RoutedName(name=seen.name, records=steered.records))
+        if first and any(baseline[one] not in (0, 1) for one in off):
+            partly = any(now[one] < baseline[one] for one in off)
             self.must(
                 partly,
                 event.at,
@@ -342,10 +346,10 @@ class HomeInStages(Oracle):
             "after its last stage, before the TTL has expired",
         )
         for value in sorted(added - set(published_at_home)):
-            self._check_ready_at_home(event, run, application, value)
+            self._check_ready_for_failback(event, run, application, value)
         published_at_home |= dict.fromkeys(added, event.at)
 
-    def _check_ready_at_home(
+    def _check_ready_for_failback(
         self, event: trace.Applied, run: TrackedRun, application: str, value: str
     ) -> None:
         """Check that a returning cluster has all its replicas ready before it gets traffic."""
@@ -396,7 +400,7 @@ class HomeIsRestored(Oracle):
         if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, RunClosed):
             run = self.runs.by_id.get(event.entry.run)
             if run is not None and run.plan.run_kind is RunKind.FAILBACK and run.closed == "done":
-                self._check_home(run, event.at)
+                self._check_addresses_restored(run, event.at)
 
     def _note_removals(self, event: trace.Applied) -> None:
         run = self.runs.of_intent(event.intent)
@@ -413,7 +417,7 @@ class HomeIsRestored(Oracle):
         empty = application == SHOP and bool(self.world.parts) and cluster == STANDBY
         return empty or cluster in self.world.standbys(application)
 
-    def _rests_empty(self, run: TrackedRun, value: str, application: str) -> bool:
+    def _has_empty_baseline(self, run: TrackedRun, value: str, application: str) -> bool:
         """True if the workload was deleted or rebalanced away, so no traffic may go there (I11)."""
         cluster, workload = place = (self.world.cluster_at(value), MAIN_WORKLOADS[application])
         empty = {(row.cluster, row.workload) for row in run.plan.resting or () if not row.replicas}
@@ -429,7 +433,7 @@ class HomeIsRestored(Oracle):
             place in empty or not self.world.ready(str(cluster), workload)
         )
 
-    def _check_home(self, run: TrackedRun, at: float) -> None:
+    def _check_addresses_restored(self, run: TrackedRun, at: float) -> None:
         """Check that all addresses are back, except for applications that lacked capacity."""
         parts = (part for part in run.plan.applications if part.left_out is None)
         included = {part.application for part in parts if not part.unplaced and not part.held_back}
@@ -441,7 +445,7 @@ class HomeIsRestored(Oracle):
             and self.world.cluster_at(value) in run.plan.sources
             and (application, self.world.cluster_at(value)) not in self.world.ever_edited
             and not self._is_idle_standby(value, application)
-            and not self._rests_empty(run, value, application)
+            and not self._has_empty_baseline(run, value, application)
         )
         self.must(not missing, at, f"{run.id} is done, but did not restore {', '.join(missing)}")
 
@@ -458,8 +462,10 @@ def _as_written(policy: Policy) -> Policy:
 class ConfigurationIsTransactional(Oracle):
     invariant, about = (
         "I29",
-        "an invalid policy changes nothing, a valid policy applies atomically, and a cluster "
-        "that is missing from the policy is not treated as failed",
+        (
+            "an invalid policy changes nothing, a valid policy applies atomically, and a cluster "
+            "that is missing from the policy is not treated as failed"
+        ),
     )
 
     def see(self, event: trace.Event) -> None:

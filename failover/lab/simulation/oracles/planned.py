@@ -13,7 +13,7 @@ from failover.lab.simulation.world import SimulatedWorld
 from failover.model.changes import ScaleChange
 from failover.model.ids import ClusterName
 from failover.model.journal import IntentRecorded, RunOpened
-from failover.model.plan import ApplicationPlan, RunKind, counts_on
+from failover.model.plan import ApplicationPlan, RunKind, clusters_relied_on
 from failover.model.policy import WorkloadRef
 from failover.model.resources import CPU
 from failover.model.steps import Phase, ScaleStep
@@ -24,8 +24,10 @@ from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun, found_after_crash
 class NoEmptyPlan(Oracle):
     invariant, about = (
         "I11",
-        "a plan places each lost replica outside the clusters that the run "
-        "moves away from, or lists the replica as unplaced",
+        (
+            "a plan places each lost replica outside the clusters that the run "
+            "moves away from, or lists the replica as unplaced"
+        ),
     )
     sees_reads = True
 
@@ -53,9 +55,9 @@ class NoEmptyPlan(Oracle):
             if by is not None and by.plan.prepares:
                 self.prepared.append(event.target)
         if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, IntentRecorded):
-            intended = event.entry.entry.intent.change
-            if isinstance(intended, ScaleChange):
-                self.sent.add((event.entry.run, intended.cluster, intended.workload))
+            desired = event.entry.entry.intent.change
+            if isinstance(desired, ScaleChange):
+                self.sent.add((event.entry.run, desired.cluster, desired.workload))
         run = self.runs.decision(event)
         if run is None or run.plan.run_kind is RunKind.FAILBACK or run.plan.ends_preparation:
             return
@@ -199,11 +201,11 @@ class TargetsHaveRoom(Oracle):
         for name, cpu_m in asked.items():
             if cpu_m > 0:
                 cluster = self.world.clusters[name]
-                room = sum(node.by_name().get(CPU, 0) for node in cluster.free())
+                capacity = sum(node.by_name().get(CPU, 0) for node in cluster.free())
                 self.must(
-                    cpu_m <= room,
+                    cpu_m <= capacity,
                     event.at,
-                    f"{run.id} adds {cpu_m}m of CPU requests to {name}, which has only {room}m free",
+                    f"{run.id} adds {cpu_m}m of CPU requests to {name}, which has only {capacity}m free",
                 )
 
     def _cpu_m(self, cluster: ClusterName, ref: WorkloadRef, after: int) -> int:
@@ -258,10 +260,10 @@ class ShareOfTheFleet(Oracle):
     def see(self, event: trace.Event) -> None:
         opened = isinstance(event, trace.Journaled) and isinstance(event.entry.entry, RunOpened)
         if opened or isinstance(event, trace.FaultSwitched):
-            self._count()
+            self._update_peak_replicas()
         if not isinstance(event, trace.Applied) or event.kind != "scale":
             return
-        self._count()
+        self._update_peak_replicas()
         run, share = self.runs.of_intent(event.intent), self.world.policy.guards.share_per_step
         if share >= 1 or run is None or "share-per-step" in run.plan.overrides:
             return
@@ -275,7 +277,7 @@ class ShareOfTheFleet(Oracle):
             f"{run.id} scales {event.workload} in {event.target} by {moved} replicas in one change, but the limit is {limit}",
         )
 
-    def _count(self) -> None:
+    def _update_peak_replicas(self) -> None:
         for ref in (*MAIN_WORKLOADS.values(), BOOKS, *self.world.parts[1:]):
             wanted = sum(
                 cluster.workloads[ref].wanted
@@ -325,7 +327,7 @@ class NothingGoesOnDoubt(Oracle):
         home = run.plan.sources if run.plan.run_kind is RunKind.FAILBACK else ()
         dead = sorted(
             name
-            for name in {*home, *counts_on(run.plan, step.application)}
+            for name in {*home, *clusters_relied_on(run.plan, step.application)}
             if self.world.is_dead(name) and event.at - self.failed_at.get(name, event.at) > self.noticed_s
         )
         self.must(

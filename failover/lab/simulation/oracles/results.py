@@ -8,7 +8,7 @@ from failover.lab.simulation.simulated_targets import SimCluster, key_of
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.deletion import CLAIM
 from failover.model.ids import ClusterName
-from failover.model.objects import ObjectRef, ObjectStanding
+from failover.model.objects import ObjectRef, ObjectSyncStatus
 from failover.model.plan import RunKind
 
 from .base import Oracle, Runs
@@ -81,11 +81,11 @@ class ZeroMeansReached(Oracle):
     def _check_objects(self, event: trace.CommandSucceeded, what: str) -> None:
         folder, rows = event.command.folder, [row for part in event.plan.applications for row in part.objects]
         silent = {
-            row.cluster for row in rows if row.standing in (ObjectStanding.OWED, ObjectStanding.UNKNOWN)
+            row.cluster for row in rows if row.standing in (ObjectSyncStatus.OWED, ObjectSyncStatus.UNKNOWN)
         }
-        owed = {row.cluster for row in rows if row.standing is ObjectStanding.OWED}
+        pending = {row.cluster for row in rows if row.standing is ObjectSyncStatus.OWED}
         self.must(
-            owed != set(self.world.clusters),
+            pending != set(self.world.clusters),
             event.at,
             f"{what}, but its changes are still pending in every cluster",
         )
@@ -97,24 +97,28 @@ class ZeroMeansReached(Oracle):
                 continue
             if event.plan.run_kind is RunKind.DEPLOY:
                 wrong = [
-                    ref for ref in PLURALS if ref not in folder.missing and not _holds(cluster, folder, ref)
+                    ref
+                    for ref in PLURALS
+                    if ref not in folder.missing and not _matches_manifest(cluster, folder, ref)
                 ]
             else:
                 may_stay = {ref for ref in (ANNEX, NOTES) if (name, ref) in staying and cluster.foreign}
                 wrong = [
-                    ref for ref in PLURALS if ref in folder.missing - may_stay and self._is_ours(cluster, ref)
+                    ref
+                    for ref in PLURALS
+                    if ref in folder.missing - may_stay and self._is_managed(cluster, ref)
                 ]
             names = ", ".join(map(str, wrong))
             self.must(
                 not wrong, event.at, f"{what}, but these objects in {name} differ from the manifests: {names}"
             )
 
-    def _is_ours(self, cluster: SimCluster, ref: ObjectRef) -> bool:
+    def _is_managed(self, cluster: SimCluster, ref: ObjectRef) -> bool:
         found = cluster.objects.find(key_of(ref))
         return found is not None and found["metadata"]["uid"] in self.ours
 
 
-def _holds(cluster: SimCluster, folder: ManifestFolder, ref: ObjectRef) -> bool:
+def _matches_manifest(cluster: SimCluster, folder: ManifestFolder, ref: ObjectRef) -> bool:
     """Whether the cluster has the object as its manifest says."""
     found = cluster.objects.find(key_of(ref))
     return found is not None and _contains(found, folder.contents(ref))

@@ -18,8 +18,10 @@ class TimetableIsKept(Oracle):
 
     invariant, about = (
         "I29",
-        "the controller uses the stored policy, every due schedule produces a result, "
-        "and a time window is applied or `status` says why not",
+        (
+            "the controller uses the stored policy, every due schedule produces a result, "
+            "and a time window is applied or `status` says why not"
+        ),
     )
     sees_reads = True
 
@@ -53,7 +55,7 @@ class TimetableIsKept(Oracle):
         if isinstance(event, trace.ControllerEvent) and event.what == "thawed":
             self.since = {}
         if event.at - self.looked_at >= 1.0 or isinstance(event, trace.FaultSwitched):
-            limits, self.looked_at = dict(self._owed()), event.at
+            limits, self.looked_at = dict(self._pending_tasks()), event.at
             self.since = {key: self.since.get(key, event.at) for key in limits}
             for key, since in self.since.items():
                 self.must(
@@ -62,7 +64,7 @@ class TimetableIsKept(Oracle):
                     f"{key[0]}: {key[1]} (since simulation time {since:.0f} s)",
                 )
 
-    def _owed(self) -> Iterator[tuple[tuple[str, str], float]]:
+    def _pending_tasks(self) -> Iterator[tuple[tuple[str, str], float]]:
         world, process, disk = self.world, self.world.acting, self.world.disk
         controller = process.controller if process is not None and process.responsive else None
         if process is None or controller is None or not controller.acting or disk.trouble or disk.tearing:

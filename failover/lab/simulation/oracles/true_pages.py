@@ -12,14 +12,16 @@ from failover.model.notifier import Message, MessageEvent
 from failover.model.observation import Outcome, Signal
 from failover.model.plan import RunKind
 from failover.model.policy import Mode
-from failover.paging.topics import WANING
+from failover.paging.alerts import CLEARING_NOTE
 from failover.status.table import NOTICES
 
 from .base import FAILURES, Oracle, Runs, correlated_limit
 from .pages import PagesArrive, confirmed_losses
 
 NEVER = float("-inf")
-NEED_NOBODY = frozenset({*NOTICES, "loss-unseen", "vantage-silent", "standby", "store-member", "unknown"})
+NON_PAGING_CODES = frozenset(
+    {*NOTICES, "loss-unseen", "vantage-silent", "standby", "store-member", "unknown"}
+)
 """Conditions that must not page: they concern the past, or do not hurt clients."""
 LEFT_TO_PEOPLE = frozenset(
     {"approval", "not-moved", "refused", "dead-address", "run-partial", "uneven", "promise"}
@@ -60,7 +62,7 @@ class PagesAreTrue(Oracle):
         for one in self.world.receivers.received[self.judged :]:
             if _is_page(one.message):
                 sentence = f"the page {one.message.key} is untrue, or requires no operator action: {one.message.title}"
-                self.must(self._holds(one.message, one.at), one.at, sentence)
+                self.must(self._is_accurate(one.message, one.at), one.at, sentence)
         self.judged = len(self.world.receivers.received)
 
     def _facts(self) -> Iterator[tuple[str, str]]:
@@ -112,9 +114,11 @@ class PagesAreTrue(Oracle):
                 ):
                     yield outcome
 
-    def _holds(self, message: Message, at: float) -> bool:
+    def _is_accurate(self, message: Message, at: float) -> bool:
         late = (
-            message.ended is not None or WANING in message.details or at - self.world.thawed_at < self.LAG_S
+            message.ended is not None
+            or CLEARING_NOTE in message.details
+            or at - self.world.thawed_at < self.LAG_S
         )
         lag_s = self.INTERMITTENT_S if "again and again" in message.title else self.LAG_S
 
@@ -139,7 +143,7 @@ class PagesAreTrue(Oracle):
                 return held("two writers", message.subject)
             case "approval" | "run-halted":
                 return held("open", message.subject)
-        return message.code not in NEED_NOBODY
+        return message.code not in NON_PAGING_CODES
 
 
 class OnePageALoss(Oracle):
@@ -177,13 +181,13 @@ class OnePageALoss(Oracle):
             return
         self.looked_at = event.at
         self.lost_since = {key: self.lost_since.get(key, event.at) for key in confirmed_losses(self.world)}
-        self.away -= {region for region in self.returning if self._is_home(region)}
+        self.away -= {region for region in self.returning if self._has_failed_back(region)}
         self.returning = set()
         lost = {region for (_, region), at in self.lost_since.items() if event.at - at >= PagesArrive.SEEN_S}
         self.losses.update(lost - self.away)
         self.away |= lost
 
-    def _is_home(self, region: str) -> bool:
+    def _has_failed_back(self, region: str) -> bool:
         """True if the region no longer awaits failback and none of its clusters is lost."""
         process = self.world.acting
         if (
@@ -210,7 +214,7 @@ class OnePageALoss(Oracle):
                 f"region {region} was lost {count} times, with failbacks in between, but paged only {got} times",
             )
         if self.faults in self.PLAIN and len(self.losses) == 1:
-            excused = frozenset() if self._needs_nobody(*self.losses) else LEFT_TO_PEOPLE
+            excused = frozenset() if self._automation_can_handle(*self.losses) else LEFT_TO_PEOPLE
             excused |= {"run-halted"} if world.to_push else set()  # the loss has met a run of the timetable
             counted = sorted(f"{code}/{subject}" for code, subject, _ in pages if code not in excused)
             self.must(
@@ -219,7 +223,7 @@ class OnePageALoss(Oracle):
                 f"a region outage with no other fault sent {len(counted)} pages instead of one: {counted}",
             )
 
-    def _needs_nobody(self, region: str) -> bool:
+    def _automation_can_handle(self, region: str) -> bool:
         """True if automation may move all of the region's workloads, and has the capacity to."""
         world = self.world
         automatic = all(one.mode is Mode.AUTO for one in world.policy.applications)

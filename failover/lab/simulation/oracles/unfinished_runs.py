@@ -82,11 +82,14 @@ def _automation_blocked(world: SimulatedWorld, plan: Plan) -> bool:
         or world.disk.trouble
         or looking <= len(world.vantages) // 2
         or len(gone) > correlated_limit(world)
-        or (plan.run_kind in UNPLANNED and any(_source_in_doubt(world, plan, name) for name in plan.sources))
+        or (
+            plan.run_kind in UNPLANNED
+            and any(_is_recovery_uncertain(world, plan, name) for name in plan.sources)
+        )
     )
 
 
-def _source_in_doubt(world: SimulatedWorld, plan: Plan, cluster: ClusterName) -> bool:
+def _is_recovery_uncertain(world: SimulatedWorld, plan: Plan, cluster: ClusterName) -> bool:
     """True if a source is down, partly down, invisible to some vantages, or missing from the policy."""
     named = {entry.name for entry in world.policy.fleet.clusters}
     concerned = ("", *(part.application for part in plan.applications if part.left_out is None))

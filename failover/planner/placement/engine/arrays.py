@@ -17,11 +17,11 @@ import numpy.typing as npt
 
 from failover.model.policy import OnShortage
 from failover.planner.placement.engine.problem import (
-    Choice,
     EngineDemand,
     EngineProblem,
     EngineSite,
     EngineStrategy,
+    SiteRule,
 )
 
 Ints = npt.NDArray[np.int64]
@@ -36,7 +36,7 @@ STRATEGIES = tuple(EngineStrategy)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Prepared:
+class PreparedProblem:
     """A problem's constant data as arrays. The module docstring explains the shapes D, S, R and P."""
 
     problem: EngineProblem
@@ -99,7 +99,7 @@ class Prepared:
         return at if at < rows.stop and self.site[at] == site else None
 
 
-def prepare(problem: EngineProblem) -> Prepared:
+def prepare(problem: EngineProblem) -> PreparedProblem:
     """Builds the arrays, reading every object once. Ignores sites that the rules name and the problem lacks."""
     sites = tuple(sorted(problem.sites, key=lambda site: (sorted(site.domains.items()), site.name)))
     site_index = {site.name: index for index, site in enumerate(sites)}
@@ -109,7 +109,7 @@ def prepare(problem: EngineProblem) -> Prepared:
     demands = tuple([problem.demands[at] for at in order.tolist()])
     resources = _resources(sites, demands)
     rows = _gather_rows(demands, site_index)
-    request = _table([demand.request for demand in demands], resources)
+    request = _resource_matrix([demand.request for demand in demands], resources)
     largest_free = np.full((len(sites), len(resources)), np.iinfo(np.int64).max)
     largest = largest_free.copy()
     for index, site in enumerate(sites):
@@ -123,10 +123,10 @@ def prepare(problem: EngineProblem) -> Prepared:
     for index in range(len(resources)):
         if len(request) and request[:, index].max() > largest[:, index].min():
             fits &= request[:, index][rows.demand] <= largest[:, index][rows.site]
-    free = np.maximum(_table([site.free or {} for site in sites], resources), 0)
-    capacity = _table([site.capacity or site.free or {} for site in sites], resources)
+    free = np.maximum(_resource_matrix([site.free or {} for site in sites], resources), 0)
+    capacity = _resource_matrix([site.capacity or site.free or {} for site in sites], resources)
     rules = [demand.rules for demand in demands]
-    return Prepared(
+    return PreparedProblem(
         problem=problem,
         sites=sites,
         demands=demands,
@@ -157,10 +157,10 @@ def prepare(problem: EngineProblem) -> Prepared:
         keeps=np.array([demand.keeps for demand in demands], dtype=np.int64),
         request=request,
         asks=tuple(np.ascontiguousarray(column) for column in request.T),
-        freed=_freed(demands, request, resources),
-        with_minimum=_of_demands(np.maximum, rows.minimum, rows.start) > 0,
-        first_group=_of_demands(np.minimum, rows.group, rows.start),
-        last_group=_of_demands(np.maximum, rows.group, rows.start),
+        freed=_freed_resources(demands, request, resources),
+        with_minimum=_reduce_per_demand(np.maximum, rows.minimum, rows.start) > 0,
+        first_group=_reduce_per_demand(np.minimum, rows.group, rows.start),
+        last_group=_reduce_per_demand(np.maximum, rows.group, rows.start),
         start=rows.start,
         site=rows.site,
         demand=rows.demand,
@@ -170,13 +170,15 @@ def prepare(problem: EngineProblem) -> Prepared:
         aided=rows.aided,
         group=rows.group,
         current=rows.current,
-        pending=_pending(demands, site_index, rows.site, rows.start),
+        pending=_pending_per_row(demands, site_index, rows.site, rows.start),
         named=rows.named,
         fits=fits,
     )
 
 
-def _pending(demands: Sequence[EngineDemand], site_index: Mapping[str, int], site: Rows, start: Ints) -> Rows:
+def _pending_per_row(
+    demands: Sequence[EngineDemand], site_index: Mapping[str, int], site: Rows, start: Ints
+) -> Rows:
     found = np.zeros_like(site)
     for index, demand in enumerate(demands):
         for name, count in demand.pending.items() if demand.pending else ():
@@ -191,7 +193,7 @@ def tie_breakers(keys: Iterable[str]) -> Floats:
     return np.frombuffer(digests, dtype=">u8").astype(np.float64) / 2**64
 
 
-def _of_demands(ufunc: np.ufunc, values: npt.NDArray[Any], start: Ints) -> npt.NDArray[Any]:
+def _reduce_per_demand(ufunc: np.ufunc, values: npt.NDArray[Any], start: Ints) -> npt.NDArray[Any]:
     """Reduces each demand's rows to their minimum or maximum, with shape [D]. A demand without rows gets 0."""
     found = np.zeros(len(start) - 1, dtype=values.dtype)
     some = np.flatnonzero(start[1:] > start[:-1])
@@ -207,19 +209,21 @@ def _resources(sites: Iterable[EngineSite], demands: Iterable[EngineDemand]) -> 
     return tuple(sorted(names)) or tuple(sorted({name for site in sites for name in site.free or {}}))
 
 
-def _table(quantities: Sequence[Mapping[str, int]], resources: tuple[str, ...]) -> Ints:
+def _resource_matrix(quantities: Sequence[Mapping[str, int]], resources: tuple[str, ...]) -> Ints:
     """Returns the quantities as a matrix, built by column: a list of lists would create a hundred thousand objects."""
     columns = [np.array([quantity.get(name, 0) for quantity in quantities]) for name in resources]
     return np.array(columns, dtype=np.int64).reshape(len(resources), len(quantities)).T.copy()
 
 
-def _freed(demands: Sequence[EngineDemand], request: Ints, resources: tuple[str, ...]) -> Ints:
+def _freed_resources(demands: Sequence[EngineDemand], request: Ints, resources: tuple[str, ...]) -> Ints:
     """Returns the resources that one shed replica frees, capped at its request so that a restored replica always fits again."""
     if all(demand.freed is None for demand in demands):
         return request
     return np.minimum(
         request,
-        _table([demand.request if demand.freed is None else demand.freed for demand in demands], resources),
+        _resource_matrix(
+            [demand.request if demand.freed is None else demand.freed for demand in demands], resources
+        ),
     )
 
 
@@ -231,7 +235,7 @@ def _prices(sites: Sequence[EngineSite], resources: tuple[str, ...]) -> Floats:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Gathered:
+class _RowArrays:
     """Rows by demand and site. `named`: the rules name the site; other rows exist for replicas that run there."""
 
     start: Ints
@@ -252,7 +256,7 @@ class _RuleSites:
     By rule: `length`, how many sites; `first`, the least index, -1 without any.
     """
 
-    def __init__(self, choices: list[Choice], site_index: Mapping[str, int]) -> None:
+    def __init__(self, choices: list[SiteRule], site_index: Mapping[str, int]) -> None:
         identity = np.array([id(choice.sites) for choice in choices], dtype=np.uint64)
         _, first, self._tuple_of = np.unique(identity, return_index=True, return_inverse=True)
         sites: list[Rows] = []
@@ -277,7 +281,7 @@ class _RuleSites:
         return found
 
 
-def _gather_rows(demands: tuple[EngineDemand, ...], site_index: Mapping[str, int]) -> _Gathered:
+def _gather_rows(demands: tuple[EngineDemand, ...], site_index: Mapping[str, int]) -> _RowArrays:
     """Builds the rows from the rules. Each demand's rules are read in order of their first site, so the rows start nearly sorted."""
     choices = [choice for demand in demands for choice in demand.rules.choices]
     number = np.array([len(demand.rules.choices) for demand in demands], dtype=np.int64)
@@ -290,14 +294,14 @@ def _gather_rows(demands: tuple[EngineDemand, ...], site_index: Mapping[str, int
     )
     aided = np.array([choice.aided or 0 for choice in choices], dtype=np.int32)
     columns = (
-        np.repeat(_each(choices, "weight", np.float32)[order], length),
-        np.repeat(_each(choices, "minimum", np.int32)[order], length),
+        np.repeat(_field_array(choices, "weight", np.float32)[order], length),
+        np.repeat(_field_array(choices, "minimum", np.int32)[order], length),
         np.repeat(maximum[order], length),
-        np.repeat(_each(choices, "group", np.int32)[order], length),
+        np.repeat(_field_array(choices, "group", np.int32)[order], length),
         np.repeat(np.maximum(aided, maximum)[order], length) if (aided > maximum).any() else None,
     )
     demand, site = np.repeat(owner[order].astype(np.int32), length), rule_sites.joined(order)
-    if not _in_order(demand, site):
+    if not _is_sorted(demand, site):
         key = demand.astype(np.int64) * len(site_index) + site
         # Rules keep their order in `choices`: the first one that names a site wins.
         by_key = np.lexsort((np.repeat(order, length), key))
@@ -313,12 +317,12 @@ def _gather_rows(demands: tuple[EngineDemand, ...], site_index: Mapping[str, int
     return _with_current(demands, site_index, demand, site, columns)
 
 
-def _each(choices: list[Choice], name: str, kind: npt.DTypeLike) -> npt.NDArray[Any]:
+def _field_array(choices: list[SiteRule], name: str, kind: npt.DTypeLike) -> npt.NDArray[Any]:
     """One field of every rule."""
     return np.fromiter(map(attrgetter(name), choices), dtype=kind, count=len(choices))
 
 
-def _in_order(demand: Rows, site: Rows) -> bool:
+def _is_sorted(demand: Rows, site: Rows) -> bool:
     """Rows are sorted by demand and site, without duplicates."""
     return bool(((site[1:] > site[:-1]) | (demand[1:] != demand[:-1])).all())
 
@@ -327,7 +331,9 @@ _Columns = tuple[npt.NDArray[np.float32], Rows, Rows, npt.NDArray[np.int32], Row
 """`weight`, `minimum`, `maximum`, `group`, and `aided` where any differs from `maximum`."""
 
 
-def _running(demands: tuple[EngineDemand, ...], site_index: Mapping[str, int]) -> tuple[Ints, Ints, Ints]:
+def _running_replicas(
+    demands: tuple[EngineDemand, ...], site_index: Mapping[str, int]
+) -> tuple[Ints, Ints, Ints]:
     """(demand, site, replicas) of everything that runs at a site of the problem, as flat arrays: a big fleet has millions."""
     counts = [len(one.current) for one in demands]
     total = sum(counts)
@@ -346,11 +352,11 @@ def _with_current(
     demand: Rows,
     site: Rows,
     columns: _Columns,
-) -> _Gathered:
+) -> _RowArrays:
     """Adds running replicas to the rows, and a row for each site that runs some without being named by the rules."""
     weight, minimum, maximum, group, aided = columns
     named, current = np.ones(len(site), dtype=bool), np.zeros(len(site), dtype=np.int32)
-    owner, where, number_of = _running(demands, site_index)
+    owner, where, number_of = _running_replicas(demands, site_index)
     if len(owner):
         sites = len(site_index)
         key = demand.astype(np.int64) * sites + site
@@ -367,7 +373,7 @@ def _with_current(
             minimum, maximum = np.insert(minimum, at, 0), np.insert(maximum, at, 0)
             aided = None if aided is None else np.insert(aided, at, 0)
         current[np.searchsorted(key, running_key)] = number_of
-    return _Gathered(
+    return _RowArrays(
         start=np.concatenate(([0], np.cumsum(np.bincount(demand, minlength=len(demands))))).astype(np.int64),
         site=site,
         demand=demand,

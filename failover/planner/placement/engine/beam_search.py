@@ -25,23 +25,23 @@ from failover.planner.placement.engine.spread import Spreads
 from failover.planner.placement.engine.state import EngineState, missing_by_tier
 
 PACK = STRATEGIES.index(EngineStrategy.PACK)
-WORK = 100_000_000
+WORK_BUDGET = 100_000_000
 """Limit on multiplications in the programs' dense systems, plus `WORK_EACH` for each program: one or two seconds."""
 WORK_EACH = 300_000
-WORTHWHILE = 0.01
+GAIN_SHARE_MIN = 0.01
 """The search starts only if the linear program places more replicas, by this share of all replicas. Most small fleets gain less."""
-SITES = (3, 13)
+SITE_COUNT_RANGE = (3, 13)
 """Sites repacked at once: from the first number to below the second."""
-NEARNESS = 0.3
+SIMILARITY_BASE = 0.3
 """The constant part of the random factor that scales two sites' similarity when sites are chosen for repacking."""
-BEAM = 32
+BEAM_WIDTH = 32
 DEVIATIONS = (0.02, 0.15)
 """Cost of one replica more or less than the program's fraction, as a share of its price."""
-LACKING = 1.5
+SHORTAGE_PENALTY = 1.5
 """The penalty for capacity that later demands will lack, relative to capacity left over."""
-ATTEMPTS = 30
-EDGE = 1e-9
-ORDERS = 4
+REPAIR_ATTEMPTS = 30
+EPSILON = 1e-9
+SITE_ORDERINGS = 4
 
 
 @dataclass(slots=True, kw_only=True)
@@ -54,14 +54,14 @@ class Repack:
     weight: Floats
     size: Floats
     movable: Bools = field(init=False)
-    work: int = WORK
+    work: int = WORK_BUDGET
     _draw: Iterator[float] = field(init=False)
 
     def __post_init__(self) -> None:
         prepared = self.state.prepared
         fixed = prepared.whole | prepared.hold | (prepared.standby > 0) | (prepared.strategy == PACK)
         self.movable = ~(fixed | self.spreads.with_hard)
-        self._draw = _numbers()
+        self._draw = _pseudo_random_numbers()
 
     def run(self) -> bool:
         """Search for a plan that places more; returns True, and changes `state`, if there is one.
@@ -72,23 +72,23 @@ class Repack:
         if not self._may_gain():
             return False
         begun, best = missing_by_tier(state), state.copy()
-        missing, near, in_vain = begun, _neighbours(state, self.weight), 0
+        missing, near, in_vain = begun, _shared_demand_counts(state, self.weight), 0
         while self.work > 0 and in_vain < len(near):
             waiting = np.flatnonzero((best.missing > 0) & self.movable)
             if not len(waiting):
                 break
-            tried = self._stripped(best, self._sites(near, waiting))
+            tried = self._without_movable(best, self._choose_sites(near, waiting))
             self._pack(tried)
             if (found := missing_by_tier(tried)) > missing:
                 tried.takes = state.takes
-                self._mend(tried)
+                self._place_leftovers(tried)
                 found = missing_by_tier(tried)
             in_vain = 0 if found < missing else in_vain + 1
             if found <= missing:
                 tried.takes = state.takes
                 best, missing = tried, found
         if missing < begun:
-            state.become(best)
+            state.copy_from(best)
         return missing < begun
 
     def _may_gain(self) -> bool:
@@ -96,7 +96,7 @@ class Repack:
         state = self.state
         if not ((state.missing > 0) & self.movable).any():
             return False
-        whole = self._stripped(state, np.flatnonzero(state.takes))
+        whole = self._without_movable(state, np.flatnonzero(state.takes))
         asked = self._read(whole)
         if asked is None:
             return False
@@ -109,9 +109,9 @@ class Repack:
         placed = (whole.missing - state.missing)[demands]
         here = np.bincount(level[demands], weights=placed, minlength=len(prepared.distinct_tiers))
         more = np.maximum(there - here, 0).sum()
-        return bool(more >= max(1.0, WORTHWHILE * float(prepared.replicas.sum())))
+        return bool(more >= max(1.0, GAIN_SHARE_MIN * float(prepared.replicas.sum())))
 
-    def _sites(self, near: Ints, waiting: Ints) -> Ints:
+    def _choose_sites(self, near: Ints, waiting: Ints) -> Ints:
         """Chooses the sites to repack: one where an unplaced replica could run, and some that could take that site's replicas."""
         draw, prepared = self._draw, self.state.prepared
         demand = int(waiting[int(next(draw) * len(waiting))])
@@ -120,15 +120,15 @@ class Repack:
         if not len(rows):
             return rows
         first = int(prepared.site[rows[int(next(draw) * len(rows))]])
-        number = int(SITES[0] + next(draw) * (SITES[1] - SITES[0]))
-        score = near[first] * (NEARNESS + np.array([next(draw) for _ in range(len(near))]))
+        number = int(SITE_COUNT_RANGE[0] + next(draw) * (SITE_COUNT_RANGE[1] - SITE_COUNT_RANGE[0]))
+        score = near[first] * (SIMILARITY_BASE + np.array([next(draw) for _ in range(len(near))]))
         score[first] = np.inf
         score[~self.state.takes] = 0
         order = np.argsort(-score, kind="stable")[:number]
         chosen: Ints = order[score[order] > 0]
         return chosen
 
-    def _stripped(self, state: EngineState, sites: Ints) -> EngineState:
+    def _without_movable(self, state: EngineState, sites: Ints) -> EngineState:
         """Returns a copy of the state in which only these sites are open, and this plan's movable replicas are removed from them."""
         prepared, stripped = state.prepared, state.copy()
         stripped.takes = np.zeros(len(prepared.sites), dtype=bool)
@@ -142,24 +142,27 @@ class Repack:
     def _read(self, state: EngineState) -> linear_program.Program | None:
         demands = np.flatnonzero((state.missing > 0) & self.movable)
         self.work -= len(demands) * (int(state.takes.sum()) * state.free.shape[1]) ** 2 + WORK_EACH
-        return linear_program.read(state, self.spreads, self.weight, demands)
+        return linear_program.build_program(state, self.spreads, self.weight, demands)
 
     def _pack(self, state: EngineState) -> None:
         """Packs one site after the other."""
         prepared = state.prepared
-        order, deviation = int(next(self._draw) * ORDERS), DEVIATIONS[int(next(self._draw) * len(DEVIATIONS))]
+        order, deviation = (
+            int(next(self._draw) * SITE_ORDERINGS),
+            DEVIATIONS[int(next(self._draw) * len(DEVIATIONS))],
+        )
         todo = state.takes.copy()
         while (asked := self._read(state)) is not None:
-            answer = linear_program.answer(asked, state.free.size)
+            answer = linear_program.solve_with_prices(asked, state.free.size)
             site = prepared.site[asked.rows]
             open_ = np.unique(site[todo[site]])
             if not len(open_):
                 return
-            at = int(open_[np.argmin(_turn(answer, site, len(prepared.sites), order)[open_])])
+            at = int(open_[np.argmin(_site_sort_keys(answer, site, len(prepared.sites), order)[open_])])
             todo[at] = False
             inside = np.flatnonzero(site == at)
             rows = asked.rows[inside]
-            mix = _Mix(
+            mix = _SitePackingInput(
                 parts=answer.parts[inside],
                 asked=asked.asked[inside, : state.free.shape[1]],
                 price=answer.price.reshape(-1, state.free.shape[1])[at],
@@ -169,18 +172,18 @@ class Repack:
             )
             state.accept(rows, _fill(mix))
 
-    def _mend(self, state: EngineState) -> None:
+    def _place_leftovers(self, state: EngineState) -> None:
         """Tries to place the replicas that are left after repacking, by single moves."""
         prepared = state.prepared
         repair = Repair(
-            state=state, spreads=self.spreads, index=self.index, size=self.size, attempts=ATTEMPTS
+            state=state, spreads=self.spreads, index=self.index, size=self.size, attempts=REPAIR_ATTEMPTS
         )
         for tier in prepared.distinct_tiers.tolist():
             repair.place(np.flatnonzero((prepared.tier == tier) & (state.missing > 0) & self.movable), 1)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Mix:
+class _SitePackingInput:
     """The input for packing one site.
 
     By row: `parts` [n], the linear program's fractional replicas; `asked` [n, R], requests as shares of the free capacity;
@@ -196,7 +199,7 @@ class _Mix:
     deviation: float
 
 
-def _fill(mix: _Mix) -> Ints:
+def _fill(mix: _SitePackingInput) -> Ints:
     """[n]: whole replica counts near `parts` that waste the least scarce capacity. Uses a beam search, largest replicas first."""
     order = np.argsort(-mix.asked.max(axis=1), kind="stable")
     parts = (mix.parts[:, None] * mix.asked)[order]
@@ -205,20 +208,20 @@ def _fill(mix: _Mix) -> Ints:
     numbers = np.zeros((1, len(order)), dtype=np.int64)
     paid = (mix.asked * mix.price).sum(axis=1)
     for place, at in enumerate(order.tolist()):
-        whole = int(mix.parts[at] + EDGE)
+        whole = int(mix.parts[at] + EPSILON)
         options = np.arange(max(0, whole - 1), min(int(mix.bound[at]), whole + 2) + 1)
         options = options if options[:1] == 0 else np.concatenate(([0], options))
         after = (left[:, None, :] - options[None, :, None] * mix.asked[at]).reshape(-1, len(mix.price))
-        fits = np.flatnonzero((after >= -EDGE).all(axis=1))
+        fits = np.flatnonzero((after >= -EPSILON).all(axis=1))
         parent, chosen = fits // len(options), options[fits % len(options)]
         off = mix.deviation * paid[at] * np.abs(chosen - mix.parts[at])
         lost = lost[parent] + off + (paid[at] - mix.gain[at]) * chosen
         left, numbers = after[fits], numbers[parent]
         numbers[:, at] = chosen
         over = left - to_come[place]
-        score = lost + (np.where(over >= 0, over, -LACKING * over) * mix.price).sum(axis=1)
-        if len(score) > BEAM:
-            keep = np.argsort(np.round(score * linear_program.GRAIN), kind="stable")[:BEAM]
+        score = lost + (np.where(over >= 0, over, -SHORTAGE_PENALTY * over) * mix.price).sum(axis=1)
+        if len(score) > BEAM_WIDTH:
+            keep = np.argsort(np.round(score * linear_program.GRAIN), kind="stable")[:BEAM_WIDTH]
             left, numbers, lost = left[keep], numbers[keep], lost[keep]
     best: Ints = numbers[
         int(np.argmin(np.round((lost + (left * mix.price).sum(axis=1)) * linear_program.GRAIN)))
@@ -226,7 +229,7 @@ def _fill(mix: _Mix) -> Ints:
     return best
 
 
-def _turn(answer: linear_program.Relaxation, site: Ints | Rows, sites: int, order: int) -> Floats:
+def _site_sort_keys(answer: linear_program.Relaxation, site: Ints | Rows, sites: int, order: int) -> Floats:
     """[S]: sort key of the sites, smallest first. By `order`: fewest replicas, most replicas, most rounding, or
     highest price first.
     """
@@ -240,7 +243,7 @@ def _turn(answer: linear_program.Relaxation, site: Ints | Rows, sites: int, orde
     return -turn if order == 1 else turn
 
 
-def _neighbours(state: EngineState, weight: Floats) -> Ints:
+def _shared_demand_counts(state: EngineState, weight: Floats) -> Ints:
     """[S, S]: how many demands may run at both sites."""
     prepared = state.prepared
     may = np.zeros((len(prepared.demands), len(prepared.sites)), dtype=np.int64)
@@ -250,7 +253,7 @@ def _neighbours(state: EngineState, weight: Floats) -> Ints:
     return found
 
 
-def _numbers() -> Iterator[float]:
+def _pseudo_random_numbers() -> Iterator[float]:
     """A fixed sequence of numbers between 0 and 1 (Knuth's MMIX generator), so that every plan draws the same."""
     number = 12345
     while True:

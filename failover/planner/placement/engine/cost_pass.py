@@ -19,7 +19,7 @@ EXCHANGES_ROWS_MAX = 60_000
 GAIN_MIN = 1e-9
 
 
-def cheapen(state: EngineState, spreads: Spreads, index: SiteIndex, demands: Ints) -> None:
+def lower_cost(state: EngineState, spreads: Spreads, index: SiteIndex, demands: Ints) -> None:
     """Lowers the cost of these demands without leaving any placed replica unplaced."""
     prepared = state.prepared
     if not len(demands) or not (state.held > state.kept).any():
@@ -28,28 +28,28 @@ def cheapen(state: EngineState, spreads: Spreads, index: SiteIndex, demands: Int
     cost = np.einsum("ij,ij->i", prepared.price[prepared.site[rows]], prepared.request[prepared.demand[rows]])
     table = np.full(len(prepared.site), np.inf)
     table[rows] = cost
-    keeps = Keeps(state, spreads)
-    narrow, wide = keeps.narrow(rows), keeps.wide(rows)
+    keeps = MoveConstraints(state, spreads)
+    narrow, wide = keeps.parts_by_domain(rows), keeps.wide(rows)
     for _ in range(SWEEPS):
-        moved = _move_down(state, keeps, *narrow, table, crosses=False)
-        moved += _move_down(state, keeps, *wide, table, crosses=True)
+        moved = _move_to_cheaper(state, keeps, *narrow, table, crosses=False)
+        moved += _move_to_cheaper(state, keeps, *wide, table, crosses=True)
         if len(rows) <= EXCHANGES_ROWS_MAX:
             moved += _exchange(state, keeps, index, rows, table)
         if not moved:
             return
 
 
-class Keeps:
+class MoveConstraints:
     """Checks that moves respect groups and spreads."""
 
     def __init__(self, state: EngineState, spreads: Spreads) -> None:
         self._state, self._spreads = state, spreads
         self._held: list[Ints] = [table.held(state) for table in spreads.tables]
         self._bound: list[Ints] = [
-            _bounds(state, table, position) for position, table in enumerate(spreads.tables)
+            _domain_limits(state, table, position) for position, table in enumerate(spreads.tables)
         ]
 
-    def narrow(self, rows: Ints) -> tuple[Ints, Ints]:
+    def parts_by_domain(self, rows: Ints) -> tuple[Ints, Ints]:
         """Partitions the rows of demands with a spread by group and domains, and returns (rows, offset).
 
         A move within one part changes no spread.
@@ -125,7 +125,7 @@ class Keeps:
             np.add.at(held, table.slot[targets[inside]], numbers[inside])
 
 
-def _bounds(state: EngineState, table: SpreadTable, position: int) -> Ints:
+def _domain_limits(state: EngineState, table: SpreadTable, position: int) -> Ints:
     """The limit of each domain, for the replicas that are placed, not for those wanted."""
     prepared = state.prepared
     bound = table.bound.copy()
@@ -138,8 +138,8 @@ def _bounds(state: EngineState, table: SpreadTable, position: int) -> Ints:
     return bound
 
 
-def _move_down(
-    state: EngineState, keeps: Keeps, rows: Ints, offset: Ints, table: Floats, *, crosses: bool
+def _move_to_cheaper(
+    state: EngineState, keeps: MoveConstraints, rows: Ints, offset: Ints, table: Floats, *, crosses: bool
 ) -> int:
     """Moves each part's most expensive movable replicas to its cheapest site with free capacity, all parts at once.
 
@@ -189,7 +189,7 @@ def _first_row(rows: Ints, owner: Ints, chosen: np.ndarray, owners: Ints) -> Int
     return found
 
 
-def _exchange(state: EngineState, keeps: Keeps, index: SiteIndex, rows: Ints, table: Floats) -> int:
+def _exchange(state: EngineState, keeps: MoveConstraints, index: SiteIndex, rows: Ints, table: Floats) -> int:
     """Exchange a replica of one demand with one of another at a different site, if that is cheaper in sum and both fit."""
     prepared = state.prepared
     site_row = {(int(prepared.demand[row]), int(prepared.site[row])): int(row) for row in rows.tolist()}
@@ -213,7 +213,7 @@ def _exchange(state: EngineState, keeps: Keeps, index: SiteIndex, rows: Ints, ta
         for other in others[np.argsort(table[others], kind="stable")].tolist():
             if not keeps.allows(row, other):
                 continue
-            partner = _partner(state, keeps, index, site_row, costs, (demand, site, row, other))
+            partner = _find_swap_partner(state, keeps, index, site_row, costs, (demand, site, row, other))
             if partner is not None:
                 back_from, back_to = partner
                 state.put(row, -1)
@@ -226,9 +226,9 @@ def _exchange(state: EngineState, keeps: Keeps, index: SiteIndex, rows: Ints, ta
     return moved
 
 
-def _partner(
+def _find_swap_partner(
     state: EngineState,
-    keeps: Keeps,
+    keeps: MoveConstraints,
     index: SiteIndex,
     site_row: dict[tuple[int, int], int],
     costs: list[float],

@@ -8,7 +8,7 @@ from itertools import groupby, product
 
 import numpy as np
 
-from failover.planner.placement.engine.arrays import Prepared
+from failover.planner.placement.engine.arrays import PreparedProblem
 from failover.planner.placement.engine.state import EngineState
 
 SITES_MAX = 2
@@ -40,20 +40,20 @@ def place_exactly(state: EngineState, before: EngineState) -> None:
     demands = np.flatnonzero(before.missing > 0).tolist()
     for _, tier in groupby(demands, key=lambda demand: int(prepared.tier[demand])):
         for demand in tier:
-            found = _with_demand(before, sites, demand, best)
+            found = _expand_states(before, sites, demand, best)
             if found is None:
                 return
             best = found
         most = max(placed for placed, _ in best.values())
         best = {rest: (0, choice) for rest, (placed, choice) in best.items() if placed == most}
     _, choice = min(best.values())
-    if _by_tier(prepared, choice) > _by_tier(prepared, _placed(state, before)):
-        state.become(before)
+    if _replicas_by_tier(prepared, choice) > _replicas_by_tier(prepared, _placed_since(state, before)):
+        state.copy_from(before)
         for row, number in choice:
             state.put(row, number)
 
 
-def _with_demand(
+def _expand_states(
     before: EngineState, sites: list[int], demand: int, best: dict[FreeAmounts, tuple[int, RowCounts]]
 ) -> dict[FreeAmounts, tuple[int, RowCounts]] | None:
     """All states after placing this demand; None if there are too many."""
@@ -102,12 +102,12 @@ def _with_demand(
     return found
 
 
-def _placed(state: EngineState, before: EngineState) -> RowCounts:
+def _placed_since(state: EngineState, before: EngineState) -> RowCounts:
     rows = np.flatnonzero(state.held != before.held)
     return tuple((row, int(state.held[row] - before.held[row])) for row in rows.tolist())
 
 
-def _by_tier(prepared: Prepared, choice: RowCounts) -> list[int]:
+def _replicas_by_tier(prepared: PreparedProblem, choice: RowCounts) -> list[int]:
     """Replicas by tier, the first tier first."""
     tiers = np.unique(prepared.tier).tolist()
     sums = dict.fromkeys(tiers, 0)

@@ -17,14 +17,14 @@ from failover.planner.placement.engine.problem import EngineStrategy
 from failover.planner.placement.engine.state import EngineState, rows_of_demands
 
 ROUNDS_MAX = 60
-GOLDEN = 0.6180339887498949
-EDGE = 1e-6
+GOLDEN_FRACTION = 0.6180339887498949
+EPSILON = 1e-6
 PACK = STRATEGIES.index(EngineStrategy.PACK)
 COST = STRATEGIES.index(EngineStrategy.COST)
 
 
 @dataclass(slots=True, kw_only=True)
-class Ask:
+class FillRequest:
     """The replicas to place in one call of `fill`.
 
     `demands` [n], in order. `quota` [n]: replicas of each. `rows` [m]: their rows, delimited by `offset` [n + 1]. `cap` [m]:
@@ -41,7 +41,7 @@ class Ask:
     weight: Floats
     single: Bools
     best: Bools
-    limits: "Limits | None" = None
+    limits: "SpreadLimits | None" = None
     order: Floats | None = None
 
     def owner(self, at: Ints) -> Ints:
@@ -49,12 +49,12 @@ class Ask:
         found: Ints = np.searchsorted(self.offset, at, side="right") - 1
         return found
 
-    def narrowed(self, rows: Bools) -> "Ask":
+    def narrowed(self, rows: Bools) -> "FillRequest":
         """Returns a copy with only these rows, and the demands that still have a row."""
         at = np.flatnonzero(rows)
         number = np.diff(np.searchsorted(at, self.offset))
         has = number > 0
-        return Ask(
+        return FillRequest(
             demands=self.demands[has],
             quota=self.quota[has],
             rows=self.rows.take(at),
@@ -68,7 +68,7 @@ class Ask:
         )
 
 
-class Limits:
+class SpreadLimits:
     """Upper limits on groups of rows, for spreads. `slot` [P]: the group of a row, -1 for none; `left`: what each
     group may still take.
     """
@@ -109,20 +109,20 @@ class Limits:
             np.subtract.at(left, of[inside], numbers[inside])
 
 
-def ask_for(
+def fill_request(
     state: EngineState,
     demands: Ints,
     quota: Ints,
     weight: Floats,
     *,
-    limits: Limits | None = None,
+    limits: SpreadLimits | None = None,
     order: Floats | None = None,
-) -> Ask:
+) -> FillRequest:
     """An `Ask` over all rows of these demands. `weight` [P] covers all rows, `order` [D] all demands."""
     demands, quota = demands[quota > 0], quota[quota > 0]
     rows, offset = rows_of_demands(state.prepared, demands)
     strategy = state.prepared.strategy[demands]
-    return Ask(
+    return FillRequest(
         demands=demands,
         quota=quota,
         rows=rows,
@@ -136,7 +136,7 @@ def ask_for(
     )
 
 
-def fill(state: EngineState, ask: Ask, *, fresh: bool = False) -> None:
+def fill(state: EngineState, ask: FillRequest, *, fresh: bool = False) -> None:
     """Place what fits, and change `state` accordingly. `fresh`: ignore replicas that a row already holds when sharing
     by weight.
 
@@ -144,7 +144,7 @@ def fill(state: EngineState, ask: Ask, *, fresh: bool = False) -> None:
     meanwhile.
     """
     for number in range(ROUNDS_MAX):
-        open_ = _open(state, ask)
+        open_ = _open_rows(state, ask)
         if not open_.all():
             ask = ask.narrowed(open_)
         if not len(ask.rows):
@@ -165,7 +165,7 @@ def fill(state: EngineState, ask: Ask, *, fresh: bool = False) -> None:
             ask.cap[asked[refused]] = 0
 
 
-def _open(state: EngineState, ask: Ask) -> Bools:
+def _open_rows(state: EngineState, ask: FillRequest) -> Bools:
     """Returns which rows can take one more replica of a demand that still has a quota, or all replicas of a `whole` demand."""
     prepared = state.prepared
     length = np.diff(ask.offset)
@@ -184,7 +184,7 @@ def _open(state: EngineState, ask: Ask) -> Bools:
     return result
 
 
-def _propose(state: EngineState, ask: Ask, fresh: bool, number: int) -> Ints:
+def _propose(state: EngineState, ask: FillRequest, fresh: bool, number: int) -> Ints:
     """Replicas that each open row asks for in this round."""
     prepared = state.prepared
     held: Rows | None = None
@@ -228,7 +228,7 @@ def dither(share: Floats, offset: Ints, tie_breaker: Floats, number: int) -> Int
     """
     total = np.cumsum(share)
     first = offset[:-1]
-    start = EDGE + (1 - 2 * EDGE) * ((tie_breaker + number * GOLDEN) % 1.0)
+    start = EPSILON + (1 - 2 * EPSILON) * ((tie_breaker + number * GOLDEN_FRACTION) % 1.0)
     start -= np.concatenate(([0.0], total))[first]
     total += np.repeat(start, np.diff(offset))
     np.floor(total, out=total)
@@ -238,14 +238,14 @@ def dither(share: Floats, offset: Ints, tie_breaker: Floats, number: int) -> Int
     return np.maximum(parts, 0, out=parts)
 
 
-def _on_one_row(ask: Ask, share: Floats, number: int, tie_breaker: Floats) -> Floats:
+def _on_one_row(ask: FillRequest, share: Floats, number: int, tie_breaker: Floats) -> Floats:
     """Puts everything of a `single` demand on one row: drawn by weight, or the first with the highest weight."""
     owner = np.repeat(np.arange(len(ask.demands)), np.diff(ask.offset))
     single, weight = ask.single[owner], ask.weight
     total = np.cumsum(weight)
     before = np.concatenate(([0.0], total))[ask.offset[:-1]]
     end = total[ask.offset[1:] - 1]
-    mark = (before + (end - before) * ((tie_breaker + number * GOLDEN) % 1.0))[owner]
+    mark = (before + (end - before) * ((tie_breaker + number * GOLDEN_FRACTION) % 1.0))[owner]
     hit = single & (total > mark) & (total - weight <= mark)
     if ask.best.any():
         best = ask.best[owner]

@@ -30,13 +30,13 @@ WORTH_PER_TIER = 30.0
 """One replica is worth this many of the next tier. Higher tiers are always placed first; this decides how much capacity they leave
 to lower tiers.
 """
-WORTH_OF_SPREAD = 0.05
+SOFT_SPREAD_PENALTY = 0.05
 """Cost of a replica above a soft spread limit, in replicas of the lowest tier."""
-WEIGHT_LEAST = 1e-3
-GAP = 0.1
+WEIGHT_MIN = 1e-3
+GAP_TOLERANCE = 0.1
 """The search stops this close to the optimum, in replicas of the lowest tier."""
-INSIDE = 0.95
-CENTRING_LEAST = 1e-4
+STEP_FRACTION = 0.95
+CENTRING_MIN = 1e-4
 GRAIN = 1024
 """Answers are rounded to 1/1024 of a replica, so that they do not depend on a processor's last digits."""
 
@@ -63,14 +63,14 @@ class Program:
     cells: int
 
 
-def affords(state: EngineState, demands: Ints) -> bool:
+def is_small_enough(state: EngineState, demands: Ints) -> bool:
     """Whether the program for these demands is small enough to be solved repeatedly."""
     prepared = state.prepared
     rows = int((prepared.start[demands + 1] - prepared.start[demands]).sum())
     return rows <= ROWS_MAX and len(demands) * state.free.size**2 <= DENSE_MAX
 
 
-def read(state: EngineState, spreads: Spreads, weight: Floats, demands: Ints) -> Program | None:
+def build_program(state: EngineState, spreads: Spreads, weight: Floats, demands: Ints) -> Program | None:
     """The program for the missing replicas of these demands; None if nothing can be placed. `weight` [P]: without
     shadow prices.
     """
@@ -97,7 +97,7 @@ def read(state: EngineState, spreads: Spreads, weight: Floats, demands: Ints) ->
         wanted=state.missing[demand[first]].astype(np.float64),
         bound=bound.astype(np.float64),
         worth=WORTH_PER_TIER ** (tier.max() - tier).astype(np.float64),
-        weight=np.maximum(part, WEIGHT_LEAST),
+        weight=np.maximum(part, WEIGHT_MIN),
         cells=state.free.size,
     )
     return _with_spreads(program, state, spreads)
@@ -118,7 +118,7 @@ def _with_spreads(program: Program, state: EngineState, spreads: Spreads) -> Pro
         of = np.full(len(slot), nothing)
         of[bounded] = nothing + 1 + column
         # A full domain gets a limit slightly above 0: the method needs a strictly feasible point.
-        whole = np.maximum(left[domains], GAP / 10)
+        whole = np.maximum(left[domains], GAP_TOLERANCE / 10)
         share = np.zeros(len(slot))
         share[bounded] = 1.0 / whole[column]
         cell.append(of[:, None])
@@ -130,10 +130,10 @@ def _with_spreads(program: Program, state: EngineState, spreads: Spreads) -> Pro
             for at in np.flatnonzero(soft).tolist()
         ]
         nothing += 1 + len(domains)
-    return _joined(program, np.hstack(cell), np.hstack(asked), nothing + 1, bought)
+    return _with_penalty_rows(program, np.hstack(cell), np.hstack(asked), nothing + 1, bought)
 
 
-def _joined(
+def _with_penalty_rows(
     program: Program, cell: Ints, asked: Floats, cells: int, bought: list[tuple[int, float, float]]
 ) -> Program:
     """The program with these columns, and the rows of exceedable limits appended."""
@@ -150,8 +150,8 @@ def _joined(
         asked=np.vstack((asked, more_asked)),
         wanted=np.concatenate((program.wanted, most)),
         bound=np.concatenate((program.bound, 2 * most)),
-        worth=np.concatenate((program.worth, np.full(number, -WORTH_OF_SPREAD))),
-        weight=np.concatenate((program.weight, np.full(number, WEIGHT_LEAST))),
+        worth=np.concatenate((program.worth, np.full(number, -SOFT_SPREAD_PENALTY))),
+        weight=np.concatenate((program.weight, np.full(number, WEIGHT_MIN))),
         cells=cells,
     )
 
@@ -171,35 +171,35 @@ def solve(program: Program) -> Floats:
     """Returns the fractional replicas [p] at each of the program's rows. After a numerical failure, returns the last feasible
     point.
     """
-    return _grained(_walk(program).primal[: len(program.rows)])
+    return _round_to_grain(_follow_central_path(program).primal[: len(program.rows)])
 
 
-def answer(program: Program, cells: int) -> Relaxation:
+def solve_with_prices(program: Program, cells: int) -> Relaxation:
     """Like `solve`, with shadow prices. The first `cells` constraints are the sites' resources.
 
     Made for programs over a few of the fleet's sites: constraints that no row loads are left out of the dense system.
     """
     used, at = np.unique(program.cell, return_inverse=True)
-    path = _walk(replace(program, cell=at.reshape(program.cell.shape), cells=len(used)))
+    path = _follow_central_path(replace(program, cell=at.reshape(program.cell.shape), cells=len(used)))
     rows, (demand, capacity) = len(program.rows), path.multipliers()
     price = np.zeros(program.cells)
     price[used] = capacity
     return Relaxation(
-        _grained(path.primal[:rows]),
-        _grained((program.worth - demand[program.owner])[:rows]),
-        _grained(price[:cells]),
+        _round_to_grain(path.primal[:rows]),
+        _round_to_grain((program.worth - demand[program.owner])[:rows]),
+        _round_to_grain(price[:cells]),
     )
 
 
-def _walk(program: Program) -> "_Path":
-    path = _Path(program)
+def _follow_central_path(program: Program) -> "_InteriorPoint":
+    path = _InteriorPoint(program)
     for _ in range(STEPS_MAX):
-        if path.gap() <= GAP or not path.step():
+        if path.gap() <= GAP_TOLERANCE or not path.step():
             break
     return path
 
 
-def _grained(values: Floats) -> Floats:
+def _round_to_grain(values: Floats) -> Floats:
     found: Floats = np.round(values * GRAIN) / GRAIN
     return found
 
@@ -214,7 +214,7 @@ class _Factors:
     matrix: Floats
 
 
-class _Path:
+class _InteriorPoint:
     """A strictly feasible point that moves along the weighted central path.
 
     `primal`: replicas by row, then the slack of demands, of capacity (as shares) and of bounds. `dual`: their
@@ -238,14 +238,16 @@ class _Path:
         begin = 0.5 * np.minimum(program.bound, (program.wanted / np.bincount(program.owner))[program.owner])
         x = begin / np.maximum(1.0, 2.0 * self._load(begin))[program.cell].max(axis=1)
         load = self._load(x)
-        self.primal = np.concatenate((x, program.wanted - self._of_owner(x), 1.0 - load, program.bound - x))
+        self.primal = np.concatenate(
+            (x, program.wanted - self._sum_by_demand(x), 1.0 - load, program.bound - x)
+        )
         highest = float(program.worth.max())
         centre = highest * float(np.mean(x))
         capacity, bounds = centre / (1.0 - load), centre / (program.bound - x)
         below = np.zeros(demands)
-        np.maximum.at(below, program.owner, -self._paid(below, capacity))
+        np.maximum.at(below, program.owner, -self._row_prices(below, capacity))
         demand = 2.0 * highest + below
-        slack = self._paid(demand, capacity) + bounds - program.worth
+        slack = self._row_prices(demand, capacity) + bounds - program.worth
         self.dual = np.concatenate((slack, demand, capacity, bounds))
 
     def multipliers(self) -> tuple[Floats, Floats]:
@@ -267,18 +269,18 @@ class _Path:
             primal, dual = self._direction(factors, -product)
         except np.linalg.LinAlgError:
             return False
-        reach, reach_dual = _longest(self.primal, primal), _longest(self.dual, dual)
+        reach, reach_dual = _max_step_length(self.primal, primal), _max_step_length(self.dual, dual)
         then = float((self.primal + reach * primal) @ (self.dual + reach_dual * dual)) / measure
-        target = max((then / mean) ** 3, CENTRING_LEAST) * mean
+        target = max((then / mean) ** 3, CENTRING_MIN) * mean
         primal, dual = self._direction(factors, target * self._weight - product - primal * dual)
-        primal = self.primal + INSIDE * _longest(self.primal, primal) * primal
-        dual = self.dual + INSIDE * _longest(self.dual, dual) * dual
+        primal = self.primal + STEP_FRACTION * _max_step_length(self.primal, primal) * primal
+        dual = self.dual + STEP_FRACTION * _max_step_length(self.dual, dual) * dual
         if not (np.isfinite(primal).all() and np.isfinite(dual).all() and primal.min() > 0 < dual.min()):
             return False
         self.primal, self.dual = primal, dual
         return True
 
-    def _of_owner(self, values: Floats) -> Floats:
+    def _sum_by_demand(self, values: Floats) -> Floats:
         return np.bincount(self._program.owner, weights=values).astype(np.float64)
 
     def _load(self, x: Floats) -> Floats:
@@ -286,7 +288,7 @@ class _Path:
         loads = (program.asked * x[:, None]).ravel()
         return np.bincount(program.cell.ravel(), weights=loads, minlength=program.cells).astype(np.float64)
 
-    def _paid(self, demand: Floats, capacity: Floats) -> Floats:
+    def _row_prices(self, demand: Floats, capacity: Floats) -> Floats:
         """The price of one replica of each row at these multipliers."""
         program = self._program
         paid: Floats = demand[program.owner] + (program.asked * capacity[program.cell]).sum(axis=1)
@@ -296,7 +298,7 @@ class _Path:
         program, (rows, demands, capacity, bounds) = self._program, self._parts
         primal, dual = self.primal, self.dual
         theta = 1.0 / (dual[rows] / primal[rows] + dual[bounds] / primal[bounds])
-        diagonal = primal[demands] / dual[demands] + self._of_owner(theta)
+        diagonal = primal[demands] / dual[demands] + self._sum_by_demand(theta)
         cross = np.zeros((len(program.wanted), program.cells))
         np.add.at(cross, (program.owner[:, None], program.cell), program.asked * theta[:, None])
         products = (self._products * theta[:, None]).ravel()
@@ -312,21 +314,21 @@ class _Path:
         primal, dual = self.primal, self.dual
         pull = wanted[rows] / primal[rows] - wanted[bounds] / primal[bounds]
         moved = factors.theta * pull
-        of_demand = wanted[demands] / dual[demands] + self._of_owner(moved)
+        of_demand = wanted[demands] / dual[demands] + self._sum_by_demand(moved)
         of_capacity = wanted[capacity] / dual[capacity] + self._load(moved)
         priced = np.linalg.solve(
             factors.matrix, of_capacity - factors.cross.T @ (of_demand / factors.diagonal)
         )
         worth = (of_demand - factors.cross @ priced) / factors.diagonal
-        paid = self._paid(worth, priced)
+        paid = self._row_prices(worth, priced)
         x = factors.theta * (pull - paid)
         bound = (wanted[bounds] + dual[bounds] * x) / primal[bounds]
         return (
-            np.concatenate((x, -self._of_owner(x), -self._load(x), -x)),
+            np.concatenate((x, -self._sum_by_demand(x), -self._load(x), -x)),
             np.concatenate((paid + bound, worth, priced, bound)),
         )
 
 
-def _longest(values: Floats, change: Floats) -> float:
+def _max_step_length(values: Floats, change: Floats) -> float:
     """The largest part of `change`, at most all of it, that keeps the values positive."""
     return float(1.0 / max(1.0, float((-change / values).max())))

@@ -10,16 +10,16 @@ import numpy as np
 
 from failover.planner.placement.engine import linear_program
 from failover.planner.placement.engine.arrays import STRATEGIES, Floats, Ints
-from failover.planner.placement.engine.preferences import Placing, place_first, place_tier
+from failover.planner.placement.engine.preferences import PlacingContext, place_required, place_tier
 from failover.planner.placement.engine.problem import EngineStrategy
 from failover.planner.placement.engine.spread import Spreads
 from failover.planner.placement.engine.state import EngineState
 
 PACK = STRATEGIES.index(EngineStrategy.PACK)
 ROUNDS = 4
-WORTHWHILE = 0.5
+LEFTOVER_SHARE_MAX = 0.5
 """Another round follows if the last one left at most this part of the missing replicas."""
-OVER_MAX = 0.3
+BUDGET_OVERRUN_MAX = 0.3
 """Part of a replica by which a site's budget may be exceeded."""
 SLACK = 2 / linear_program.GRAIN
 EPSILON = 1e-9
@@ -27,15 +27,17 @@ EPSILON = 1e-9
 Domains = list[tuple[Ints, Ints]]
 
 
-def place_guided(plan: Placing, demands: Ints, size: Floats) -> None:
+def place_by_linear_program(plan: PlacingContext, demands: Ints, size: Floats) -> None:
     """Places the missing replicas of these demands of one tier, leaving later tiers the capacity that the program assigns them."""
     state, prepared = plan.state, plan.state.prepared
     at_once = prepared.whole | plan.spreads.with_hard | (prepared.strategy == PACK)
     later = np.flatnonzero((prepared.tier >= prepared.tier[demands[0]]) & (state.missing > 0))
-    place_first(plan, demands[~at_once[demands]])
+    place_required(plan, demands[~at_once[demands]])
     for number in range(ROUNDS):
         missing = int(state.missing[demands].sum())
-        asked = linear_program.read(state, plan.spreads, plan.weight, later[state.missing[later] > 0])
+        asked = linear_program.build_program(
+            state, plan.spreads, plan.weight, later[state.missing[later] > 0]
+        )
         if not missing or asked is None:
             break
         parts = linear_program.solve(asked)
@@ -44,12 +46,14 @@ def place_guided(plan: Placing, demands: Ints, size: Floats) -> None:
         if number == 0:
             place_tier(plan, demands[at_once[demands]])
         _round(plan, asked, parts, demands[~at_once[demands]], size)
-        if state.missing[demands].sum() > WORTHWHILE * missing:
+        if state.missing[demands].sum() > LEFTOVER_SHARE_MAX * missing:
             break
     place_tier(plan, demands)
 
 
-def _round(plan: Placing, asked: linear_program.Program, parts: Floats, demands: Ints, size: Floats) -> None:
+def _round(
+    plan: PlacingContext, asked: linear_program.Program, parts: Floats, demands: Ints, size: Floats
+) -> None:
     """Rounds demand by demand, the largest first: small replicas fit into what those leave."""
     state, prepared = plan.state, plan.state.prepared
     budget = state.free.astype(np.float64)
@@ -60,11 +64,11 @@ def _round(plan: Placing, asked: linear_program.Program, parts: Floats, demands:
         inside = slice(first[demand], first[demand + 1])
         if inside.start < inside.stop:
             rows = asked.rows[inside]
-            domains = _domains(state, plan.spreads, rows, parts[inside])
+            domains = _domain_limits(state, plan.spreads, rows, parts[inside])
             _round_one(state, rows, parts[inside], budget, domains)
 
 
-def _domains(state: EngineState, spreads: Spreads, rows: Ints, parts: Floats) -> Domains:
+def _domain_limits(state: EngineState, spreads: Spreads, rows: Ints, parts: Floats) -> Domains:
     """For each spread of this demand: the domain of each row, and what each domain may still take."""
     if not spreads.with_any[state.prepared.demand[rows[0]]]:
         return []
@@ -96,7 +100,7 @@ def _round_one(state: EngineState, rows: Ints, parts: Floats, budget: Floats, do
     while numbers.sum() < wanted:
         over = numbers + 1 - holds
         score = np.maximum(over, 0.0) + np.maximum(numbers + 1 - parts, 0.0)
-        shut = (numbers >= bound) | (over > OVER_MAX)
+        shut = (numbers >= bound) | (over > BUDGET_OVERRUN_MAX)
         for of, most in domains:
             shut |= (np.bincount(of, weights=numbers) >= most)[of]
         score[shut] = np.inf

@@ -10,7 +10,7 @@ A demand whose rows all cost more than its tier is worth counts as unplaced, low
 
 import numpy as np
 
-from failover.planner.placement.engine.arrays import Floats, Ints, Prepared, Rows
+from failover.planner.placement.engine.arrays import Floats, Ints, PreparedProblem, Rows
 from failover.planner.placement.engine.state import EngineState, rows_of_demands
 
 SAMPLE_ROWS = 400_000
@@ -19,17 +19,17 @@ STEP = 2.0
 MOMENTUM = 0.5
 """Measured: after 20 rounds 0.1 % of the fleet's load is above capacity; without momentum that takes 100 rounds."""
 STEP_LOG_MAX = 1.5
-FULL = 0.97
+FULL_SHARE = 0.97
 """A site counts as full at this share of its free capacity, because rounding needs some slack."""
 GROUP_PRICE = 5.0
 """The price of a later placement group, which gets e^-5 of its share until the earlier group is equally expensive."""
-WORTH = 7.0
-EVERY = slice(None)
+BASE_WORTH = 7.0
+ALL_DEMANDS = slice(None)
 WORTH_OF_SIZE = 14.0
 WORTH_PER_TIER = 4.0
 
 
-def mix_of(prepared: Prepared, free: Ints, demands: Ints) -> Floats:
+def resource_mix(prepared: PreparedProblem, free: Ints, demands: Ints) -> Floats:
     """[n, R]: each demand's request as shares of the fleet's free resources, scaled to sum 1."""
     total = np.maximum(free.sum(axis=0), 1)
     share = prepared.request[demands] / total
@@ -41,10 +41,10 @@ def row_prices(mix: Floats, length: Ints, prices: Floats, site: Rows) -> Floats:
     """The price of each row, limited to what an exponent can hold. `mix` [n, R]: of demands with `length` [n] rows each."""
     binding = np.flatnonzero(prices.any(axis=0)).tolist()
     mixed = [np.repeat(mix[:, index], length) for index in binding]
-    return _paid(mixed, prices[:, binding], site)
+    return _weighted_prices(mixed, prices[:, binding], site)
 
 
-def _paid(mixed: list[Floats], prices: Floats, site: Ints | Rows) -> Floats:
+def _weighted_prices(mixed: list[Floats], prices: Floats, site: Ints | Rows) -> Floats:
     """The price of each row. `mixed`: for each resource, its part in the row's request."""
     result = np.zeros(len(site))
     for index, mix in enumerate(mixed):
@@ -54,22 +54,22 @@ def _paid(mixed: list[Floats], prices: Floats, site: Ints | Rows) -> Floats:
     return result
 
 
-def sizes(prepared: Prepared, demands: Ints | slice = EVERY) -> Floats:
+def replica_sizes(prepared: PreparedProblem, demands: Ints | slice = ALL_DEMANDS) -> Floats:
     """The largest share of the fleet's free resources that one replica takes, over all resources."""
     total = np.maximum(prepared.free.sum(axis=0), 1)
     size: Floats = (prepared.request[demands] / total).max(axis=1, initial=0.0)
     return size
 
 
-def worth_of(prepared: Prepared, demands: Ints) -> Floats:
+def price_limits(prepared: PreparedProblem, demands: Ints) -> Floats:
     """Returns the price above which each demand stays unplaced. Higher tiers pay more, as do small replicas within a tier.
 
     A tier that does not fit should place as many replicas as possible, and small replicas need the least capacity.
     """
-    tier, size = prepared.tier[demands], sizes(prepared, demands)
+    tier, size = prepared.tier[demands], replica_sizes(prepared, demands)
     rank = np.argsort(np.argsort(size, kind="stable"), kind="stable") / max(1, len(demands) - 1)
     worth: Floats = (
-        WORTH
+        BASE_WORTH
         + WORTH_OF_SIZE * (1 - rank)
         + (WORTH_PER_TIER + WORTH_OF_SIZE) * np.minimum(tier.max() - tier, 1)
     )
@@ -89,8 +89,8 @@ def shadow_prices(
     if not len(demands):
         return prices
     sampled, scale = _sample(state, demands)
-    room = state.room(sampled)
-    open_ = (room > 0) & state.holds_one(sampled)
+    capacity = state.room(sampled)
+    open_ = (capacity > 0) & state.fits_one_more(sampled)
     rows = sampled[open_]
     if not len(rows):
         return prices
@@ -101,18 +101,18 @@ def shadow_prices(
     base /= np.repeat(np.maximum(np.maximum.reduceat(base, first), 1e-30), owner_length)
     owners = demand[first].astype(np.int64)
     missing = state.missing[owners] * scale
-    worth = np.exp(-worth_of(prepared, owners))
+    worth = np.exp(-price_limits(prepared, owners))
     request = [np.repeat(asks[owners].astype(np.float64), owner_length) for asks in prepared.asks]
-    mix = mix_of(prepared, state.free, owners)
+    mix = resource_mix(prepared, state.free, owners)
     mixed = [np.repeat(mix[:, index], owner_length) for index in range(prices.shape[1])]
     site = prepared.site[rows].astype(np.int64)
-    free = np.maximum(state.free, 1) * FULL
-    bound = np.minimum(room[open_], 2**31) * scale
+    free = np.maximum(state.free, 1) * FULL_SHARE
+    bound = np.minimum(capacity[open_], 2**31) * scale
     speed = np.zeros(prices.shape)
     owner = np.repeat(np.arange(len(first)), owner_length)
     asks, load = np.empty(len(site)), np.empty(prices.shape)
     for _ in range(iterations):
-        share = _paid(mixed, prices, site)
+        share = _weighted_prices(mixed, prices, site)
         np.exp(np.negative(share, out=share), out=share)
         share *= base
         total = np.add.reduceat(share, first) + worth

@@ -61,7 +61,7 @@ class EngineSite:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Choice:
+class SiteRule:
     """A placement rule for one or more sites. If several rules name a site, the first applies.
 
     `weight`: each site's share; with 0, a site keeps its replicas and gets only its minimum. `minimum`, `maximum`: replicas at
@@ -93,14 +93,14 @@ class EngineSpread:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rules:
+class DemandRules:
     """The placement rules of a demand, which many demands may share.
 
     `standby`: replicas that run in later groups even though the first group has capacity. `whole`: all replicas run at one site
     or none run (a single writer).
     """
 
-    choices: tuple[Choice, ...]
+    choices: tuple[SiteRule, ...]
     spread: tuple[EngineSpread, ...] = ()
     strategy: EngineStrategy = EngineStrategy.BALANCE
     standby: int = 0
@@ -123,7 +123,7 @@ class EngineDemand:
     tier: int
     replicas: int
     request: Mapping[str, int]
-    rules: Rules
+    rules: DemandRules
     current: Mapping[str, int] = field(default_factory=dict)
     may_give_up: bool = True
     freed: Mapping[str, int] | None = None
@@ -184,7 +184,7 @@ class EngineShed:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Why:
+class ReplicaCountReason:
     """Why a demand got its number of replicas at a site. `rule`: the rule that decided, kebab-case. `sentence`: for
     people. `would_change`: what would give another answer; empty if nothing in the problem would.
     """

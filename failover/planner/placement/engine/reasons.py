@@ -8,8 +8,8 @@ from collections.abc import Sequence
 import numpy as np
 import numpy.typing as npt
 
-from failover.planner.placement.engine.arrays import STRATEGIES, Bools, Floats, Ints, Prepared, Rows
-from failover.planner.placement.engine.problem import EngineShed, EngineStrategy, Why
+from failover.planner.placement.engine.arrays import STRATEGIES, Bools, Floats, Ints, PreparedProblem, Rows
+from failover.planner.placement.engine.problem import EngineShed, EngineStrategy, ReplicaCountReason
 from failover.planner.placement.engine.spread import Spreads, domain_at
 from failover.planner.placement.engine.state import EngineState
 
@@ -37,8 +37,8 @@ RULES = (
 Codes = npt.NDArray[np.int8]
 CODE = {rule: index for index, rule in enumerate(RULES)}
 COST = STRATEGIES.index(EngineStrategy.COST)
-BLOCK = 512
-PART = 1 << 16
+BLOCK_ROWS = 512
+CHUNK_ROWS = 1 << 16
 LEFT_SHARE = 0.75
 """A row counts as leaving capacity to others if it is below this fraction of its weighted share, and more than one replica short."""
 
@@ -62,17 +62,17 @@ class DecidingRules:
         """Returns one row's index in `RULES`. Computes a whole block, which is hardly slower, because a plan asks for nearly every
         row.
         """
-        block, offset = divmod(row, BLOCK)
+        block, offset = divmod(row, BLOCK_ROWS)
         if block not in self._blocks:
-            self._blocks[block] = self.of(slice(block * BLOCK, (block + 1) * BLOCK))
+            self._blocks[block] = self.of(slice(block * BLOCK_ROWS, (block + 1) * BLOCK_ROWS))
         return int(self._blocks[block][offset])
 
     def all(self) -> Codes:
         """[P]: an index of RULES for every row, computed in parts that fit the processor's cache."""
         number = len(self._state.prepared.site)
         found = np.zeros(number, dtype=np.int8)
-        for begin in range(0, number, PART):
-            part = slice(begin, min(number, begin + PART))
+        for begin in range(0, number, CHUNK_ROWS):
+            part = slice(begin, min(number, begin + CHUNK_ROWS))
             found[part] = self.of(part)
         return found
 
@@ -88,14 +88,14 @@ class DecidingRules:
         holds = {
             "no-request": (prepared.request.sum(axis=1) == 0)[demand],
             "not-named": no_weight & (minimum == 0) & (aided == 0),
-            "unknown-capacity": _unknown(prepared)[site],
+            "unknown-capacity": _capacity_unknown(prepared)[site],
             "closed": ~state.takes[site],
             "node-too-small": ~prepared.fits[rows],
             "shed": (held < np.minimum(prepared.current[rows], kept)) & self._gave[rows],
             "moved": held < np.minimum(prepared.current[rows], kept),
             "maximum": held >= aided,
             "spread": self._spread_is_full(rows, len(demand)),
-            "full": _full(state, demand, site) & (~satisfied | (held < share)),
+            "full": _site_is_full(state, demand, site) & (~satisfied | (held < share)),
             "pieces": (held >= prepared.maximum[rows]) & ~satisfied,
             "minimum": (held == minimum) & (held > 0),
             "weight-zero": no_weight,
@@ -124,11 +124,11 @@ class DecidingRules:
         return result
 
 
-def _unknown(prepared: Prepared) -> Bools:
+def _capacity_unknown(prepared: PreparedProblem) -> Bools:
     return np.array([site.free is None for site in prepared.sites], dtype=bool)
 
 
-def _full(state: EngineState, demand: Rows, site: Rows) -> Bools:
+def _site_is_full(state: EngineState, demand: Rows, site: Rows) -> Bools:
     """Whether each row's site lacks the capacity for one more replica."""
     prepared = state.prepared
     result = np.zeros(len(demand), dtype=bool)
@@ -139,7 +139,7 @@ def _full(state: EngineState, demand: Rows, site: Rows) -> Bools:
     return result
 
 
-class Reasons:
+class PlacementExplainer:
     """Writes the sentences for single rows of one plan."""
 
     def __init__(
@@ -150,16 +150,18 @@ class Reasons:
         self._binding = binding
         self._shed = shed
 
-    def why(self, demand: str, site: str) -> Why:
+    def why(self, demand: str, site: str) -> ReplicaCountReason:
         """The reason for one demand at one site; unknown names get an answer too."""
         prepared = self._state.prepared
         index, at = prepared.demand_index.get(demand), prepared.site_index.get(site)
         if index is None or at is None:
             unknown = f"there is no workload {demand}" if index is None else f"there is no cluster {site}"
-            return Why(demand=demand, site=site, replicas=0, rule="not-known", sentence=unknown)
+            return ReplicaCountReason(
+                demand=demand, site=site, replicas=0, rule="not-known", sentence=unknown
+            )
         row = prepared.row(index, at)
         if row is None:
-            return Why(
+            return ReplicaCountReason(
                 demand=demand,
                 site=site,
                 replicas=0,
@@ -168,8 +170,8 @@ class Reasons:
                 would_change=f"adding {site} to the workload's placement",
             )
         rule = RULES[self._binding.of_row(row)]
-        sentence, change = self._say(rule, row)
-        return Why(
+        sentence, change = self._explain_rule(rule, row)
+        return ReplicaCountReason(
             demand=demand,
             site=site,
             replicas=int(self._state.held[row]),
@@ -178,7 +180,7 @@ class Reasons:
             would_change=change,
         )
 
-    def _say(self, rule: str, row: int) -> tuple[str, str]:
+    def _explain_rule(self, rule: str, row: int) -> tuple[str, str]:
         prepared, state = self._state.prepared, self._state
         demand = prepared.demands[prepared.demand[row]]
         site = prepared.sites[prepared.site[row]]
@@ -207,10 +209,10 @@ class Reasons:
             ),
             "node-too-small": (
                 f"keeps {held}: no node of {site.name} is large enough for one replica",
-                self._node_lacks(row),
+                self._describe_needed_node(row),
             ),
             "shed": (self._shed_sentence(demand.key, site.name, kept - held), "more free capacity there"),
-            "moved": self._moved(row, kept - held),
+            "moved": self._explain_move(row, kept - held),
             "maximum": (
                 f"holds {held}: the workload's maximum for this cluster is reached",
                 "a higher maximum",
@@ -220,12 +222,14 @@ class Reasons:
                 "a higher spread limit",
             ),
             "full": (
-                f"holds {held}: {site.name} has no free capacity for another replica (not enough {self._scarce(row)})",
+                f"holds {held}: {site.name} has no free capacity for another replica (not enough {self._scarce_resources(row)})",
                 self._lacks(row),
             ),
             "pieces": (
-                f"holds {held}: no node of {site.name} has free capacity for another replica, "
-                "and no other workload is scaled down to free any",
+                (
+                    f"holds {held}: no node of {site.name} has free capacity for another replica, "
+                    "and no other workload is scaled down to free any"
+                ),
                 "a node in this cluster with free capacity for another replica",
             ),
             "minimum": (
@@ -255,9 +259,9 @@ class Reasons:
                 "more free capacity there",
             ),
         }
-        return said.get(rule) or self._by_strategy(row, held, kept)
+        return said.get(rule) or self._explain_strategy(row, held, kept)
 
-    def _by_strategy(self, row: int, held: int, kept: int) -> tuple[str, str]:
+    def _explain_strategy(self, row: int, held: int, kept: int) -> tuple[str, str]:
         prepared = self._state.prepared
         strategy = prepared.demands[prepared.demand[row]].rules.strategy
         before = f"keeps {kept}, takes {held - kept}" if kept else f"takes {held}"
@@ -272,7 +276,7 @@ class Reasons:
             how += " within its group"
         return f"{before}: its share by {how} is {share:.1f}", "another weight"
 
-    def _moved(self, row: int, number: int) -> tuple[str, str]:
+    def _explain_move(self, row: int, number: int) -> tuple[str, str]:
         prepared = self._state.prepared
         most, site = int(prepared.aided[row]), prepared.sites[prepared.site[row]]
         if not self._state.takes[prepared.site[row]]:
@@ -288,7 +292,7 @@ class Reasons:
             "other weights",
         )
 
-    def _lack_of(self, row: int) -> list[tuple[str, int]]:
+    def _shortages(self, row: int) -> list[tuple[str, int]]:
         prepared, state = self._state.prepared, self._state
         free, asked = state.free[prepared.site[row]], prepared.request[prepared.demand[row]]
         return [
@@ -297,13 +301,13 @@ class Reasons:
             if need > have
         ]
 
-    def _scarce(self, row: int) -> str:
-        return ", ".join(name for name, _ in self._lack_of(row))
+    def _scarce_resources(self, row: int) -> str:
+        return ", ".join(name for name, _ in self._shortages(row))
 
     def _lacks(self, row: int) -> str:
-        return ", ".join(f"{amount} more {name} free there" for name, amount in self._lack_of(row))
+        return ", ".join(f"{amount} more {name} free there" for name, amount in self._shortages(row))
 
-    def _node_lacks(self, row: int) -> str:
+    def _describe_needed_node(self, row: int) -> str:
         prepared = self._state.prepared
         largest, asked = prepared.largest[prepared.site[row]], prepared.request[prepared.demand[row]]
         lacks = [

@@ -19,10 +19,10 @@ def move_running(state: EngineState, ideal: EngineState, budget: int, together: 
     for demand in order[distance[order] > 0].tolist():
         if left <= 0:
             return
-        left -= _move_one(state, ideal, free, demand, left, bool(together[demand]))
+        left -= _move_demand(state, ideal, free, demand, left, bool(together[demand]))
 
 
-def _move_one(
+def _move_demand(
     state: EngineState, ideal: EngineState, free: Ints, demand: int, budget: int, together: bool
 ) -> int:
     """Moves one demand's replicas and returns how many. Reduces `free` [S, R], the capacity that is free before any old replica
@@ -40,7 +40,7 @@ def _move_one(
     number = min(int(surplus.sum()), int(lack.sum()), budget)
     if together and number < int(surplus.sum()):
         return 0
-    added, removed = _first(lack, number), _first(surplus, number)
+    added, removed = _take_first(lack, number), _take_first(surplus, number)
     free[site] -= request * added[:, None]
     for row, amount in zip(rows.tolist(), (added - removed).tolist(), strict=True):
         if amount:
@@ -48,7 +48,7 @@ def _move_one(
     return number
 
 
-def _first(amounts: Ints, number: int) -> Ints:
+def _take_first(amounts: Ints, number: int) -> Ints:
     """The first `number` of these amounts, in order."""
     before = np.cumsum(amounts) - amounts
     found: Ints = np.clip(number - before, 0, amounts)

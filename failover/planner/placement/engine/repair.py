@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from failover.planner.placement.engine.arrays import Floats, Ints, Prepared
+from failover.planner.placement.engine.arrays import Floats, Ints, PreparedProblem
 from failover.planner.placement.engine.spread import Spreads
 from failover.planner.placement.engine.state import EngineState, places_in
 
@@ -25,7 +25,7 @@ class SiteIndex:
     start: Ints
 
     @classmethod
-    def of(cls, prepared: Prepared) -> "SiteIndex":
+    def of(cls, prepared: PreparedProblem) -> "SiteIndex":
         site = prepared.site.astype(np.uint16) if len(prepared.sites) < 2**16 else prepared.site
         counts = np.bincount(prepared.site, minlength=len(prepared.sites))
         return cls(np.argsort(site, kind="stable"), np.concatenate(([0], np.cumsum(counts))))
@@ -51,13 +51,13 @@ class Repair:
     def place(self, demands: Ints, depth: int) -> None:
         """Try to place the missing replicas of these demands one by one, small ones first."""
         state = self.state
-        waiting = self._waiting(demands)
+        waiting = self._repairable_demands(demands)
         for demand in waiting[np.argsort(self.size[waiting], kind="stable")].tolist():
             while state.missing[demand] > 0 and self.attempts > 0:
                 if not self._place_one(demand, depth):
                     break
 
-    def _waiting(self, demands: Ints) -> Ints:
+    def _repairable_demands(self, demands: Ints) -> Ints:
         """Demands with missing replicas that can be placed one by one: not `whole`, and without a strict spread."""
         fixed = self.state.prepared.whole[demands] | self.spreads.with_hard[demands]
         return demands[(self.state.missing[demands] > 0) & ~fixed]
@@ -155,7 +155,7 @@ class Repair:
     def exchange(self, demands: Ints) -> None:
         """In a tier that does not fit, replace one large replica by several small ones."""
         state = self.state
-        waiting = self._waiting(demands)
+        waiting = self._repairable_demands(demands)
         for demand in waiting[np.argsort(self.size[waiting], kind="stable")].tolist():
             while state.missing[demand] > 0 and self.attempts > 0 and self._exchange_one(demand, demands):
                 pass

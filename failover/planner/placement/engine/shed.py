@@ -12,14 +12,14 @@ from heapq import heapify, heappop, heappush
 import numpy as np
 
 from failover.planner.placement.engine.arrays import Bools, Ints
-from failover.planner.placement.engine.preferences import Placing, place_tier
+from failover.planner.placement.engine.preferences import PlacingContext, place_tier
 from failover.planner.placement.engine.problem import EngineShed
 from failover.planner.placement.engine.repair import SiteIndex
 from failover.planner.placement.engine.state import EngineState, places_in, rows_of_demands
 
 
 @dataclass(slots=True)
-class Given:
+class ShedRecord:
     """A record that `replicas` were shed at `row` to free capacity for the demand of the row `taker`."""
 
     row: int
@@ -27,10 +27,10 @@ class Given:
     taker: int
 
 
-def shed_for(plan: Placing, index: SiteIndex, demands: Ints) -> list[Given]:
+def shed_for(plan: PlacingContext, index: SiteIndex, demands: Ints) -> list[ShedRecord]:
     """Place the missing replicas of these demands (of one tier) at the expense of lower tiers. Changes the plan's state."""
     state, prepared = plan.state, plan.state.prepared
-    given: list[Given] = []
+    given: list[ShedRecord] = []
     tier = int(prepared.tier[demands[0]])
     for lowest in [int(value) for value in prepared.distinct_tiers[::-1] if value > tier]:
         waiting = demands[(state.missing[demands] > 0) & prepared.may_shed[demands]]
@@ -45,43 +45,46 @@ def shed_for(plan: Placing, index: SiteIndex, demands: Ints) -> list[Given]:
         victims = victims[
             (prepared.tier[of] >= lowest)
             & prepared.may_be_shed[of]
-            & (_on_nodes(state, victims) > prepared.keeps[of])
+            & (_scheduled_replicas(state, victims) > prepared.keeps[of])
         ]
         if not len(victims):
             continue
-        pieces = _in_pieces(state, rows)
-        added = _tried(plan, waiting, rows, victims, pieces)
+        pieces = _is_fragmented(state, rows)
+        added = _trial_placement(plan, waiting, rows, victims, pieces)
         # With a strict spread, the better plan may hold fewer replicas at some rows.
         changed, took = added != 0, added > 0
         state.free[pieces & np.isin(np.arange(len(pieces)), prepared.site[rows[took]])[:, None]] = 0
         state.take_away(rows[changed], -added[changed])
-        given += _reclaim(state, victims, rows[took], added[took])
+        given += _shed_overload(state, victims, rows[took], added[took])
     return given
 
 
-def _on_nodes(state: EngineState, rows: Ints) -> Ints:
+def _scheduled_replicas(state: EngineState, rows: Ints) -> Ints:
     """The replicas at these rows that hold resources."""
     held: Ints = (state.held[rows] - state.prepared.pending[rows]).astype(np.int64)
     return held
 
 
-def _tried(plan: Placing, waiting: Ints, rows: Ints, victims: Ints, pieces: Bools) -> Ints:
+def _trial_placement(plan: PlacingContext, waiting: Ints, rows: Ints, victims: Ints, pieces: Bools) -> Ints:
     """Returns the replicas that each row would gain or lose if the victims' capacity were free. Leaves the state unchanged."""
     state, prepared = plan.state, plan.state.prepared
     before = state.mark(waiting)
     state.free[pieces] = 0
     of = prepared.demand[victims]
-    room = prepared.freed[of] * (_on_nodes(state, victims) - prepared.keeps[of]).astype(np.int64)[:, None]
-    np.add.at(state.free, prepared.site[victims], room)
+    capacity = (
+        prepared.freed[of]
+        * (_scheduled_replicas(state, victims) - prepared.keeps[of]).astype(np.int64)[:, None]
+    )
+    np.add.at(state.free, prepared.site[victims], capacity)
     state.most = prepared.aided
     place_tier(plan, waiting)
     state.most = prepared.maximum
     added: Ints = (state.held[rows] - before.held).astype(np.int64)
-    state.back_to(before)
+    state.rollback(before)
     return added
 
 
-def _in_pieces(state: EngineState, rows: Ints) -> Bools:
+def _is_fragmented(state: EngineState, rows: Ints) -> Bools:
     """[S, R]: whether free resources are too fragmented to help: no node fits one more replica, even after shedding."""
     prepared = state.prepared
     at_bound = (state.held[rows] >= prepared.maximum[rows]) & (prepared.aided[rows] > state.held[rows])
@@ -93,24 +96,24 @@ def _in_pieces(state: EngineState, rows: Ints) -> Bools:
     return result
 
 
-def _reclaim(state: EngineState, victims: Ints, takers: Ints, added: Ints) -> list[Given]:
+def _shed_overload(state: EngineState, victims: Ints, takers: Ints, added: Ints) -> list[ShedRecord]:
     """Sheds victims' replicas until no site is overloaded, and returns the sheds."""
     prepared = state.prepared
-    ladder = _Ladder.of(state, victims)
+    ladder = _MinimumMargins.of(state, victims)
     of = prepared.demand[victims]
     victims = victims[np.lexsort((prepared.tie_breaker[of], -prepared.tier[of], prepared.site[victims]))]
     first = np.searchsorted(prepared.site[victims], np.arange(len(prepared.sites) + 1))
-    given: list[Given] = []
+    given: list[ShedRecord] = []
     for site in np.flatnonzero((state.free < 0).any(axis=1)).tolist():
         here = np.flatnonzero(prepared.site[takers] == site)
         if len(here):
-            taken = _take_at(state, ladder, site, victims[first[site] : first[site + 1]])
-            given += _match(state, taken, takers[here], added[here])
+            taken = _shed_at_site(state, ladder, site, victims[first[site] : first[site + 1]])
+            given += _attribute_sheds(state, taken, takers[here], added[here])
     return given
 
 
 @dataclass(slots=True)
-class _Ladder:
+class _MinimumMargins:
     """How far each demand is above and below its minimums ([D], over all sites). Kept up to date while replicas are taken."""
 
     state: EngineState
@@ -118,7 +121,7 @@ class _Ladder:
     below: Ints
 
     @classmethod
-    def of(cls, state: EngineState, victims: Ints) -> "_Ladder":
+    def of(cls, state: EngineState, victims: Ints) -> "_MinimumMargins":
         prepared = state.prepared
         rows, _ = rows_of_demands(prepared, np.unique(prepared.demand[victims]).astype(np.int64))
         distance = (state.held[rows] - prepared.minimum[rows]).astype(np.int64)
@@ -136,10 +139,12 @@ class _Ladder:
         after = before - number
         self.above[demand] += max(after, 0) - max(before, 0)
         self.below[demand] += max(-after, 0) - max(-before, 0)
-        _give(self.state, row, number)
+        _apply_shed(self.state, row, number)
 
 
-def _take_at(state: EngineState, ladder: _Ladder, site: int, victims: Ints) -> list[tuple[int, int]]:
+def _shed_at_site(
+    state: EngineState, ladder: _MinimumMargins, site: int, victims: Ints
+) -> list[tuple[int, int]]:
     """Sheds replicas until the site is no longer overloaded, then restores any excess, latest first. Returns (row, replicas shed)
     pairs.
     """
@@ -150,7 +155,7 @@ def _take_at(state: EngineState, ladder: _Ladder, site: int, victims: Ints) -> l
     for tier in np.split(victims, ends):
         for spare in (True, False):
             if min(free) < 0:
-                _descend(state, ladder, free, tier, taken, spare=spare)
+                _shed_from_tier(state, ladder, free, tier, taken, spare=spare)
     kept: dict[int, int] = {}
     for row, number in reversed(taken):
         freed = prepared.freed[prepared.demand[row]].tolist()
@@ -164,9 +169,9 @@ def _take_at(state: EngineState, ladder: _Ladder, site: int, victims: Ints) -> l
     return [*kept.items()][::-1]
 
 
-def _descend(
+def _shed_from_tier(
     state: EngineState,
-    ladder: _Ladder,
+    ladder: _MinimumMargins,
     free: list[int],
     rows: Ints,
     taken: list[tuple[int, int]],
@@ -177,7 +182,7 @@ def _descend(
     least below them. Changes `free` and `taken`.
     """
     prepared = state.prepared
-    more = _on_nodes(state, rows) - np.maximum(
+    more = _scheduled_replicas(state, rows) - np.maximum(
         prepared.minimum[rows] if spare else 0, prepared.keeps[prepared.demand[rows]]
     )
     rows, more = rows[more > 0], more[more > 0]
@@ -204,7 +209,7 @@ def _descend(
             heappush(heap, (level + number, tie_breaker, row))
 
 
-def _give(state: EngineState, row: int, number: int) -> None:
+def _apply_shed(state: EngineState, row: int, number: int) -> None:
     """A victim gives up replicas, or gets them back if `number` is negative."""
     prepared = state.prepared
     demand = prepared.demand[row]
@@ -213,7 +218,9 @@ def _give(state: EngineState, row: int, number: int) -> None:
     state.free[prepared.site[row]] += prepared.freed[demand] * number
 
 
-def _match(state: EngineState, taken: list[tuple[int, int]], takers: Ints, added: Ints) -> list[Given]:
+def _attribute_sheds(
+    state: EngineState, taken: list[tuple[int, int]], takers: Ints, added: Ints
+) -> list[ShedRecord]:
     """Attributes each victim to a demand that needed the capacity, in proportion to that need."""
     prepared = state.prepared
     scale = np.maximum(prepared.free.sum(axis=0), 1)
@@ -224,24 +231,24 @@ def _match(state: EngineState, taken: list[tuple[int, int]], takers: Ints, added
     middle = (np.cumsum(part) - part / 2) * (weight[-1] / max(part.sum(), 1e-300)) if len(part) else part
     at = np.minimum(np.searchsorted(weight, middle), len(takers) - 1)
     return [
-        Given(row, number, int(takers[place]))
+        ShedRecord(row, number, int(takers[place]))
         for (row, number), place in zip(taken, at.tolist(), strict=True)
     ]
 
 
-def give_back(state: EngineState, given: list[Given]) -> None:
+def restore_shed(state: EngineState, given: list[ShedRecord]) -> None:
     """Return shed replicas to their old place if they fit there after all, highest tier first."""
     prepared = state.prepared
-    for item in _last_first(state, given):
+    for item in _restore_order(state, given):
         demand, site = int(prepared.demand[item.row]), int(prepared.site[item.row])
         fits = int(places_in(state.free[site : site + 1], prepared.freed[demand : demand + 1])[0])
         back = min(item.replicas, int(state.missing[demand]), fits)
         if back > 0 and state.takes[site]:
-            _give(state, item.row, -back)
+            _apply_shed(state, item.row, -back)
             item.replicas -= back
 
 
-def _last_first(state: EngineState, given: list[Given]) -> list[Given]:
+def _restore_order(state: EngineState, given: list[ShedRecord]) -> list[ShedRecord]:
     """Highest tier first, and within a tier the latest first."""
     prepared = state.prepared
     order = range(len(given) - 1, -1, -1)
@@ -250,7 +257,7 @@ def _last_first(state: EngineState, given: list[Given]) -> list[Given]:
     ]
 
 
-def as_sheds(state: EngineState, given: list[Given]) -> tuple[EngineShed, ...]:
+def as_sheds(state: EngineState, given: list[ShedRecord]) -> tuple[EngineShed, ...]:
     """Returns the sheds for display: each victim and site, with the demand that benefited. Restored replicas are left out."""
     prepared = state.prepared
     net: dict[int, int] = {}

@@ -13,15 +13,15 @@ def shortfalls(state: EngineState) -> tuple[EngineNote, ...]:
     """All shortfalls, ordered by demand."""
     prepared = state.prepared
     found: list[EngineNote] = []
-    owed = segment_sums(np.maximum(prepared.minimum - state.held, 0), prepared.start)
-    for index in np.flatnonzero(owed).tolist():
+    pending = segment_sums(np.maximum(prepared.minimum - state.held, 0), prepared.start)
+    for index in np.flatnonzero(pending).tolist():
         key = prepared.demands[index].key
         found.append(
             EngineNote(
                 code="minimum-short",
                 subject=key,
-                sentence=f"{key} is {owed[index]} replicas short of its per-cluster minimums",
-                amount=int(owed[index]),
+                sentence=f"{key} is {pending[index]} replicas short of its per-cluster minimums",
+                amount=int(pending[index]),
             )
         )
     warm = segment_sums(state.held * (prepared.group > 0), prepared.start)
@@ -37,11 +37,11 @@ def shortfalls(state: EngineState) -> tuple[EngineNote, ...]:
         )
     for index, demand in enumerate(prepared.demands):
         if demand.rules.spread:
-            found += _spread(state, index)
+            found += _spread_violations(state, index)
     return tuple(sorted(found, key=lambda finding: (finding.subject, finding.code, finding.sentence)))
 
 
-def _spread(state: EngineState, index: int) -> list[EngineNote]:
+def _spread_violations(state: EngineState, index: int) -> list[EngineNote]:
     prepared = state.prepared
     rows = prepared.rows_of(index)
     key = prepared.demands[index].key

@@ -8,10 +8,10 @@ from functools import cached_property
 
 import numpy as np
 
-from failover.planner.placement.engine.arrays import Prepared
-from failover.planner.placement.engine.problem import EngineNote, EngineShed, Why
-from failover.planner.placement.engine.reasons import Codes, DecidingRules, Reasons
-from failover.planner.placement.engine.shed import Given, as_sheds
+from failover.planner.placement.engine.arrays import PreparedProblem
+from failover.planner.placement.engine.problem import EngineNote, EngineShed, ReplicaCountReason
+from failover.planner.placement.engine.reasons import Codes, DecidingRules, PlacementExplainer
+from failover.planner.placement.engine.shed import ShedRecord, as_sheds
 from failover.planner.placement.engine.shortfalls import shortfalls
 from failover.planner.placement.engine.spread import Spreads
 from failover.planner.placement.engine.state import EngineState
@@ -23,10 +23,10 @@ class ArraySolution:
     sentences.
     """
 
-    prepared: Prepared
+    prepared: PreparedProblem
     spreads: Spreads
     state: EngineState
-    given: tuple[Given, ...]
+    given: tuple[ShedRecord, ...]
     checked: tuple[EngineNote, ...]
 
     @cached_property
@@ -63,22 +63,22 @@ class ArraySolution:
 
     def rules(self) -> Codes:
         """[P]: for every row the rule that decided (an index of `reasons.RULES`)."""
-        return self._binding.all()
+        return self._deciding_rules.all()
 
-    def why(self, demand: str, site: str) -> Why:
+    def why(self, demand: str, site: str) -> ReplicaCountReason:
         """Why the demand got its number of replicas there. Cached, because `solve_cache` returns one answer many times."""
-        if (found := self._whys.get((demand, site))) is None:
-            found = self._whys[demand, site] = self._reasons.why(demand, site)
+        if (found := self._reason_cache.get((demand, site))) is None:
+            found = self._reason_cache[demand, site] = self._reasons.why(demand, site)
         return found
 
     @cached_property
-    def _whys(self) -> dict[tuple[str, str], Why]:
+    def _reason_cache(self) -> dict[tuple[str, str], ReplicaCountReason]:
         return {}
 
     @cached_property
-    def _binding(self) -> DecidingRules:
+    def _deciding_rules(self) -> DecidingRules:
         return DecidingRules(self.state, self.spreads, [item.row for item in self.given if item.replicas])
 
     @cached_property
-    def _reasons(self) -> Reasons:
-        return Reasons(self.state, self.spreads, self._binding, self.shed)
+    def _reasons(self) -> PlacementExplainer:
+        return PlacementExplainer(self.state, self.spreads, self._deciding_rules, self.shed)

@@ -7,33 +7,33 @@ from functools import cached_property
 import numpy as np
 
 from failover.planner.placement.engine import exact
-from failover.planner.placement.engine.arrays import Floats, Ints, Prepared, prepare
+from failover.planner.placement.engine.arrays import Floats, Ints, PreparedProblem, prepare
 from failover.planner.placement.engine.beam_search import Repack
-from failover.planner.placement.engine.cost_pass import cheapen
-from failover.planner.placement.engine.linear_program import affords
-from failover.planner.placement.engine.lp_rounding import place_guided
+from failover.planner.placement.engine.cost_pass import lower_cost
+from failover.planner.placement.engine.linear_program import is_small_enough
+from failover.planner.placement.engine.lp_rounding import place_by_linear_program
 from failover.planner.placement.engine.preferences import (
     COST,
-    Placing,
+    PlacingContext,
     place_tier,
     set_prices,
     strategy_weights,
 )
-from failover.planner.placement.engine.prices import shadow_prices, sizes
+from failover.planner.placement.engine.prices import replica_sizes, shadow_prices
 from failover.planner.placement.engine.problem import EngineProblem
 from failover.planner.placement.engine.rebalance import move_running
 from failover.planner.placement.engine.repair import Repair, SiteIndex
-from failover.planner.placement.engine.shed import Given, give_back, shed_for
+from failover.planner.placement.engine.shed import ShedRecord, restore_shed, shed_for
 from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.spread import Spreads, find_spreads
 from failover.planner.placement.engine.state import EngineState, missing_by_tier, rows_of_demands
 from failover.planner.placement.engine.validation import check
 
 SMALL_ROWS = 250_000
-MORE_ROUNDS = 6
+ROUNDS_FACTOR_MAX = 6
 """Smaller problems get more rounds, up to this many times as many."""
-DEPTH = 2
-LITTLE = 0.03
+REPAIR_DEPTH = 2
+SMALL_LOSS_SHARE = 0.03
 """A loss that needs less than this share of the free capacity is first placed without shadow prices."""
 
 
@@ -48,14 +48,14 @@ class Effort:
 
     iterations: int
     again: int
-    more: int = MORE_ROUNDS
+    more: int = ROUNDS_FACTOR_MAX
     tight: float
     attempts: int
     repacks: bool = True
 
 
-PLAN = Effort(iterations=18, again=5, tight=0.005, attempts=400)
-LOSS = Effort(iterations=8, again=0, tight=0.02, attempts=100, repacks=False)
+PLAN_EFFORT = Effort(iterations=18, again=5, tight=0.005, attempts=400)
+LOSS_EFFORT = Effort(iterations=8, again=0, tight=0.02, attempts=100, repacks=False)
 """For the survivability check, which solves a thousand losses at once. Repair replaces the second try for tiers that miss less
 than 2 %: over all regions of the big benchmark fleet this loses no replica at 90 % load, and one in a thousand at 97 %."""
 
@@ -64,7 +64,7 @@ than 2 %: over all regions of the big benchmark fleet this loses no replica at 9
 class Engine:
     """One problem's arrays and what is derived from them once, shared by all plans for it."""
 
-    prepared: Prepared
+    prepared: PreparedProblem
     spreads: Spreads
     weight: Floats
     priced: Floats = field(init=False)
@@ -82,7 +82,7 @@ class Engine:
     @cached_property
     def size(self) -> Floats:
         """[D]: a replica's share of the fleet's free capacity."""
-        return sizes(self.prepared)
+        return replica_sizes(self.prepared)
 
     @classmethod
     def of(cls, problem: EngineProblem) -> "Engine":
@@ -93,7 +93,7 @@ class Engine:
     def solve(self) -> ArraySolution:
         """Place everything that is missing. If the problem allows `moves`, also move running replicas to better places."""
         state = EngineState.begin(self.prepared)
-        given = self._place(state, PLAN)
+        given = self._place(state, PLAN_EFFORT)
         if self.prepared.problem.moves:
             move_running(state, self._ideal(), self.prepared.problem.moves, self.spreads.with_hard)
         return ArraySolution(self.prepared, self.spreads, state, tuple(given), check(self.prepared))
@@ -101,10 +101,10 @@ class Engine:
     def lose(self, sites: Iterable[str]) -> ArraySolution:
         """The plan for the loss of these sites: their replicas are placed elsewhere, all others stay."""
         state = EngineState.standing(self.prepared)
-        self._take_sites(sites, state)
-        return self._lost(state)
+        self._remove_sites(sites, state)
+        return self._place_lost(state)
 
-    def lose_in_passing(self, sites: Iterable[str]) -> ArraySolution:
+    def lose_reusing_state(self, sites: Iterable[str]) -> ArraySolution:
         """Like `lose`, for many losses in sequence: each call reuses the arrays of the previous call.
 
         A small loss that fits by weights alone skips the shadow prices, which would change neither the number of replicas
@@ -112,31 +112,31 @@ class Engine:
         """
         sites, state = tuple(sites), self._scratch
         self._restore()
-        self._touched = self._take_sites(sites, state)
-        if self._is_little(state):
-            if self._fits_plainly(state):
+        self._touched = self._remove_sites(sites, state)
+        if self._is_small_loss(state):
+            if self._fits_by_weight(state):
                 return ArraySolution(self.prepared, self.spreads, state, (), ())
             self._restore()
-            self._take_sites(sites, state)
-        found = self._lost(state)
+            self._remove_sites(sites, state)
+        found = self._place_lost(state)
         of = self.prepared.demand[[item.row for item in found.given]].astype(np.int64)
         self._touched = np.union1d(self._touched, of)
         return found
 
-    def _lost(self, state: EngineState) -> ArraySolution:
+    def _place_lost(self, state: EngineState) -> ArraySolution:
         # A thousand losses are solved at once, so the whole fleet must be small, not only the loss.
-        given = self._place(state, replace(LOSS, more=more_rounds(len(self.prepared.site))))
+        given = self._place(state, replace(LOSS_EFFORT, more=rounds_factor(len(self.prepared.site))))
         return ArraySolution(self.prepared, self.spreads, state, tuple(given), ())
 
-    def _is_little(self, state: EngineState) -> bool:
+    def _is_small_loss(self, state: EngineState) -> bool:
         """Whether the missing replicas need so little of the free capacity that weights alone probably suffice."""
         missing = np.flatnonzero(state.missing)
         asked = (self.prepared.request[missing] * state.missing[missing][:, None]).sum(axis=0)
-        return bool((asked <= LITTLE * state.free.sum(axis=0)).all())
+        return bool((asked <= SMALL_LOSS_SHARE * state.free.sum(axis=0)).all())
 
-    def _fits_plainly(self, state: EngineState) -> bool:
+    def _fits_by_weight(self, state: EngineState) -> bool:
         """Place by weights alone, tier after tier. Returns False as soon as something does not fit."""
-        plan = Placing(state, self.spreads, self.weight, self.weight)
+        plan = PlacingContext(state, self.spreads, self.weight, self.weight)
         for begin, end in self._tiers:
             demands = begin + np.flatnonzero(state.missing[begin:end] > 0)
             place_tier(plan, demands)
@@ -164,7 +164,7 @@ class Engine:
         np.copyto(state.takes, prepared.takes)
         state.missing[:] = 0
 
-    def _take_sites(self, sites: Iterable[str], state: EngineState) -> Ints:
+    def _remove_sites(self, sites: Iterable[str], state: EngineState) -> Ints:
         """Removes these sites from a state that has nothing to place yet. Returns the demands that lose replicas."""
         prepared = self.prepared
         gone = np.array(sorted(prepared.site_index[name] for name in sites), dtype=np.int64)
@@ -184,14 +184,14 @@ class Engine:
         rows = np.flatnonzero(state.held > 0)
         state.take_away(rows, state.held[rows].astype(np.int64))
         state.kept[:] = 0
-        self._place(state, PLAN)
+        self._place(state, PLAN_EFFORT)
         return state
 
-    def _place(self, state: EngineState, effort: Effort) -> list[Given]:
+    def _place(self, state: EngineState, effort: Effort) -> list[ShedRecord]:
         """Places by shadow prices. If replicas stay unplaced in a small fleet, also tries the linear program, and repacks sites if
         that fits more.
         """
-        begun = state.copy() if affords(state, np.flatnonzero(state.missing > 0)) else None
+        begun = state.copy() if is_small_enough(state, np.flatnonzero(state.missing > 0)) else None
         given = self._place_tiers(state, self.weight, effort)
         if begun is None:
             return given
@@ -199,33 +199,33 @@ class Engine:
         tries = [(self.weight, guided)]
         if (self.prepared.strategy == COST).any():
             # Cheap sites may lead into a dead end: also try the weights of the rules alone.
-            tries += [(self._balanced(), effort), (self._balanced(), guided)]
+            tries += [(self._weights_ignoring_cost(), effort), (self._weights_ignoring_cost(), guided)]
         for weight, one in tries:
             if not state.missing.any():
                 break
             other = begun.copy()
             given_there = self._place_tiers(other, weight, one)
             if missing_by_tier(other) < missing_by_tier(state):
-                state.become(other)
+                state.copy_from(other)
                 given = given_there
         # Sheds are reported by place, so a plan with sheds is not repacked.
         if effort.repacks and not given and state.missing.any() and self._repack(state).run():
-            self._cheapen(state)
+            self._lower_cost(state)
         return given
 
     def _repack(self, state: EngineState) -> Repack:
         return Repack(state=state, spreads=self.spreads, index=self.index, weight=self.weight, size=self.size)
 
-    def _balanced(self) -> Floats:
+    def _weights_ignoring_cost(self) -> Floats:
         """Returns the row weights [P], with the rules' own weights instead of cost-based ones for demands with strategy `cost`."""
         by_cost = (self.prepared.strategy == COST)[self.prepared.demand]
         return np.where(by_cost, self.prepared.weight, self.weight)
 
-    def _place_tiers(self, state: EngineState, weight: Floats, effort: Effort) -> list[Given]:
+    def _place_tiers(self, state: EngineState, weight: Floats, effort: Effort) -> list[ShedRecord]:
         """Place tier after tier: by shadow prices, or by the linear program if `effort.iterations` is 0."""
-        plan = Placing(state, self.spreads, weight, self.priced)
+        plan = PlacingContext(state, self.spreads, weight, self.priced)
         repair: Repair | None = None
-        given: list[Given] = []
+        given: list[ShedRecord] = []
         begun = state.copy() if exact.may_apply(state) else None
         prices: Floats | None = None
         for begin, end in self._tiers:
@@ -234,12 +234,12 @@ class Engine:
             if not len(demands):
                 continue
             if not effort.iterations:
-                place_guided(plan, demands, self.size)
+                place_by_linear_program(plan, demands, self.size)
             else:
                 later = begin + np.flatnonzero(state.missing[begin:] > 0)
                 rounds = effort.iterations if prices is None else effort.again
                 if rounds or prices is None:
-                    rounds *= self._affords(later, effort.more)
+                    rounds *= self._capped_rounds_factor(later, effort.more)
                     prices = shadow_prices(state, weight, later, rounds, prices)
                 set_prices(plan, demands, prices)
                 _place_best(plan, demands, self.size, effort.tight)
@@ -251,30 +251,30 @@ class Engine:
                     size=self.size,
                     attempts=effort.attempts,
                 )
-                repair.place(demands, DEPTH)
+                repair.place(demands, REPAIR_DEPTH)
                 repair.exchange(demands)
-                repair.place(demands, DEPTH)
+                repair.place(demands, REPAIR_DEPTH)
             if state.missing[demands].any():
                 given += shed_for(plan, self.index, demands)
-            _hold_back(plan, demands)
-        give_back(state, given)
+            _apply_hold(plan, demands)
+        restore_shed(state, given)
         if begun is not None and not given and state.missing.any():
             exact.place_exactly(state, begun)
-        self._cheapen(state)
+        self._lower_cost(state)
         return given
 
-    def _cheapen(self, state: EngineState) -> None:
+    def _lower_cost(self, state: EngineState) -> None:
         if (by_cost := np.flatnonzero(self.prepared.strategy == COST)).size:
-            cheapen(state, self.spreads, self.index, by_cost)
+            lower_cost(state, self.spreads, self.index, by_cost)
 
-    def _affords(self, demands: Ints, more: int) -> int:
+    def _capped_rounds_factor(self, demands: Ints, more: int) -> int:
         rows = int((self.prepared.start[demands + 1] - self.prepared.start[demands]).sum())
-        return min(more_rounds(rows), more)
+        return min(rounds_factor(rows), more)
 
 
-def more_rounds(rows: int) -> int:
+def rounds_factor(rows: int) -> int:
     """Returns the factor by which a plan with this many rows may exceed the rounds of a large plan."""
-    return int(np.clip(SMALL_ROWS // max(1, rows), 1, MORE_ROUNDS))
+    return int(np.clip(SMALL_ROWS // max(1, rows), 1, ROUNDS_FACTOR_MAX))
 
 
 def solve(problem: EngineProblem) -> ArraySolution:
@@ -282,7 +282,7 @@ def solve(problem: EngineProblem) -> ArraySolution:
     return Engine.of(problem).solve()
 
 
-def _place_best(plan: Placing, demands: Ints, size: Floats, tight: float) -> None:
+def _place_best(plan: PlacingContext, demands: Ints, size: Floats, tight: float) -> None:
     """Place by hash; if more than the share `tight` finds no place, also try small replicas first, and keep the
     better result.
     """
@@ -293,15 +293,15 @@ def _place_best(plan: Placing, demands: Ints, size: Floats, tight: float) -> Non
     if state.missing[demands].sum() <= tight * wanted:
         return
     first = state.mark(demands)
-    state.back_to(before)
+    state.rollback(before)
     plan.order = size
     place_tier(plan, demands)
     plan.order = None
     if first.missing.sum() <= state.missing[demands].sum():
-        state.back_to(first)
+        state.rollback(first)
 
 
-def _hold_back(plan: Placing, demands: Ints) -> None:
+def _apply_hold(plan: PlacingContext, demands: Ints) -> None:
     """Applies `onShortage: hold`: a demand that does not fit completely gets no new replicas, and others may use the capacity."""
     state, prepared = plan.state, plan.state.prepared
     held = demands[prepared.hold[demands] & (state.missing[demands] > 0)]

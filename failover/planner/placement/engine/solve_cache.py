@@ -6,7 +6,7 @@ from failover.planner.placement.engine.problem import EngineProblem
 from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import solve
 
-KEPT = 48
+CACHE_SIZE = 48
 """The number of cached solutions. One plan solves a further problem for each application that it leaves out."""
 PAIRS_MAX = 100_000
 """Limit on demands times sites over all kept answers, to bound their memory."""
@@ -15,7 +15,7 @@ _latest: list[tuple[EngineProblem, ArraySolution]] = []
 """Least recently used first."""
 
 
-def solve_again(asked: EngineProblem) -> ArraySolution:
+def solve_cached(asked: EngineProblem) -> ArraySolution:
     """`solve` with a cache. The answer depends on nothing but the problem and is never changed, so it can be returned
     again.
     """
@@ -26,7 +26,7 @@ def solve_again(asked: EngineProblem) -> ArraySolution:
             return answer
     answer = solve(asked)
     _latest.append((asked, answer))
-    while len(_latest) > KEPT or sum(_pairs(problem) for problem, _ in _latest) > PAIRS_MAX:
+    while len(_latest) > CACHE_SIZE or sum(_pairs(problem) for problem, _ in _latest) > PAIRS_MAX:
         del _latest[0]
     return answer
 

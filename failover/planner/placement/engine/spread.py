@@ -11,8 +11,8 @@ from math import ceil
 
 import numpy as np
 
-from failover.planner.placement.engine.arrays import Bools, Floats, Ints, Prepared, Rows
-from failover.planner.placement.engine.fill import Limits
+from failover.planner.placement.engine.arrays import Bools, Floats, Ints, PreparedProblem, Rows
+from failover.planner.placement.engine.fill import SpreadLimits
 from failover.planner.placement.engine.problem import EngineSpread, Unsatisfiable
 from failover.planner.placement.engine.state import EngineState, rows_of_demands
 
@@ -55,7 +55,7 @@ class Spreads:
     with_hard: Bools
     with_least_domains: Bools
 
-    def limits(self, state: EngineState, demands: Ints, *, hard_only: bool) -> Limits | None:
+    def limits(self, state: EngineState, demands: Ints, *, hard_only: bool) -> SpreadLimits | None:
         """The limits of these demands, less what they hold; None without spreads."""
         rows, _ = rows_of_demands(state.prepared, demands[self.with_any[demands]])
         tables = []
@@ -63,7 +63,7 @@ class Spreads:
             held = table.held(state, rows)
             bound = np.where(table.hard, table.bound, NO_BOUND) if hard_only else table.bound
             tables.append((table.slot, np.maximum(bound - held, 0)))
-        return Limits(tables) if tables else None
+        return SpreadLimits(tables) if tables else None
 
 
 def percent_of(percent: float, replicas: int) -> int:
@@ -71,13 +71,13 @@ def percent_of(percent: float, replicas: int) -> int:
     return ceil(Fraction(str(percent)) * replicas / 100)
 
 
-def domain_at(prepared: Prepared, site: int, kind: str) -> str:
+def domain_at(prepared: PreparedProblem, site: int, kind: str) -> str:
     """The domain of this kind that contains a site; a site outside any is a domain of its own."""
     found = prepared.sites[site]
     return found.name if kind == CLUSTER else found.domains.get(kind, f"({found.name})")
 
 
-def domain_indices(prepared: Prepared, kind: str) -> Ints:
+def domain_indices(prepared: PreparedProblem, kind: str) -> Ints:
     """[S]: a number for the domain of each site."""
     names: dict[str, int] = {}
     return np.array(
@@ -89,7 +89,7 @@ def domain_indices(prepared: Prepared, kind: str) -> Ints:
     )
 
 
-def find_spreads(prepared: Prepared) -> Spreads:
+def find_spreads(prepared: PreparedProblem) -> Spreads:
     """Reads the spreads of all demands."""
     with_any = np.zeros(len(prepared.demands), dtype=bool)
     with_soft, with_hard, with_least_domains = with_any.copy(), with_any.copy(), with_any.copy()
@@ -109,12 +109,12 @@ def find_spreads(prepared: Prepared) -> Spreads:
             with_soft[index] |= spread.at_most_percent is not None and not hard
     kinds = sorted({spread.kind for at_position in by_position for _, spread in at_position})
     domains = {kind: domain_indices(prepared, kind) for kind in kinds}
-    tables = tuple(_table(prepared, at_position, domains) for at_position in by_position)
+    tables = tuple(_build_table(prepared, at_position, domains) for at_position in by_position)
     return Spreads(tables, with_any, with_soft, with_hard, with_least_domains)
 
 
-def _table(
-    prepared: Prepared, spreads: list[tuple[int, EngineSpread]], domains: dict[str, Ints]
+def _build_table(
+    prepared: PreparedProblem, spreads: list[tuple[int, EngineSpread]], domains: dict[str, Ints]
 ) -> SpreadTable:
     """Builds the table for one position. `spreads`: (demand index, spread) pairs. `domains`: each site's domain, by kind."""
     demands = np.array([index for index, _ in spreads], dtype=np.int64)
@@ -144,12 +144,12 @@ def _table(
     )
 
 
-def open_least_domains(
+def seed_required_domains(
     state: EngineState,
     spreads: Spreads,
     demands: Ints,
     weight: Floats,
-    limits: Limits | None,
+    limits: SpreadLimits | None,
     *,
     hard_only: bool = False,
 ) -> None:
@@ -162,7 +162,10 @@ def open_least_domains(
     demands = demands[spreads.with_least_domains[demands] & ~prepared.whole[demands]]
     for position, table in enumerate(spreads.tables):
         wanted = np.array(
-            [_at_least(prepared.demands[index].rules.spread, position, hard_only) for index in demands]
+            [
+                _required_domains(prepared.demands[index].rules.spread, position, hard_only)
+                for index in demands
+            ]
         )
         rows, offset = rows_of_demands(prepared, demands)
         owner = np.repeat(np.arange(len(demands)), np.diff(offset))
@@ -172,14 +175,14 @@ def open_least_domains(
             held = table.held(state, rows)
             domains = np.bincount(table.demand[held > 0], minlength=len(prepared.demands))[demands]
             lacks = (domains < wanted) & (state.missing[demands] > 0)
-            open_ = ready & lacks[owner] & (held[slot] == 0) & state.holds_one(rows)
+            open_ = ready & lacks[owner] & (held[slot] == 0) & state.fits_one_more(rows)
             if limits is not None:
                 open_ &= limits.open(rows)
             if not open_.any():
                 break
             able = rows[open_]
-            owed = state.held[able] < prepared.minimum[able]
-            best = np.lexsort((-weight[able], prepared.group[able], ~owed, owner[open_]))
+            pending = state.held[able] < prepared.minimum[able]
+            best = np.lexsort((-weight[able], prepared.group[able], ~pending, owner[open_]))
             chosen = np.flatnonzero(open_)[best]
             chosen = chosen[np.concatenate(([True], owner[chosen][1:] != owner[chosen][:-1]))]
             placed = state.accept(rows[chosen], np.ones(len(chosen), dtype=np.int64))
@@ -188,7 +191,7 @@ def open_least_domains(
             ready[chosen[placed == 0]] = False
 
 
-def _at_least(spreads: tuple[EngineSpread, ...], position: int, hard_only: bool) -> int:
+def _required_domains(spreads: tuple[EngineSpread, ...], position: int, hard_only: bool) -> int:
     if position >= len(spreads):
         return 0
     spread = spreads[position]
@@ -197,13 +200,13 @@ def _at_least(spreads: tuple[EngineSpread, ...], position: int, hard_only: bool)
     return spread.at_least or 0
 
 
-def cut_back(state: EngineState, spreads: Spreads, demands: Ints) -> None:
+def enforce_strict_spreads(state: EngineState, spreads: Spreads, demands: Ints) -> None:
     """Remove replicas that a strict spread does not allow for the number placed; those that ran before stay."""
     for index in demands[spreads.with_hard[demands]]:
-        _cut_back_one(state, spreads, int(index))
+        _enforce_for_demand(state, spreads, int(index))
 
 
-def _cut_back_one(state: EngineState, spreads: Spreads, index: int) -> None:
+def _enforce_for_demand(state: EngineState, spreads: Spreads, index: int) -> None:
     prepared = state.prepared
     rows = np.arange(prepared.start[index], prepared.start[index + 1])
     hard = [
@@ -221,13 +224,15 @@ def _cut_back_one(state: EngineState, spreads: Spreads, index: int) -> None:
         order = np.lexsort((-above, -group, above <= 0))
         # A row that was shed holds less than it kept, and gives nothing more.
         removable = np.maximum(held - state.kept[rows], 0)
-        excess = _excess(hard, held, removable, order)
+        excess = _row_over_limit(hard, held, removable, order)
         if excess is None:
             return
         state.put(int(rows[excess]), -1)
 
 
-def _excess(hard: list[tuple[EngineSpread, Rows]], held: Ints, removable: Ints, order: Ints) -> int | None:
+def _row_over_limit(
+    hard: list[tuple[EngineSpread, Rows]], held: Ints, removable: Ints, order: Ints
+) -> int | None:
     """A row that must give up a replica to satisfy a limit: the first in `order` of the fullest offending domain.
     None if all limits hold.
     """

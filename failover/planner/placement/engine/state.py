@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from failover.planner.placement.engine.arrays import Bools, Floats, Ints, Prepared, Rows
+from failover.planner.placement.engine.arrays import Bools, Floats, Ints, PreparedProblem, Rows
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +26,7 @@ class EngineState:
     not placed. `free` [S, R]: free resources. `takes` [S]: sites that take replicas. `most` [P]: maximum by row.
     """
 
-    prepared: Prepared
+    prepared: PreparedProblem
     held: Rows
     kept: Rows
     missing: Ints
@@ -35,14 +35,14 @@ class EngineState:
     most: Rows
 
     @classmethod
-    def begin(cls, prepared: Prepared) -> "EngineState":
+    def begin(cls, prepared: PreparedProblem) -> "EngineState":
         """Returns a state that keeps all running replicas, with the missing replicas still to be placed."""
         state = cls.standing(prepared)
         state.missing = np.maximum(0, prepared.replicas - segment_sums(state.held, prepared.start))
         return state
 
     @classmethod
-    def standing(cls, prepared: Prepared) -> "EngineState":
+    def standing(cls, prepared: PreparedProblem) -> "EngineState":
         """Returns a state that keeps all running replicas and has nothing to place."""
         return cls(
             prepared=prepared,
@@ -71,13 +71,13 @@ class EngineState:
         rows, _ = rows_of_demands(self.prepared, demands)
         return EngineSavepoint(demands, rows, self.held[rows], self.missing[demands], self.free.copy())
 
-    def back_to(self, mark: "EngineSavepoint") -> None:
+    def rollback(self, mark: "EngineSavepoint") -> None:
         """Return to a savepoint. Only its demands may have been placed since."""
         self.held[mark.rows] = mark.held
         self.missing[mark.demands] = mark.missing
         self.free[:] = mark.free
 
-    def become(self, other: "EngineState") -> None:
+    def copy_from(self, other: "EngineState") -> None:
         """Takes over the placement of `other`, a copy of this state."""
         self.held[:] = other.held
         self.missing[:] = other.missing
@@ -93,7 +93,7 @@ class EngineState:
         left *= self.takes.take(prepared.site.take(rows))
         return left.astype(np.int64)
 
-    def holds_one(self, rows: Ints) -> Bools:
+    def fits_one_more(self, rows: Ints) -> Bools:
         """The row's site has free resources for one more replica."""
         prepared = self.prepared
         # Convert to 64 bits once, not in every look-up.
@@ -131,7 +131,7 @@ class EngineState:
         prepared = self.prepared
         site = prepared.site.take(rows)
         if order is None:
-            by_site = np.argsort(_short(site), kind="stable")
+            by_site = np.argsort(_as_uint16(site), kind="stable")
         else:
             by_site = np.lexsort((order, site))
         site, rows, wanted = site.take(by_site), rows.take(by_site), numbers.take(by_site)
@@ -180,7 +180,7 @@ def missing_by_tier(state: EngineState) -> list[int]:
     return sums
 
 
-def rows_of_demands(prepared: Prepared, demands: Ints) -> tuple[Ints, Ints]:
+def rows_of_demands(prepared: PreparedProblem, demands: Ints) -> tuple[Ints, Ints]:
     """All rows of these demands, and where each demand's rows begin (length n + 1)."""
     begin = prepared.start[demands]
     length = prepared.start[demands + 1] - begin
@@ -189,6 +189,6 @@ def rows_of_demands(prepared: Prepared, demands: Ints) -> tuple[Ints, Ints]:
     return rows, offset
 
 
-def _short(site: Rows) -> Rows | np.ndarray[tuple[int], np.dtype[np.uint16]]:
+def _as_uint16(site: Rows) -> Rows | np.ndarray[tuple[int], np.dtype[np.uint16]]:
     """Converts site indices to 16 bits if they fit, because numpy then uses its faster radix sort."""
     return site.astype(np.uint16) if len(site) and int(site.max()) < 2**16 else site

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 import numpy as np
 
-from failover.planner.placement.engine.arrays import Ints, Prepared
+from failover.planner.placement.engine.arrays import Ints, PreparedProblem
 from failover.planner.placement.engine.problem import EngineProblem, SiteGroup, Survival
 from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import Engine
@@ -27,11 +27,11 @@ def lose_domain(engine: Engine, domain: SiteGroup, *, losses: bool = False) -> S
     lost = np.bincount(
         prepared.demand[rows], weights=prepared.current[rows], minlength=len(prepared.demands)
     ).astype(np.int64)
-    placement = engine.lose_in_passing(sites)
+    placement = engine.lose_reusing_state(sites)
     missing = placement.state.missing
     unplaced = np.minimum(missing, lost)
     shed = missing - unplaced
-    tightest, headroom = _tightest(placement)
+    tightest, headroom = _tightest_resource(placement)
     return Survival(
         domain=domain,
         lost=int(lost.sum()),
@@ -45,14 +45,14 @@ def lose_domain(engine: Engine, domain: SiteGroup, *, losses: bool = False) -> S
     )
 
 
-def _by_key(prepared: Prepared, replicas: Ints) -> tuple[tuple[str, int], ...]:
+def _by_key(prepared: PreparedProblem, replicas: Ints) -> tuple[tuple[str, int], ...]:
     """Demands with a number above 0, by key."""
     return tuple(
         sorted((prepared.demands[at].key, int(replicas[at])) for at in np.flatnonzero(replicas).tolist())
     )
 
 
-def _tightest(placement: ArraySolution) -> tuple[str, float]:
+def _tightest_resource(placement: ArraySolution) -> tuple[str, float]:
     """The resource with the least free share over the sites that take replicas; ("", 0) if there are none."""
     state, prepared = placement.state, placement.prepared
     capacity = prepared.capacity[state.takes].sum(axis=0)

@@ -5,22 +5,24 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from failover.planner.placement.engine.arrays import Prepared
+from failover.planner.placement.engine.arrays import PreparedProblem
 from failover.planner.placement.engine.problem import EngineDemand, EngineNote, EngineSite
 from failover.planner.placement.engine.state import segment_sums
 
 UTILISATION_MAX = 1.0
 
 
-def check(prepared: Prepared) -> tuple[EngineNote, ...]:
+def check(prepared: PreparedProblem) -> tuple[EngineNote, ...]:
     """All findings, ordered by code and name."""
-    found = [finding for site in prepared.sites for finding in _of_site(site)]
+    found = [finding for site in prepared.sites for finding in _check_site(site)]
     names = segment_sums(prepared.named, prepared.start)
     minimums = segment_sums(prepared.minimum, prepared.start)
     asks_nothing = prepared.request.max(axis=1, initial=0) <= 0
     odd = asks_nothing | (names == 0) | (minimums > prepared.replicas)
     for at in np.flatnonzero(odd).tolist():
-        found += _of_demand(prepared.demands[at], bool(asks_nothing[at]), int(names[at]), int(minimums[at]))
+        found += _check_demand(
+            prepared.demands[at], bool(asks_nothing[at]), int(names[at]), int(minimums[at])
+        )
     if len(prepared.demand_index) < len(prepared.demands):
         twice = [
             key for key, number in Counter(demand.key for demand in prepared.demands).items() if number > 1
@@ -36,7 +38,7 @@ def check(prepared: Prepared) -> tuple[EngineNote, ...]:
     return tuple(sorted(found, key=lambda finding: (finding.code, finding.subject)))
 
 
-def _of_site(site: EngineSite) -> Iterator[EngineNote]:
+def _check_site(site: EngineSite) -> Iterator[EngineNote]:
     if site.free is None:
         yield EngineNote(
             code="unknown-capacity",
@@ -58,7 +60,9 @@ def _of_site(site: EngineSite) -> Iterator[EngineNote]:
         )
 
 
-def _of_demand(demand: EngineDemand, asks_nothing: bool, names: int, minimums: int) -> Iterator[EngineNote]:
+def _check_demand(
+    demand: EngineDemand, asks_nothing: bool, names: int, minimums: int
+) -> Iterator[EngineNote]:
     """`names`: how many existing clusters its rules name. `minimums`: the sum of the minimums in its rules."""
     if asks_nothing:
         yield EngineNote(

@@ -1,0 +1,152 @@
+"""The read-only commands: `status`, `explain`, `survivability`, `history`, `report`, `audit`, `probe`."""
+
+from enum import StrEnum
+from typing import Annotated
+
+import typer
+
+from failover.cli import render
+from failover.cli.app import LOOK_PANEL, Output, Policies, State, app, audit_app
+from failover.cli.directories import place_of
+from failover.cli.exit_codes import Stop
+
+
+class ReportFormat(StrEnum):
+    """The values of `report -o`."""
+
+    TABLE = "table"
+    WIDE = "wide"
+    JSON = "json"
+    YAML = "yaml"
+    HTML = "html"
+
+
+ReportOutput = Annotated[
+    ReportFormat,
+    typer.Option("-o", "--output", help="table, wide, json, yaml, or html: one file that opens offline."),
+]
+
+
+@app.command(rich_help_panel=LOOK_PANEL)
+def status(
+    state: State = None,
+    output: Output = render.Format.TABLE,
+    watch: Annotated[bool, typer.Option("-w", "--watch", help="Keep updating until Ctrl-C.")] = False,
+    exit_code: Annotated[
+        bool, typer.Option("--exit-code", help="Exit with 3 if something is not healthy.")
+    ] = False,
+) -> None:
+    """Show current problems, runs in progress, and decisions that wait for you. Works without a controller too."""
+    from failover.cli.actions.status import status as show
+
+    show(place_of(state), output=output, watch=watch, exit_code=exit_code)
+
+
+@app.command(rich_help_panel=LOOK_PANEL)
+def explain(
+    name: Annotated[str, typer.Argument(metavar="DOMAIN|APPLICATION")],
+    state: State = None,
+    output: Output = render.Format.TABLE,
+) -> None:
+    """Explain the health of a domain or an application: every vote, the rules, and what would change the verdict."""
+    from failover.cli.actions.status import read_status
+    from failover.cli.views.explain import explain as write
+    from failover.store.status_reading import explain_status_errors
+
+    found = read_status(place_of(state))
+    with explain_status_errors():
+        write(found, name, output)
+
+
+@app.command(rich_help_panel=LOOK_PANEL)
+def survivability(
+    domain: Annotated[
+        list[str] | None, typer.Argument(metavar="DOMAIN", help="Only these domains; all by default.")
+    ] = None,
+    pairs: Annotated[
+        bool, typer.Option("--pairs", help="Also check the loss of two domains at once.")
+    ] = False,
+    state: State = None,
+    policies: Policies = None,
+    output: Output = render.Format.TABLE,
+) -> None:
+    """Check the effect of losing each domain now.
+
+    Exit with 3 if an objective of the policy would be missed.
+    """
+    from failover.cli.client.sending import command
+    from failover.cli.views.survivability import show
+    from failover.model import api
+
+    request = api.Surviving(domains=list(domain or ()), pairs=pairs)
+    raise Stop(show(command(place_of(state, policies), api.SURVIVABILITY, request, read_only=True), output))
+
+
+@app.command(rich_help_panel=LOOK_PANEL)
+def history(
+    state: State = None,
+    output: Output = render.Format.TABLE,
+    limit: Annotated[int, typer.Option("--limit", "-n", min=1, max=1000)] = 20,
+) -> None:
+    """List past runs, the newest last."""
+    from failover.cli.actions.history import show_history
+
+    show_history(place_of(state), limit, output)
+
+
+@app.command(rich_help_panel=LOOK_PANEL)
+def report(
+    run: Annotated[str, typer.Argument(metavar="RUN", help="A run, or `last`.")],
+    state: State = None,
+    output: ReportOutput = ReportFormat.TABLE,
+) -> None:
+    """Show a run's report: the duration of each phase, replicas, DNS records and timeline."""
+    from failover.cli.actions.history import show_report, write_report_page
+
+    if output is ReportFormat.HTML:
+        write_report_page(place_of(state), run)
+    else:
+        show_report(place_of(state), run, render.Format(output))
+
+
+@audit_app.command("verify")
+def audit_verify(
+    state: State = None,
+    anchor: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--anchor",
+            metavar="SEQUENCE:HASH",
+            help="A journal head that this command printed earlier (repeatable).",
+        ),
+    ] = None,
+) -> None:
+    """Check the hash chain of the journal, and report the first entry that breaks it.
+
+    The chain alone cannot show that its last entries were removed. Save the head that this prints, and pass it as --anchor
+    later.
+    """
+    from failover.cli.actions.history import verify_chain
+
+    verify_chain(place_of(state), list(anchor or ()))
+
+
+@audit_app.command("show")
+def audit_show(
+    state: State = None,
+    output: Output = render.Format.TABLE,
+    run: Annotated[str | None, typer.Option("--run", help="Only this run.")] = None,
+    limit: Annotated[int, typer.Option("--limit", "-n", min=1, max=100_000)] = 50,
+) -> None:
+    """List journal entries: who changed what, when and why."""
+    from failover.cli.actions.history import show_audit
+
+    show_audit(place_of(state), run, limit, output)
+
+
+@app.command(rich_help_panel=LOOK_PANEL)
+def probe(policies: Policies = None, output: Output = render.Format.TABLE) -> None:
+    """Run every probe once from this machine. Exit with 3 if something does not answer."""
+    from failover.cli.actions.probe import probe_all
+
+    raise Stop(probe_all(place_of(None, policies), output))

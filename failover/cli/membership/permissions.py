@@ -1,0 +1,280 @@
+"""Gives the controller its permissions (`rights`) and its token in a joining cluster."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from failover.cli import exit_codes
+from failover.cli.directories import Place
+from failover.cli.exit_codes import Stop
+from failover.cli.membership.files import kubeconfig_folder, read_join_notes, write_atomically, write_private
+from failover.cli.membership.fleet_state import FleetState
+from failover.kube.apply.checks import served_plurals
+from failover.kube.connection.config import token_claims
+from failover.kube.connection.kubeconfig import read_config
+from failover.kube.connection.responses import MissingPermission
+from failover.kube.joining.owner import (
+    NodeLocation,
+    OwnedCluster,
+    administrator_manifest,
+    annotated_rbac_objects,
+    kubeconfig_of,
+    permissions_digest,
+)
+from failover.kube.joining.responder import responder_objects
+from failover.kube.joining.tokens import is_refused, lifetime_s, make_token
+from failover.kube.permissions.access import describe_permissions
+from failover.kube.permissions.granting import (
+    GrantResult,
+    grant,
+    with_live_bodies,
+    with_present_rules,
+    without_future_namespaces,
+)
+from failover.kube.permissions.rbac import manifest, objects_at
+from failover.model.errors import LocalFault
+from failover.model.ids import ClusterName
+from failover.model.policy import ClusterAccess, Policy
+from failover.model.rbac import admin_warnings
+from failover.model.text import short_duration
+from failover.policy import LoadResult
+from failover.store.reader import has_store
+
+LIFETIME_TOLERANCE_S = 5
+"""Tolerance for a token's lifetime: the API server reads its clock separately for the issue and expiry times."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JoinOptions:
+    """The options of `join`. Empty ones are read from the cluster."""
+
+    kubeconfig: str
+    name: str = ""
+    provider: str = ""
+    region: str = ""
+    datacenter: str = ""
+    endpoint: str = ""
+    token_for_s: int | None = None
+    responder: bool = False
+    witness: bool = False
+    namespaces: bool = False
+    named_state: bool = False
+    quiet: bool = False
+
+
+@dataclass(slots=True, kw_only=True)
+class JoiningCluster:
+    """A cluster that is joining. `news`: messages to show to the user."""
+
+    place: Place
+    context: str
+    name: str
+    wanted: JoinOptions
+    cluster: OwnedCluster
+    fleet: FleetState
+    news: list[str] = field(default_factory=list)
+
+    @property
+    def kubeconfig(self) -> Path:
+        return kubeconfig_folder(self.place) / f"{self.name}.yaml"
+
+    def joined_elsewhere(self, policy: Policy) -> bool:
+        """Whether another machine holds the controller's kubeconfig for this cluster."""
+        named = Path(policy.fleet.cluster(ClusterName(self.name)).access.kubeconfig)
+        return not (
+            has_store(self.place.state) or named.resolve() == self.kubeconfig or self.kubeconfig.exists()
+        )
+
+
+async def grant_permissions(
+    member: JoiningCluster,
+    found: NodeLocation,
+    result: LoadResult,
+    refused: MissingPermission | None,
+) -> None:
+    """Grant exactly the permissions that the policies and deployed objects need in the cluster.
+
+    `refused`: the error if starting the responder needs an administrator. Raises Stop, TargetError.
+    """
+    cluster, name, fleet = member.cluster, ClusterName(member.name), result.policy.fleet.name
+    if found.fleet not in ("", None, fleet):
+        raise LocalFault(
+            f"the cluster belongs to the fleet {found.fleet!r}. After removing it from that fleet, run `kubectl "
+            f"--context {member.context} delete serviceaccount --namespace failover failover`"
+        )
+    deployed, pushed = member.fleet.deployed, member.fleet.pushed
+    sources = [result, _with_new_cluster(name, pushed, result.policy)] if pushed else [result]
+    coming = [one for source in sources for one in source.manifests.values() if name in one.clusters]
+    coming += [one for source in sources for one in deployed.in_force(name, source)]
+    applications = [*coming, *[await with_live_bodies(cluster, one) for one in deployed.held(name)]]
+    permissions = manifest(
+        _with_pushed(result.policy, pushed),
+        fence=True,
+        cluster=name,
+        manifests=applications,
+        list_all=member.wanted.namespaces,
+        plurals=await served_plurals(
+            cluster.discovery, (item for one in applications for item in one.objects)
+        ),
+    )
+    documents = await without_future_namespaces(cluster, annotated_rbac_objects(permissions, fleet))
+    if found.fleet and _may_miss_applications(member, result):
+        documents = await with_present_rules(cluster, documents)
+        member.news.append(
+            "No permission was taken away, because only the controllers know what deployed objects need, and none has answered (docs/guides/remote.md)."
+        )
+    try:
+        member.news += _grant_notices(await grant(cluster, documents))
+    except MissingPermission as error:
+        if found.rights != permissions_digest(permissions):  # else an administrator has granted them
+            refused = error
+    if refused is not None:
+        more = responder_objects() if member.wanted.responder else ()
+        text = administrator_manifest([*documents, *more], await cluster.user())
+        raise _needs_an_administrator(name, member.context, text, refused, unknown=found.fleet is None)
+    member.news += dict.fromkeys(text for one in coming for text in admin_warnings(objects_at(one, name)))
+    member.news += _manifest_notices(result)
+    if member.place.is_pushed:
+        member.news.append(
+            f"The controllers do not have this change yet. Copy {member.kubeconfig} into the "
+            "--secrets folder of each controller, set the new path in "
+            f"{member.place.policies}/cluster-{name}.yaml, then run `failover policy push`."
+        )
+
+
+def _with_new_cluster(cluster: ClusterName, pushed: LoadResult, folder: Policy) -> LoadResult:
+    """Adds a new cluster to the controllers' manifests, such as a team's, where the folder's placement includes that cluster."""
+    placed = {
+        application.name
+        for application in folder.applications
+        if cluster in (*application.clusters, *(rule.cluster for rule in application.placement))
+    }
+    extended = {
+        name: replace(manifests, clusters=(*manifests.clusters, cluster))
+        for name, manifests in pushed.manifests.items()
+        if name in placed and cluster not in manifests.clusters
+    }
+    return replace(pushed, manifests={**pushed.manifests, **extended})
+
+
+def _with_pushed(policy: Policy, pushed: LoadResult | None) -> Policy:
+    """Adds the controllers' applications and databases, so that an outdated folder takes none of their permissions away."""
+    if pushed is None:
+        return policy
+    return replace(
+        policy,
+        applications=(*policy.applications, *pushed.policy.applications),
+        databases=(*policy.databases, *pushed.policy.databases),
+    )
+
+
+def _may_miss_applications(member: JoiningCluster, result: LoadResult) -> bool:
+    """Whether the fleet seems to have a store that this command could not read."""
+    has_controllers = member.fleet.store.remote is not None or bool(result.policy.users)
+    return not member.fleet.was_read and (has_controllers or member.joined_elsewhere(result.policy))
+
+
+def _manifest_notices(result: LoadResult) -> Iterator[str]:
+    for application, problems in result.manifest_problems.items():
+        if application not in result.absent:
+            yield (
+                f"The manifests of {application} are broken, so permissions were granted only "
+                f"for its pushed or deployed objects: {problems[0]}"
+            )
+        elif application not in result.manifests:
+            yield f"No new permissions were granted for {application}, whose manifests are not in this folder."
+
+
+def _grant_notices(granted: GrantResult) -> Iterator[str]:
+    for namespace in granted.missing:
+        yield (
+            f"The namespace {namespace} does not exist there. Create it, then join "
+            "again to grant the permissions in that namespace."
+        )
+    for words in describe_permissions(granted.removed):
+        yield f"Revoked permissions that are no longer needed: {words}."
+
+
+async def provide_token(member: JoiningCluster, found: NodeLocation, policy: Policy) -> None:
+    """Make sure that the controller has a token for the cluster.
+
+    A cluster that was joined from another machine keeps its token, unless its account is new or the user asks for a new token.
+    """
+    if member.joined_elsewhere(policy):
+        if found.fleet and member.wanted.token_for_s is None:
+            member.news.append(
+                "This cluster was joined from another machine, so the controllers keep "
+                "their token. `failover rotate-tokens` replaces it."
+            )
+            return
+        member.news.append(
+            f"The new token is in {member.kubeconfig}, but the policy refers to a different file. To give "
+            "installed controllers a new token, run `failover rotate-tokens`."
+        )
+    await _renew_token(member, found.uid)
+
+
+async def _renew_token(member: JoiningCluster, uid: str) -> None:
+    """Write the controller's kubeconfig, unless the existing one works. A new token gets the old token's lifetime."""
+    cluster, lasting_s = member.cluster, member.wanted.token_for_s
+    if lasting_s is None and member.kubeconfig.exists():
+        try:
+            token = read_config(member.name, ClusterAccess(kubeconfig=str(member.kubeconfig))).token
+        except LocalFault:
+            if read_join_notes(member.kubeconfig):  # a person has given it other credentials
+                return
+            member.news.append("The controller's kubeconfig could not be read, and was recreated.")
+        else:
+            if not token or not await is_refused(cluster, token):
+                if token and (ends := token_claims(token).get("exp")):
+                    member.news.append(
+                        f"The controller's token expires on {_date(ends)}. To create a new token, join again with `--token-for`."
+                    )
+                return
+            member.news.append("The cluster refused the controller's token, which was replaced.")
+            lasting_s = lifetime_s(token)
+    token = await make_token(cluster, lasting_s)
+    if (
+        lasting_s is not None
+        and (got_s := lifetime_s(token)) is not None
+        and got_s < lasting_s - LIFETIME_TOLERANCE_S
+    ):
+        member.news.append(
+            f"The cluster has shortened the token's lifetime from {short_duration(lasting_s)} to "
+            f"{short_duration(got_s)}: it expires on {_date(token_claims(token)['exp'])}. For a token that does "
+            f"not expire, delete {member.kubeconfig} and join again without --token-for."
+        )
+    write_private(member.kubeconfig, kubeconfig_of(cluster.config, token, uid, member.context))
+    if cluster.config.proxy:
+        member.news.append(
+            f"{member.kubeconfig} contains your proxy setting. Remove its "
+            "`proxy-url` if the controllers cannot use that proxy."
+        )
+
+
+def _date(seconds: float) -> str:
+    return f"{datetime.fromtimestamp(int(seconds), UTC):%Y-%m-%d %H:%M} UTC"
+
+
+def _needs_an_administrator(
+    name: str, context: str, text: str, error: MissingPermission, *, unknown: bool
+) -> Stop:
+    """Write the manifest for an administrator to apply, and return an error with instructions.
+
+    `unknown`: the user lacks permission to check whether the cluster belongs to another fleet.
+    """
+    ask = (
+        "  Ask first whether this cluster belongs to another fleet: you lack the permission to check.\n"
+        if unknown
+        else ""
+    )
+    file = Path(f"failover-rights-{name}.yaml")
+    write_atomically(file, text)
+    return Stop(
+        exit_codes.ERROR,
+        f"{context} does not let you grant permissions: {error}\n"
+        f"{ask}  An administrator of the cluster can grant them by applying this file:\n"
+        f"    kubectl --context {context} apply --server-side --force-conflicts -f {file}\n"
+        "  Then type the same command again.",
+    )

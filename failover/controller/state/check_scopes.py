@@ -1,0 +1,79 @@
+"""Computes each application's `duty`: which clusters should serve it now, and whether it may be checked."""
+
+from collections.abc import Collection
+from itertools import islice
+
+from failover.controller.state.context import Context
+from failover.controller.state.stopped import stops_or_starts
+from failover.controller.status.published import published_clusters
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.inventory import WorkloadState
+from failover.model.policy import Application
+from failover.probes.check_definitions import CheckScope
+
+KNATIVE_SERVICE = ("serving.knative.dev", "Service")
+
+
+def check_scopes_of(context: Context) -> dict[ApplicationName, CheckScope]:
+    published = published_clusters(context.policy, context.history.written, context.observed.zones)
+    knative = {
+        release.application
+        for release in context.releases.in_force()
+        for objects in islice(release.clusters.values(), 1)
+        if any((one.ref.group, one.ref.kind) == KNATIVE_SERVICE for one in objects)
+    }
+    return {
+        one.name: _check_scope(context, one, published[one.name], knative=one.name in knative)
+        for one in context.policy.applications
+    }
+
+
+def _check_scope(
+    context: Context, application: Application, published: Collection[ClusterName], *, knative: bool
+) -> CheckScope:
+    """Returns one application's check scope. A cluster should serve if DNS points to it, or if it has ready replicas (a warm
+    standby).
+
+    An application with `beside` is expected to fail outside its primary's region, so only DNS counts for it.
+    """
+    read = {
+        cluster: states
+        for cluster in application.clusters
+        if (states := _workload_states(context, application, cluster))
+    }
+    every = [state for states in read.values() for state in states]
+    warm = {
+        name
+        for name, states in read.items()
+        if all(one.ready or not one.wanted for one in states) and any(one.ready for one in states)
+    }
+    if application.dns:
+        warm &= set() if application.beside else {one for name in application.dns for one in name.clusters}
+    wants = any(one.wanted for one in every) or len(read) < sum(
+        bool(application.workloads_at(one)) for one in application.clusters
+    )
+    wants |= not any(one.exists for one in every)  # as after a rename: something else may serve the name
+    if stops_or_starts(context, application):
+        published = ()  # a cluster whose first replicas are starting is not expected to answer yet
+    serving = frozenset({*published, *warm} if wants else ())
+    if not application.checked:
+        return CheckScope(serving=serving, unchecked="its policy says `check: false`")
+    if application.data_probe is not None:
+        return CheckScope(serving=serving)
+    if not application.dns:
+        return CheckScope(serving=serving, unchecked="it has neither a DNS name nor a `probe`")
+    if knative or any(
+        one.autoscaler and (one.autoscaler.idles or not one.autoscaler.min_replicas) for one in every
+    ):
+        return CheckScope(
+            serving=serving, unchecked="it scales to zero, and check requests would keep it running"
+        )
+    if application.workloads and not every:
+        return CheckScope(serving=serving, unchecked="its workloads have not been read yet")
+    return CheckScope(serving=serving)
+
+
+def _workload_states(context: Context, application: Application, cluster: ClusterName) -> list[WorkloadState]:
+    seen = context.observed.inventories.get(cluster)
+    found = (seen.workload(ref) for ref in application.workloads_at(cluster)) if seen else ()
+    return [one for one in found if one is not None]

@@ -1,0 +1,96 @@
+"""Keeps the baseline states and fences of a global load balancer or routing control in the store, since there is no TXT record to
+hold them.
+"""
+
+import json
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from failover.dnszones.switches.port import GlobalBalancer, TargetBaselines
+from failover.model.codec import canonical_json, digest, from_newer
+from failover.model.errors import FencedOff, LocalFault, StaleEpoch, StoreError, Unavailable
+from failover.model.ids import Epoch
+from failover.model.ports import Store
+from failover.model.zones import Zone
+
+Documents = Callable[[str], Awaitable[Any]]
+"""Gives the JSON data of a document of the store, or None if there is none. Raises StoreError."""
+
+
+async def no_documents(key: str) -> Any:
+    """For a command that has no store."""
+    raise StoreError("this command has no access to the store")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BalancerBaselines:
+    """One zone's stored state. `boards`: the saved baselines, by load balancer key. `fences`: the text of each application's
+    fence.
+    """
+
+    boards: dict[str, TargetBaselines] = field(default_factory=dict)
+    fences: dict[str, str] = field(default_factory=dict)
+
+    def of(self, board: GlobalBalancer) -> TargetBaselines:
+        """The board's saved baseline, with the current keys of recreated members."""
+        return self.boards.get(board.key, TargetBaselines()).under(board.successors)
+
+
+class BalancerBaselineStore:
+    """Reads and writes one zone's `BalancerBaselines`. Without a `store`, as in read-only commands, only reads from `documents`.
+
+    `unknown`: a message if the last such read failed and an empty `BalancerBaselines` was assumed.
+    """
+
+    def __init__(self, entry: Zone) -> None:
+        self.store: Store | None = None
+        self.documents: Documents = no_documents
+        self.unknown = ""
+        self._zone = entry.name
+        # By the vendor's id, so that a renamed DNSZone keeps it.
+        self._key = f"switches-{digest((entry.provider, entry.subscription, entry.resource_group, entry.hosted_zone))[:16]}"
+
+    async def read(self) -> tuple[int, BalancerBaselines]:
+        """Returns the stored document's version and content. Raises Unavailable."""
+        if self.store is None:
+            return 0, await self._read_from_documents()
+        try:
+            found = await self.store.get(self._key)
+            return (
+                (found[0], from_newer(BalancerBaselines, json.loads(found[1])))
+                if found
+                else (0, BalancerBaselines())
+            )
+        except (StoreError, ValueError) as error:
+            said = (
+                f"zone {self._zone}: cannot read from the store which load balancer targets "
+                f"or routing controls failover has changed: {error}"
+            )
+            raise Unavailable(said, target=self._zone) from None
+
+    async def _read_from_documents(self) -> BalancerBaselines:
+        try:
+            found: BalancerBaselines = from_newer(BalancerBaselines, await self.documents(self._key) or {})
+        except (StoreError, ValueError) as error:
+            self.unknown = (
+                f"it is unknown which load balancer targets or routing controls failover has changed: {error}"
+            )
+            return BalancerBaselines()
+        self.unknown = ""
+        return found
+
+    async def write(self, version: int, memory: BalancerBaselines, epoch: Epoch) -> int:
+        """Returns the new version. Raises FencedOff once another controller leads, Conflict, Unavailable, LocalFault."""
+        if self.store is None:
+            raise LocalFault(
+                f"zone {self._zone}: cannot change the load balancer or routing control: the state store is unavailable",
+                target=self._zone,
+            )
+        try:
+            return await self.store.cas(self._key, version, canonical_json(memory), epoch=epoch)
+        except StaleEpoch as error:
+            raise FencedOff(f"zone {self._zone}: {error}", target=self._zone) from None
+        except StoreError as error:
+            said = f"zone {self._zone}: cannot save the baseline state for failback in the store: {error}"
+            raise Unavailable(said, target=self._zone) from None

@@ -1,0 +1,86 @@
+"""Totals and describes a drill's requests on "kept" connections: those that vantages hold open while traffic moves."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from failover.model.kept_connections import KeptRequests, KeptTarget
+
+UNMEASURED_MAX = 10
+"""The most unmeasured targets that the journal lists."""
+NOT_REPORTED = "no vantage reported a keep-alive connection; older vantage versions do not open any"
+KEEP_ALIVE_ADVICE = (
+    "A client with a keep-alive connection stays connected to the old ingress after the pods have stopped. Limit "
+    "the age of connections at the ingress, and set the Application's `connectionDrain` to more than that age. "
+    "Alternatively, `failover drain --keep-running` and a Drill with `how: traffic` move traffic without "
+    "stopping pods. See docs/guides/connections.md for the settings."
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KeptSeries:
+    """The totals of one vantage for the target with this key. `known_mono`: its last request that succeeded or failed.
+
+    `detail`: its last failure, or why its last request tells nothing. `doubt`: why the totals cannot be trusted.
+    """
+
+    vantage: str
+    target: tuple[str, str, str]
+    succeeded: int = 0
+    failed: int = 0
+    known_mono: float = float("-inf")
+    detail: str = ""
+    doubt: str = ""
+
+
+def kept_requests(
+    targets: Sequence[KeptTarget], series: Sequence[KeptSeries], until_mono: float
+) -> KeptRequests:
+    """Totals the requests. Failures always count. A series without failures counts only if it lasted until the failback began
+    (`until_mono`).
+    """
+    by_target: dict[tuple[str, str, str], list[KeptSeries]] = defaultdict(list)
+    for one in sorted(series, key=lambda one: one.vantage):
+        by_target[one.target].append(one)
+    used, unmeasured = list[KeptSeries](), list[str]()
+    for target in targets:
+        heard = by_target[target.key]
+        valid = [one for one in heard if not one.doubt and (one.failed or one.known_mono >= until_mono)]
+        used += valid
+        if not valid:
+            unmeasured.append(f"{target.name.rstrip('.')} at {target.cluster}: {_why_unmeasured(heard)}")
+    if (more := len(unmeasured) - UNMEASURED_MAX) > 0:
+        unmeasured[UNMEASURED_MAX:] = [f"and {more} more"]
+    worst = max(used, key=lambda one: one.failed, default=None)
+    return KeptRequests(
+        asked=sum(one.succeeded + one.failed for one in used),
+        failed=sum(one.failed for one in used) if used else None,
+        vantages=tuple(sorted({one.vantage for one in used})),
+        failure=f"{worst.target[1].rstrip('.')}: {worst.detail}" if worst and worst.failed else "",
+        unmeasured=tuple(unmeasured),
+    )
+
+
+def _why_unmeasured(heard: Sequence[KeptSeries]) -> str:
+    reasons = (one.doubt or one.detail for one in heard)
+    return next(
+        filter(None, reasons),
+        "no vantage kept a connection open until the failback" if heard else NOT_REPORTED,
+    )
+
+
+def with_more_failures(heard: KeptRequests | None, journaled: KeptRequests | None) -> KeptRequests | None:
+    """The count with more failures. An earlier leader may have journaled failures from a vantage that is now gone."""
+    lost = journaled is not None and (journaled.failed or 0) > ((heard and heard.failed) or 0)
+    return journaled if lost else heard
+
+
+def summarize_kept(kept: KeptRequests | None) -> str:
+    """For a drill's headline, such as `64 of 120 requests on kept connections failed`."""
+    if kept is None or kept.failed is None:
+        return "kept connections were not measured"
+    if kept.failed:
+        return f"{kept.failed:,} of {kept.asked:,} requests on kept connections failed"
+    if kept.unmeasured:
+        return "some kept connections were not measured, and the others had no failure"
+    return "kept connections to the drilled clusters had no failure"

@@ -1,0 +1,157 @@
+"""Decides a drill's next action from its journal entries, its runs and the fleet's state, so that a new leader decides the same.
+
+`DrillTurned` records that a drill is cut short and fails back early.
+"""
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import TypeAlias
+
+from failover.execution.drills.fold import DrillRecord
+from failover.execution.runs.outcome import outcome_of
+from failover.execution.runs.step_gate import is_superseded
+from failover.model.drills import DrillOutcome, DrillTurned
+from failover.model.journal import Run, RunState
+
+FAILBACKS_MAX = 3
+MEASUREMENT_WAIT_S = 120.0
+"""How long a drill waits for resolvers after its drain, even if its hold is shorter."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DrillSituation:
+    """A drill's current situation. `runs`: its runs, in order. `away`: something awaits failback. `measurable`: every
+    application's recovery time is known.
+
+    The strings are messages, or "". `failing`: too many requests fail. `unhealthy`: a cluster is unhealthy. `barred`: failback
+    is not allowed. `first`: another run has priority. `left`: changes of the drain that the failback did not undo.
+    """
+
+    now: datetime
+    runs: tuple[Run, ...]
+    away: bool
+    paused: bool = False
+    measurable: bool = False
+    failing: str = ""
+    unhealthy: str = ""
+    barred: str = ""
+    first: str = ""
+    left: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class KeepWaiting:
+    doing: str
+
+
+@dataclass(frozen=True, slots=True)
+class AbortDrillRun:
+    run: Run
+
+
+@dataclass(frozen=True, slots=True)
+class MeasureDrill:
+    pass
+
+
+@dataclass(frozen=True, slots=True)
+class StartDrillFailback:
+    pass
+
+
+@dataclass(frozen=True, slots=True)
+class EndDrill:
+    """End the drill. `stranded`: a message if it has not failed back, otherwise ""."""
+
+    stranded: str = ""
+
+
+DrillAction: TypeAlias = (
+    KeepWaiting | AbortDrillRun | MeasureDrill | StartDrillFailback | EndDrill | DrillTurned
+)
+
+
+def next_drill_action(record: DrillRecord, sight: DrillSituation) -> DrillAction:
+    if record.turned is None and (turn := _early_stop(record, sight)) is not None:
+        return turn
+    if not sight.runs:
+        return EndDrill()
+    drain, last = sight.runs[0], sight.runs[-1]
+    if sight.paused and (sight.away or sight.left or not last.state.final):
+        return KeepWaiting(
+            f"the drill is paused until you run `failover resume`{'; then it fails back' * bool(record.turned)}"
+        )
+    if not last.state.final:
+        aborts = last is drain and record.turned is not None and last.abort is None
+        return AbortDrillRun(last) if aborts else KeepWaiting(f"run {last.id} is {last.state}")
+    if (
+        last is drain
+        and record.turned is None
+        and (holding := _action_during_hold(record, drain, sight)) is not None
+    ):
+        return holding
+    if not (sight.away or sight.left):
+        return EndDrill()
+    if why := sight.barred or _reason_to_give_up(sight.runs[1:]):
+        return EndDrill(
+            f"{record.began.domain} still awaits failback, because {why}" if sight.away else sight.left
+        )
+    return KeepWaiting(sight.first) if sight.first else StartDrillFailback()
+
+
+def _early_stop(record: DrillRecord, sight: DrillSituation) -> DrillTurned | None:
+    def turned(outcome: DrillOutcome, reason: str) -> DrillTurned:
+        return DrillTurned(id=record.id, outcome=outcome, reason=reason)
+
+    if not sight.runs:
+        return turned(DrillOutcome.STOPPED, "the controller stopped before the drill's drain began")
+    drain, homeward = sight.runs[0], len(sight.runs) > 1
+    if sight.failing:
+        where = "during the failback, " * homeward
+        return turned(DrillOutcome.FAILED if homeward else DrillOutcome.STOPPED, where + sight.failing)
+    if drain.abort is not None:
+        why = f": {drain.abort.reason}" * bool(drain.abort.reason)
+        return turned(DrillOutcome.STOPPED, f"{drain.abort.actor} aborted the drill's drain{why}")
+    if sight.unhealthy and not homeward:
+        return turned(DrillOutcome.STOPPED, sight.unhealthy)
+    if not drain.state.final or homeward:
+        return None
+    if (outcome := outcome_of(drain.plan, drain)).state is not RunState.DONE:
+        return turned(
+            DrillOutcome.FAILED,
+            f"the drill's drain ended in state {outcome.state}: {outcome.summary or drain.sentence}",
+        )
+    return None if sight.away else turned(DrillOutcome.STOPPED, "a failback was run outside the drill")
+
+
+def _action_during_hold(record: DrillRecord, drain: Run, sight: DrillSituation) -> DrillAction | None:
+    assert drain.closed_at is not None
+    held_s, hold_s = (sight.now - drain.closed_at).total_seconds(), record.began.drill.hold_s
+    if record.measured is None:
+        due = sight.measurable or held_s >= max(hold_s, MEASUREMENT_WAIT_S)
+        return (
+            MeasureDrill()
+            if due
+            else KeepWaiting("waiting until the requests of every vantage are served by other clusters")
+        )
+    until = drain.closed_at + timedelta(seconds=hold_s)
+    return (
+        KeepWaiting(f"keeping traffic away from {record.began.domain} until {until:%H:%M:%S} UTC")
+        if held_s < hold_s
+        else None
+    )
+
+
+def _reason_to_give_up(failbacks: tuple[Run, ...]) -> str:
+    """Why the drill stops trying to fail back, or "": a person aborted a failback, or too many failed. A failback that yielded to
+    an outage does not count.
+    """
+    tried = [one for one in failbacks if not is_superseded(one)]
+    if tried and tried[-1].abort is not None:
+        return f"{tried[-1].abort.actor} aborted the drill's failback"
+    if len(tried) < FAILBACKS_MAX:
+        return ""
+    return (
+        f"{len(tried)} failback attempts did not succeed: "
+        f"{outcome_of(tried[-1].plan, tried[-1]).summary or tried[-1].sentence}"
+    )

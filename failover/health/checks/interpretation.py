@@ -1,0 +1,34 @@
+"""Decides whether one answer to an inferred check is a pass, a failure, or no evidence. docs/guides/checks.md has the table."""
+
+from failover.model.checks import Answer, Certificate
+
+PASS_STRENGTHS = (Certificate.NOT_ASKED, Certificate.TRUSTED)
+"""How a check can pass, the weakest first. `NOT_ASKED` stands for plain HTTP."""
+
+
+def pass_strength(certificate: Certificate) -> Certificate:
+    """The entry of `PASS_STRENGTHS` for a pass with this certificate."""
+    return certificate if certificate.covers_name else Certificate.NOT_ASKED
+
+
+def interpret_answer(
+    answer: Answer, certificate: Certificate, *, before: Certificate | None, elsewhere: Certificate | None
+) -> bool | None:
+    """True: clients are served. False: they fail. None: the answer proves nothing.
+
+    `before`: the strongest way in which the check has passed in this cluster. `elsewhere`: the strongest way in which it
+    passes in another cluster now. None for no pass.
+    """
+    had_tls, others_have_tls = (one is not None and one.covers_name for one in (before, elsewhere))
+    if certificate is Certificate.WRONG and (had_tls or others_have_tls):
+        return False
+    if certificate in (Certificate.UNREACHED, Certificate.UNTRUSTED) and had_tls:
+        return False
+    if answer is Answer.PASSED:
+        return True
+    fails = {
+        Answer.NOT_FOUND: elsewhere is not None,
+        Answer.SERVER_ERROR: elsewhere is not None or before is not None,
+        Answer.NO_ANSWER: before is not None,
+    }
+    return False if fails.get(answer) else None

@@ -1,0 +1,507 @@
+"""A Kubernetes cluster in memory: resource versions, node capacity, pods that take time to become ready, the fence, and
+faults.
+
+It needs no background task: states are computed from the injected clock when they are read.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, TypeVar
+
+from failover.kube.apply.client import ObjectClient
+from failover.kube.apply.readiness import read_readiness
+from failover.kube.apply.removal import ObjectRemover
+from failover.kube.fence import APPLICATION_LABEL
+from failover.kube.workloads.cron_jobs import CronJobs
+from failover.lab.fakes.nodes import NodeReport, place_on_nodes, report_nodes
+from failover.lab.fakes.objects import InMemoryObjects, InMemoryRequests
+from failover.lab.fakes.waiting_replicas import waiting_replicas
+from failover.lab.fakes.workloads import HPA_CONTROLLER, ClusterFaults, InMemoryWorkload
+from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.cron_jobs import CronJobState
+from failover.model.errors import (
+    Conflict,
+    FencedOff,
+    LocalFault,
+    NotFound,
+    OutcomeUnknown,
+    Rejected,
+    TargetError,
+    Throttled,
+    Unavailable,
+)
+from failover.model.fence_copies import CopyKey
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.inventory import (
+    ClusterInventory,
+    PermissionProblem,
+    Resources,
+    WorkloadState,
+)
+from failover.model.objects import (
+    Listing,
+    Manifest,
+    ObjectRef,
+    ObjectState,
+    OwnedObject,
+    Readiness,
+    WantedObject,
+)
+from failover.model.permit import Permit
+from failover.model.policy import WorkloadRef
+from failover.model.ports import Clock
+from failover.model.steps import ScaleField
+
+T = TypeVar("T")
+
+
+class ClusterWorld:
+    """The true state of one cluster, shared by all its `InMemoryCluster` ports."""
+
+    def __init__(
+        self, name: str, clock: Clock, *, nodes: int = 4, ready_s: float = 1.0, stop_s: float = 0.0
+    ) -> None:
+        self.name = ClusterName(name)
+        self.clock = clock
+        self.uid = f"uid-{name}"
+        self.ready_s, self.stop_s = ready_s, stop_s
+        self.node_size = Resources(cpu_m=16000, memory=64 << 30, pods=110)
+        self.nodes = nodes
+        self._report: tuple[object, NodeReport] | None = None
+        self._states: dict[WorkloadRef, tuple[Mapping[str, Any], WorkloadState]] = {}
+        self.limits: list[int] = []
+        """Limits on scheduled replicas that no inventory shows, like quotas, IP addresses or volumes."""
+        self.utilisation: float | None = None
+        self.workloads: dict[WorkloadRef, InMemoryWorkload] = {}
+        self._created: dict[WorkloadRef, int] = {}
+        self.faults = ClusterFaults()
+        self.fence: int | None = None
+        self.fence_installed = True
+        self.copies = dict.fromkeys(CopyKey, "")
+        self.writes: list[tuple[str, str, int]] = []
+        self.objects = InMemoryObjects(self)
+
+    def add(self, ref: WorkloadRef, replicas: int, *, single_writer: bool = False) -> InMemoryWorkload:
+        """Add an object with all replicas ready. One that is created again has a later version, as in Kubernetes."""
+        self._created[ref] = self._created.get(ref, -1) + 1
+        workload = InMemoryWorkload(
+            version=100 + 100_000 * self._created[ref],
+            wanted=replicas,
+            ready=replicas,
+            single_writer=single_writer,
+            longest_start_s=self.ready_s if replicas else None,
+        )
+        self.workloads[ref] = workload
+        return workload
+
+    def settle(self, ref: WorkloadRef) -> InMemoryWorkload:
+        """The workload, with all replicas that should be ready by now marked as ready. During `never_ready` they wait
+        for the fault's end.
+        """
+        workload = self.workloads[ref]
+        if not workload.starting and not workload.stopping:
+            return workload
+        now = self.clock.now().mono
+        workload.stopping = [item for item in workload.stopping if item[0] > now]
+        if self.faults.never_ready:
+            return workload
+        for item in [item for item in workload.starting if item[0] <= now]:
+            workload.starting.remove(item)
+            workload.ready = min(workload.wanted, workload.ready + item[1])
+            workload.longest_start_s = max(self.ready_s, workload.longest_start_s or 0.0)
+        return workload
+
+    def state(self, ref: WorkloadRef) -> WorkloadState:
+        """The workload's state as a read returns it now: the same object until one of its values changes."""
+        if ref not in self.workloads:
+            return WorkloadState(ref=ref, exists=False)
+        workload = self.settle(ref)
+        values: dict[str, Any] = {
+            "wanted": workload.wanted,
+            "ready": workload.ready,
+            "pods": workload.ready,
+            "resource_version": str(workload.version),
+            "requests": workload.requests,
+            "autoscaler": workload.autoscaler,
+            "managers": workload.managers,
+            "single_writer": workload.single_writer,
+            "claims": workload.claims,
+            "restarted_for": workload.restarted_for,
+            "stopping": sum([count for _, count in workload.stopping]),
+        }
+        known = self._states.get(ref)
+        if known is None or known[0] != values:
+            known = self._states[ref] = values, WorkloadState(ref=ref, exists=True, **values)
+        return known[1]
+
+    def set_replicas(
+        self, ref: WorkloadRef, replicas: int, manager: str, *, whole_object: bool = False
+    ) -> None:
+        """Set the wanted replicas, as any client could. Only those that fit on the nodes become ready.
+
+        The client writes the `scale` subresource, like `kubectl scale`, or else the `whole_object`, like `kubectl apply`.
+        """
+        workload = self.settle(ref)
+        if replicas != workload.wanted:
+            workload.wanted, workload.version = replicas, workload.version + 1
+            workload.note_manager(manager, whole_object=whole_object)
+        if workload.placed > replicas and self.stop_s:
+            workload.stopping.append((self.clock.now().mono + self.stop_s, workload.placed - replicas))
+        workload.shrink(replicas)
+        self.schedule_pods()
+
+    def set_nodes(self, nodes: int, *, noticed_s: float = 0.0) -> None:
+        """Remove or add nodes, the last ones first. Replicas of removed nodes are rescheduled `noticed_s` seconds
+        later.
+        """
+        for ref in self.workloads:
+            self.settle(ref)
+        kept = self._place_on_nodes({ref: item.placed for ref, item in self.workloads.items()})[:nodes]
+        self.nodes = nodes
+        for ref, workload in self.workloads.items():
+            workload.starting.clear()
+            workload.ready = min(workload.ready, sum(held[ref] for _, held in kept))
+        self.schedule_pods(noticed_s)
+
+    def schedule_pods(self, after_s: float = 0.0) -> None:
+        """Schedule waiting replicas where they fit. They are ready after `ready_s`."""
+        placed = {ref: self.settle(ref).placed for ref in self.workloads}
+        waiting = {ref: item.wanted - placed[ref] for ref, item in self.workloads.items()}
+        nodes = self._place_on_nodes(placed, waiting)
+        allowed = min(self.limits, default=sum(placed.values()) + sum(waiting.values()))
+        allowed = 0 if self.faults.no_node else allowed - sum(placed.values())
+        for ref, workload in self.workloads.items():
+            fits = sum(held[ref] for _, held in nodes) - placed[ref]
+            found = min(fits, allowed)
+            if found > 0:
+                allowed -= found
+                workload.starting.append((self.clock.now().mono + after_s + self.ready_s, found))
+            if workload.wanted <= workload.placed:
+                workload.unplaced_since = None
+            elif workload.unplaced_since is None:
+                workload.unplaced_since = self.clock.now().mono
+
+    def free(self) -> list[Resources]:
+        """The free resources of each node, as an inventory reports them, with all wanted replicas placed."""
+        return [node.free for node in self.node_report().nodes]
+
+    def node_report(self) -> NodeReport:
+        """The nodes as an inventory reports them. Computed again only if one of its arguments has changed."""
+        wanted = [(ref, item.requests, item.wanted) for ref, item in self.workloads.items()]
+        key = (self.nodes, self.node_size, wanted)
+        if self._report is None or self._report[0] != key:
+            replicas = {ref: count for ref, _, count in wanted}
+            self._report = key, report_nodes(self.nodes, self.node_size, self._requests(), replicas)
+        return self._report[1]
+
+    def _place_on_nodes(
+        self, *batches: Mapping[WorkloadRef, int]
+    ) -> list[tuple[dict[str, int], Counter[WorkloadRef]]]:
+        return place_on_nodes(self.nodes, self.node_size, self._requests(), *batches)
+
+    def _requests(self) -> dict[WorkloadRef, Resources]:
+        return {ref: item.requests for ref, item in self.workloads.items()}
+
+
+class InMemoryCluster:
+    """The Cluster port on a ClusterWorld. `latency_s`: duration of every request."""
+
+    def __init__(self, world: ClusterWorld, latency_s: float = 0.005) -> None:
+        self.name = world.name
+        self._world = world
+        self._latency_s = latency_s
+        self._read: dict[WorkloadRef, tuple[object, WorkloadState]] = {}
+        """By workload: the inputs of its last reported state, and that state."""
+        self._requests = InMemoryRequests(world.objects, world.name, self._reach)
+        self._objects = ObjectClient(
+            self._requests, self._requests.read_named, world.clock, self._send_object
+        )
+        self._cron_jobs = CronJobs(self._requests, self._requests.read_metadata, self._send_object)
+        self._remover = ObjectRemover(
+            self._requests, self._objects.discovery, self._requests.read_metadata, self._send_object
+        )
+
+    async def inventory(
+        self, workloads: Sequence[WorkloadRef], *, not_before: float = 0.0
+    ) -> ClusterInventory:
+        began = self._world.clock.now().mono
+        await self._reach()
+        world = self._world
+        report = world.node_report()
+        return ClusterInventory(
+            cluster=self.name,
+            uid=world.uid,
+            taken_mono=began,
+            nodes_total=world.nodes,
+            nodes_ready=world.nodes,
+            nodes=report.nodes,
+            allocatable=report.allocatable,
+            requested=report.requested,
+            utilisation=world.utilisation,
+            workloads=tuple(self._with_pods(state) for state in self.states(workloads)),
+            fence_epoch=world.fence,
+        )
+
+    def _with_pods(self, state: WorkloadState) -> WorkloadState:
+        """Add pod details to a workload's state. Only an inventory reads pods."""
+        workload = self._world.workloads.get(state.ref)
+        if workload is None or not state.exists:
+            return state
+        placed = workload.placed
+        pods: dict[str, Any] = {
+            "waiting": waiting_replicas(self._world, workload),
+            "longest_start_s": workload.longest_start_s,
+            "on_nodes": placed,
+            "refused": max(0, workload.wanted - placed),
+        }
+        known = self._read.get(state.ref)
+        if known is None or known[0] != (state, pods):
+            known = self._read[state.ref] = (state, pods), replace(state, **pods)
+        return known[1]
+
+    async def workloads_beside(
+        self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()
+    ) -> frozenset[str]:
+        """List sibling workloads. Counted faults are left for inventories and changes."""
+        del rollouts  # a twin's workloads have no templates
+        if self._world.faults.down or self._world.faults.revoked:
+            await self._reach()
+        stored = self._world.objects.stored().items()
+        deployed = {key for key, item in stored if APPLICATION_LABEL in item["metadata"].get("labels", {})}
+        return frozenset(
+            one.name
+            for one in self._world.workloads
+            if (one.object_kind, one.namespace) == (ref.object_kind, ref.namespace)
+            if (one.api.group, one.api.plural, one.namespace, one.name) not in deployed
+        )
+
+    async def read_workloads(self, workloads: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
+        await self._reach()
+        return self.states(workloads)
+
+    def states(self, workloads: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
+        """The states of these workloads as a read returns them now."""
+        return tuple(self._world.state(ref) for ref in workloads)
+
+    async def wait_for_change(self, states: Sequence[WorkloadState], within_s: float) -> None:
+        until = self._world.clock.now().mono + within_s
+        known = [replace(state, waiting=None, longest_start_s=None) for state in states]
+        while self._world.clock.now().mono < until:
+            await self._world.clock.sleep(min(0.1, within_s))
+            if any(self._world.state(state.ref) != state for state in known):
+                return
+
+    async def has_pods(self, workload: WorkloadRef) -> bool:
+        await self._reach()
+        found = self._world.settle(workload)
+        return bool(found.placed or found.stopping)
+
+    async def scale(self, permit: Permit, change: ScaleChange) -> WorkloadState:
+        return await self._write(permit, change.cluster_uid, lambda: self._apply_scale(permit, change))
+
+    async def restart(self, permit: Permit, change: RestartChange) -> None:
+        def mark() -> None:
+            self._check_fence(int(permit.epoch))
+            if change.workload not in self._world.workloads:
+                raise NotFound(f"{change.workload} does not exist", target=self.name)
+            workload = self._world.settle(change.workload)
+            self._check_version(change.resource_version, str(workload.version), "the object")
+            workload.restarted_for, workload.version = change.mark, workload.version + 1
+
+        await self._write(permit, change.cluster_uid, mark)
+
+    async def read_cron_job(self, ref: ObjectRef, *, with_jobs: bool = False) -> CronJobState:
+        return await self._cron_jobs.read(ref, with_jobs=with_jobs)
+
+    async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
+        self._check_identity(change.cluster_uid)
+        return await self._cron_jobs.set(permit, change)
+
+    async def _write(self, permit: Permit, uid: str, execute: Callable[[], T]) -> T:
+        """Send a write: reach the server, check the permit once more (I22), then execute it."""
+        await self._reach()
+        self._check_before_send(permit, uid)
+        return execute()
+
+    def _check_before_send(self, permit: Permit, uid: str) -> None:
+        self._check_identity(uid)
+        if not permit.is_valid_at(self._world.clock.now().mono):
+            raise Conflict(f"{self.name}: the permit expired before the request was sent", target=self.name)
+
+    def _apply_scale(self, permit: Permit, change: ScaleChange) -> WorkloadState:
+        world = self._world
+        self._check_fence(int(permit.epoch))
+        if change.workload not in world.workloads:
+            raise NotFound(f"{change.workload} does not exist", target=self.name)
+        workload = world.settle(change.workload)
+        if world.faults.conflicts:
+            world.faults.conflicts -= 1
+            workload.version += 1
+        self._apply(permit, change, workload)
+        world.writes.append((permit.field_manager, str(change.workload), change.after))
+        if world.faults.lose_answers:
+            world.faults.lose_answers -= 1
+            raise OutcomeUnknown("the connection broke after the request was sent", target=self.name)
+        return world.state(change.workload)
+
+    def _apply(self, permit: Permit, change: ScaleChange, workload: InMemoryWorkload) -> None:
+        world = self._world
+        if change.field is ScaleField.REPLICAS:
+            self._check_version(change.resource_version, str(workload.version), "the object")
+            world.set_replicas(change.workload, change.after, permit.field_manager)
+            return
+        owner = workload.autoscaler
+        if owner is None or owner.name != change.autoscaler:
+            raise NotFound(f"autoscaler {change.autoscaler} does not exist", target=self.name)
+        self._check_version(change.resource_version, owner.resource_version, "the autoscaler")
+        highest = owner.max_replicas if change.autoscaler_max is None else change.autoscaler_max
+        if highest < change.after:
+            raise Rejected("maxReplicas must be greater than or equal to minReplicas", target=self.name)
+        workload.autoscaler = replace(
+            owner,
+            min_replicas=change.after,
+            max_replicas=highest,
+            resource_version=str(int(owner.resource_version) + 1),
+            managers=owner.managers if change.after == owner.min_replicas else (permit.field_manager,),
+        )
+        if 0 < workload.wanted < change.after:  # at 0 replicas, an autoscaler does nothing
+            world.set_replicas(change.workload, change.after, HPA_CONTROLLER)
+
+    async def compare_objects(
+        self,
+        application: ApplicationName,
+        wanted: Sequence[tuple[WantedObject, str]],
+        owned: Sequence[OwnedObject] = (),
+    ) -> tuple[ObjectState, ...]:
+        return await self._objects.compare(application, wanted, owned)
+
+    async def read_applied_secret(self, owned: OwnedObject, api_version: str) -> str | None:
+        return await self._objects.read_applied_secret(owned, api_version)
+
+    async def apply_object(self, permit: Permit, change: ObjectChange, body: str) -> ObjectState:
+        self._check_identity(change.cluster_uid)
+        return await self._objects.apply(permit, change, body)
+
+    async def find_objects(self, owned: Sequence[OwnedObject]) -> tuple[ObjectState, ...]:
+        return await self._remover.find(owned)
+
+    async def readiness_of(self, owned: OwnedObject) -> Readiness:
+        return await read_readiness(self._requests, self._objects.discovery, owned)
+
+    async def contents_of(self, refs: Sequence[ObjectRef], only: str = "") -> tuple[Listing, ...]:
+        return await self._remover.contents(refs, only)
+
+    async def remove_object(self, permit: Permit, change: ObjectChange) -> str:
+        self._check_identity(change.cluster_uid)
+        return await self._remover.remove(permit, change)
+
+    async def _send_object(
+        self, permit: Permit, method: str, path: str, body: Any, *, content_type: str = "application/json"
+    ) -> dict[str, Any]:
+        return await self._write(permit, "", lambda: self._execute(permit, method, path, body, content_type))
+
+    def _execute(
+        self, permit: Permit, method: str, path: str, body: Any, content_type: str
+    ) -> dict[str, Any]:
+        faults = self._world.faults
+        self._check_fence(int(permit.epoch))
+        if faults.conflicts:
+            faults.conflicts -= 1
+            raise Conflict("the object has been modified", target=self.name)
+        item = self._requests.execute(method, path, body, content_type)
+        done = self._world.objects.deleted if method == "DELETE" else self._world.objects.applied
+        done.append(path.partition("?")[0])
+        if faults.lose_answers:
+            faults.lose_answers -= 1
+            raise OutcomeUnknown("the connection broke after the request was sent", target=self.name)
+        return item
+
+    async def fence_holds(self, workload: WorkloadRef) -> bool | None:
+        try:
+            await self._reach()
+        except TargetError:
+            return None
+        return self._world.fence_installed if workload in self._world.workloads else None
+
+    async def raise_fence(self, permit: Permit, change: RaiseFence) -> None:
+        await self._write(permit, change.cluster_uid, lambda: self._apply_fence(permit, change))
+
+    def _apply_fence(self, permit: Permit, change: RaiseFence) -> None:
+        del permit
+        self._check_fence(int(change.epoch))
+        self._world.fence = max(self._world.fence or 0, int(change.epoch))
+
+    async def read_copy(self, key: CopyKey) -> str:
+        if self._world.faults.throttle:  # it stays for the inventories and changes that it is meant for
+            raise Throttled("too many requests", target=self.name, retry_after_s=1.0)
+        await self._reach()
+        return self._world.copies[key]
+
+    async def write_copy(self, permit: Permit, uid: str, key: CopyKey, *, before: str, after: str) -> None:
+        await self.read_copy(key)
+        self._check_before_send(permit, uid)
+        if key.fenced and (self._world.fence or 0) > permit.epoch:
+            raise FencedOff(
+                f"the write was rejected: the cluster's fence has the newer epoch {self._world.fence}",
+                target=self.name,
+            )
+        if self._world.copies[key] != before:
+            raise Conflict("the ConfigMap has been modified", target=self.name)
+        self._world.copies[key] = after
+
+    async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
+        del permit, change, message
+        await self._reach()
+
+    async def check_rights(
+        self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
+    ) -> tuple[PermissionProblem, ...]:
+        del manifests  # a twin grants every right
+        await self._reach()
+        missing = [ref for ref in workloads if ref not in self._world.workloads]
+        problems = [
+            PermissionProblem(
+                target=self.name,
+                sentence=f"{ref} does not exist (creating it with 0 replicas is enough)",
+                warning=True,
+            )
+            for ref in missing
+        ]
+        if fence and not self._world.fence_installed:
+            problems.append(PermissionProblem(target=self.name, sentence="the admission policy is missing"))
+        return tuple(problems)
+
+    async def close(self) -> None:
+        return
+
+    async def _reach(self) -> None:
+        await self._world.clock.sleep(self._latency_s)
+        faults = self._world.faults
+        if faults.down:
+            raise Unavailable("connection refused", target=self.name)
+        if faults.revoked:
+            raise LocalFault(f"{self.name}: 401 Unauthorized: renew the token", target=self.name)
+        if faults.throttle:
+            faults.throttle -= 1
+            raise Throttled("too many requests", target=self.name, retry_after_s=1.0)
+
+    def _check_version(self, given: str, current: str, what: str) -> None:
+        """Refuse a stale resource version, as an API server does. An empty one is not checked."""
+        if given and given != current:
+            raise Conflict(f"{what} has been modified", target=self.name)
+
+    def _check_identity(self, expected: str) -> None:
+        if expected and expected != self._world.uid:
+            raise Rejected(
+                f"{self.name}: the kubeconfig reaches another cluster (UID {self._world.uid} instead of {expected})",
+                target=self.name,
+            )
+
+    def _check_fence(self, epoch: int) -> None:
+        fence = self._world.fence
+        if self._world.fence_installed and fence is not None and epoch < fence:
+            raise FencedOff(
+                f"the write was rejected: its epoch {epoch} is older than epoch {fence} in the cluster's fence",
+                target=self.name,
+            )

@@ -1,0 +1,111 @@
+"""The oracle of I44 for DNS records and versions: the commands that `status` suggests restore the state of a fresh installation."""
+
+from collections.abc import Collection, Iterator, Sequence
+
+from failover.kube.fence import DIGEST_ANNOTATION
+from failover.lab.simulation import trace
+from failover.lab.simulation.autoscalers import MANAGER
+from failover.lab.simulation.fleet import BATCH, LARGE_PER_NODE, MAIN_WORKLOADS, ZONE
+from failover.lab.simulation.manifest_folder import SETTINGS, TOKEN, WEB_DEPLOYMENT
+from failover.lab.simulation.simulated_targets import key_of
+from failover.lab.simulation.world import PERSON, SimulatedWorld
+from failover.model.ids import ClusterName
+from failover.model.journal import RunClosed, RunOpened, RunState
+from failover.model.objects import ObjectRef
+from failover.model.plan import RunKind
+from failover.model.policy import Application
+
+from .base import Oracle, Runs
+
+
+def published(world: SimulatedWorld, application: Application) -> set[ClusterName]:
+    """The clusters to which the application's name sends clients."""
+    zone = world.zones[ZONE]
+    held = zone.answers(zone.current).get((application.dns[0].name, "A"))
+    return {name for value in (held.values if held else ()) if (name := world.cluster_at(value)) is not None}
+
+
+class Settling(Oracle):
+    invariant, about = (
+        "I44",
+        (
+            "once all faults have ended, at most ten commands that `status` suggests restore the "
+            "DNS records and deployed versions of a fresh installation"
+        ),
+    )
+
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.deploys: dict[str, frozenset[ObjectRef]] = {}
+        """The objects that each deploy omitted, starting with the last successful deploy. They have no desired version (I36)."""
+
+    def see(self, event: trace.Event) -> None:
+        folder = self.world.folder
+        if folder is None or not isinstance(event, trace.Journaled):
+            return
+        run, entry = event.entry.run, event.entry.entry
+        if isinstance(entry, RunOpened) and entry.plan.run_kind is RunKind.DEPLOY and entry.actor == PERSON:
+            self.deploys[run] = folder.missed_by.get(event.holder, folder.missing)
+        elif isinstance(entry, RunClosed) and entry.state is RunState.DONE and run in self.deploys:
+            self.deploys = {run: self.deploys[run]}
+
+    def unsettled(self) -> list[str]:
+        return list(_describe_drift(self.world, frozenset().union(*self.deploys.values())))
+
+    def settled(self, typed: Sequence[str]) -> None:
+        self.checked += 1
+        for sentence in self.unsettled():
+            self.violated(self.world.mono, f"{sentence}, {after_commands(typed)}")
+
+
+def after_commands(typed: Sequence[str]) -> str:
+    return f"after the operator ran {', '.join(f'`{one}`' for one in typed) or 'no command'}"
+
+
+def _describe_drift(world: SimulatedWorld, left_out: Collection[ObjectRef]) -> Iterator[str]:
+    """How the true world differs from a fresh installation of its policy."""
+    for application in world.policy.applications:
+        ref, listed = MAIN_WORKLOADS[application.name], set(application.dns[0].clusters)
+        running = {name for name in world.clusters if world.wanted(name, ref)}
+        whole = {
+            name
+            for name in running & listed
+            if ref not in world.parts or all(world.wanted(name, one) for one in world.parts)
+        }
+        found = published(world, application)
+        if application.dns[0].steered:  # members that the policy does not list are their owner's
+            standbys = world.standbys(application.name)
+            whole, found = whole - standbys, found & listed
+        if outgrown := _over_capacity_clusters(world):
+            whole, found = whole - (outgrown - found), found & listed
+        if whole and found != whole:
+            yield f"the DNS name of {application.name} points to {sorted(found)}, not {sorted(whole)}"
+    for one in (SETTINGS, TOKEN, WEB_DEPLOYMENT) if world.folder is not None else ():
+        versions = {_version(world, name, one) for name in world.clusters} - {""}
+        if len(versions) > 1 and one not in left_out:
+            yield f"the clusters have {len(versions)} versions of {one}"
+
+
+def _over_capacity_clusters(world: SimulatedWorld) -> set[ClusterName]:
+    """The clusters of each region in which people have set more replicas than a crowded cluster can run.
+
+    The failback of such a region needs an override. Until then, the floor may keep an unlisted cluster in the name.
+    """
+    regions = set()
+    for name, cluster in world.clusters.items():
+        numbers = {ref: world.initial_replicas(name, ref) for ref in MAIN_WORKLOADS.values()}
+        for _, ref, number, manager in cluster.scaled_by:
+            if ref in numbers and not manager.startswith(("failover", MANAGER)):
+                numbers[ref] = number
+        if BATCH in cluster.workloads and sum(numbers.values()) >= LARGE_PER_NODE * cluster.nodes:
+            regions.add(world.region_of(name))
+    return {name for name in world.clusters if world.region_of(name) in regions}
+
+
+def _version(world: SimulatedWorld, cluster: ClusterName, ref: ObjectRef) -> str:
+    """The digest of the manifest that was applied last; "" for an object that is missing or not managed by failover."""
+    found = world.clusters[cluster].objects.find(key_of(ref))
+    return str((found["metadata"].get("annotations") or {}).get(DIGEST_ANNOTATION, "")) if found else ""
+
+
+DESIRED_STATE_ORACLES = (Settling,)

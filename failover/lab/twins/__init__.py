@@ -1,4 +1,0 @@
-"""In-memory fakes (`twins`) of the controller's external interfaces (`ports`), for simulation and tests.
-
-The fakes are deterministic, run on any clock, and pass the contract tests of the real adapters.
-"""

@@ -1,0 +1,115 @@
+"""Records of baseline replicas, called `resting` in the code: the replicas that a cluster runs in normal operation.
+
+A plan records the baseline before it scales anything, so that a failback can restore it.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime
+
+from failover.model.codec import later
+from failover.model.ids import ApplicationName, ClusterName, RunId
+from failover.model.policy import WorkloadRef
+from failover.model.replica_owner import LastWrite
+
+WorkloadAt = tuple[ClusterName, WorkloadRef]
+UNDIVIDED = "undivided"
+"""Used in place of a placement's digest when the baseline replicas follow from the total in the manifests."""
+OUTSIDE = "outside"
+"""In place of a placement's digest: the cluster has left the placement."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BaselineReplicas:
+    """The baseline replicas of one workload in one cluster, as a plan records them."""
+
+    application: ApplicationName
+    workload: WorkloadRef
+    cluster: ClusterName
+    replicas: int
+    placement: str = ""
+    """The digest of the placement under which this number holds; "" if it is unknown."""
+    found: int | None = later(None)
+    """The replicas that the plan found there; None while failover's last change is still in effect."""
+    waived: int = later(0)
+    """Replacement replicas that a person overrode by setting another count. No run adds them again."""
+    derived: bool = later(False)
+    """The count was computed from a total and the placement, so the cluster may never have had the capacity for it."""
+    autoscaled: bool = later(False)
+    unread: bool = later(False)
+    """No inventory has shown the workload there yet, so the first count that is seen is not a change by a person."""
+    missing: bool = later(False)
+    """The workload did not exist there and has no baseline yet. The number with which it comes back becomes the baseline."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FormerLimits:
+    """An autoscaler's limits before runs raised them. `minimum_set`, `maximum_set`: the values that they set instead."""
+
+    minimum: int
+    minimum_set: int
+    maximum: int | None = None
+    maximum_set: int | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BaselineRecord:
+    """The baseline replicas that a plan recorded last, and what failover has written there. `owner_of` compares it with an inventory."""
+
+    resting: BaselineReplicas
+    run: RunId
+    set_to: int
+    """The replicas that the plan found, or that failover has set since."""
+    limits: FormerLimits | None = None
+    since: datetime | None = None
+    """The time of failover's first write since a plan found another number; None if there was none."""
+    replicas_write: LastWrite | None = None
+    minimum_write: LastWrite | None = None
+    """The last write of the autoscaler's minimum, which is another object with versions of its own."""
+    awaits_answer: bool = False
+    """The last write has no answer, and no plan has been made since."""
+    recovered: bool = False
+    """A restored journal has taken the record from a cluster's copy."""
+
+    @property
+    def standing(self) -> int:
+        """The replicas that failover's changes have left in the cluster. For an autoscaled workload, the autoscaler's minimum."""
+        if self.resting.autoscaled and self.set_to and self.resting.replicas:
+            return max(self.resting.replicas, self.limits.minimum_set if self.limits is not None else 0)
+        return max(self.set_to, self.limits.minimum_set if self.limits is not None and self.set_to else 0)
+
+    @property
+    def expected_minimum(self) -> int | None:
+        """The autoscaler's minimum by the last write that is known to have landed; None unless failover has raised it."""
+        if self.limits is None:
+            return None
+        write = self.minimum_write
+        return self.limits.minimum if write is not None and write.number is None else self.limits.minimum_set
+
+    @property
+    def at_rest(self) -> bool:
+        """Whether failover's changes have left the cluster with its baseline replicas."""
+        if self.limits is not None or self.awaits_answer:
+            return False
+        if self.resting.autoscaled:
+            return bool(self.set_to) == bool(self.resting.replicas)
+        return self.set_to == self.resting.replicas
+
+
+RestingRecords = Mapping[WorkloadRef, Mapping[ClusterName, BaselineRecord]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SpareReplicas:
+    """Replicas that failover added to a cluster and that no move still needs. `before`, `after`: the counts without and with them."""
+
+    application: ApplicationName
+    before: int
+    after: int
+
+    @property
+    def replicas(self) -> int:
+        return self.after - self.before
+
+
+Spares = Mapping[WorkloadAt, SpareReplicas]

@@ -1,0 +1,34 @@
+"""Decides how many replicas must be ready before traffic leaves a dead cluster.
+
+Waiting harms the clients that reach the dead address. Moving early harms the clients of clusters that are a few replicas short.
+"""
+
+from fractions import Fraction
+from math import ceil, floor
+
+from failover.model.policy import Application, OnShortage
+from failover.planner.clients.floor import floor_replicas
+
+MIN_READY_SHARE = Fraction(2, 3)
+"""The least share of the demand that must be ready. With less, the lost cluster's traffic could overload the remaining clusters."""
+
+REPLICA_WAIT_S = 90.0
+"""How long clients wait for that many replicas. Then `onShortage` decides: all but `hold` move with what is ready."""
+
+
+def ready_before_clients_move(application: Application, demand: int, failing: Fraction) -> Fraction:
+    """Return the replicas that must be ready before the addresses of a dead cluster are removed from DNS.
+
+    `failing`: the share of clients that reach a dead address now. They move once the share of missing replicas is smaller than
+    that and `MIN_READY_SHARE` of the demand is ready, or once the floor is reached. `hold` always waits for the floor.
+    """
+    at_floor = floor_replicas(demand=demand, floor=application.floor)
+    if application.on_shortage is OnShortage.HOLD:
+        return at_floor
+    fewer_missing_than_failing = floor(demand * (1 - failing)) + 1
+    return min(at_floor, Fraction(max(fewer_missing_than_failing, ceil(demand * MIN_READY_SHARE))))
+
+
+def patience_s(application: Application) -> float:
+    """How long clients wait for these replicas; 0: until the step's deadline."""
+    return 0.0 if application.on_shortage is OnShortage.HOLD else REPLICA_WAIT_S

@@ -1,0 +1,153 @@
+"""Compares the share of clients that a DNS name serves before and after a change, and refuses a change that lowers it (I56).
+
+The planner asks before a planned move or a person's evacuation, and the permit asks again before every change of DNS.
+Taking out an address that is down never lowers the share. Taking out one that serves does, if a dead one stays: with three
+addresses, a third of the clients fail before and half of them afterwards.
+"""
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
+from fractions import Fraction
+
+from failover.model.ids import ClusterName, ZoneName
+from failover.model.policy import Application, WorkloadRef
+from failover.model.reasons import Refusal
+from failover.model.records import RecordChange
+from failover.planner.clients.latest_probes import LatestProbes
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
+from failover.planner.clients.service import Need, service
+from failover.planner.records.clients import Clients
+
+CLEARLY_WORSE = Fraction(1, 100)
+"""A change is refused if at least this additional share of clients would fail."""
+PROBE_OVERRIDES = frozenset({"dead-endpoint", "not-healthy"})
+"""A person who overrides one of these rules says that a cluster serves although its probes fail."""
+
+ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
+"""Ready replicas. A missing entry is unknown."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ServedShares:
+    """Compares the share of one application's clients that is served before and after a DNS change.
+
+    `ready`: the replicas now. `ready_after`: once the names have changed. `overrides`: the rules that a person has named.
+    `after_loss`: too few replicas count as well. A planned move has its own rule for them, which allows the baseline replicas.
+    `can_wait`: the question is asked again in a moment, so a single failed probe of a cluster that gains clients is enough.
+    """
+
+    application: Application
+    clients: Clients
+    needs: Mapping[WorkloadRef, Need]
+    probes: LatestProbes
+    ready: ReplicaCounts
+    ready_after: ReplicaCounts
+    after_loss: bool
+    can_wait: bool = False
+    overrides: Collection[str] = ()
+
+    def refusal(self, changes: Iterable[tuple[ZoneName, RecordChange]]) -> Refusal | None:
+        """Refuses the first change after which clearly fewer clients of its DNS name are served.
+
+        The clients of an application with a database follow its writer in any case, and probes do not show where that is.
+        """
+        if self.application.databases:
+            return None
+        for zone, change in changes:
+            names = {
+                name: change.before
+                for name, held in self.clients.names.items()
+                if (name.zone, held.key) == (zone, change.after.key) and change.before is not None
+            }
+            before = replace(self.clients, names=names)
+            after = before.after([(zone, change)])
+            label = change.after.label
+            if after.known and (
+                refusal := self._compare(label, before, after)
+                or self._refuse_secondary_removal(label, before, after)
+            ):
+                return refusal
+        return None
+
+    def _refuse_secondary_removal(self, label: str, before: Clients, after: Clients) -> Refusal | None:
+        """Refuses to switch off a secondary that serves while the primary fails: the provider may have sent all clients there."""
+        leaving = sorted(
+            name for name in before.secondaries - after.secondaries if self._serves(name, even_unseen=True)
+        )
+        staying = sorted({*after.shares({}), *after.secondaries}) if leaving else []
+        if not staying or not all(map(self._fails, staying)):
+            return None
+        return Refusal(
+            code="capacity-floor",
+            sentence=(
+                f"DNS record {label} would lose its secondary {', '.join(leaving)}, while probes of "
+                f"{', '.join(staying)} fail. The provider may have sent all clients to the secondary"
+            ),
+            evidence=tuple(staying),
+            application=self.application.name,
+            overridable=True,
+        )
+
+    def _compare(self, label: str, before: Clients, after: Clients) -> Refusal | None:
+        """Return a refusal if there is evidence that clearly fewer clients would be served.
+
+        A cluster that loses clients counts as serving only if probes show that. A cluster that gains clients counts as serving
+        unless probes fail. Clients never move from an unobserved cluster to a failing one, which should be evacuated first.
+        """
+        baseline = next((need.resting for need in self.needs.values()), {})
+        had, gets = before.shares(baseline), after.shares(baseline)
+        gaining = {name for name, share in gets.items() if share > had.get(name, 0)}
+        down = sorted(filter(self._fails, gaining))
+        serving = gaining.difference(down).union(
+            name for name in had.keys() - gaining if self._serves(name, even_unseen=bool(down))
+        )
+        carried_before, carried = (
+            self._servable_shares(before, self.ready),
+            self._servable_shares(after, self.ready_after),
+        )
+        served_before = sum(had.get(name, 0) * carried_before.get(name, 1) for name in serving)
+        served = sum(gets.get(name, 0) * carried.get(name, 1) for name in serving)
+        if served_before - served < CLEARLY_WORSE:
+            return None
+        short = sorted(name for name in gaining.difference(down) if carried.get(name, 1) < 1)
+        causes = [
+            *([f"{', '.join(down)}, where probes fail"] if down else []),
+            *([f"{', '.join(short)}, where too few replicas are ready"] if short else []),
+        ]
+        return Refusal(
+            code="capacity-floor",
+            sentence=(
+                f"an additional {round(100 * (served_before - served))} % of the clients of {label} would fail, because more "
+                f"of them would go to {' and to '.join(causes) or 'clusters with too few replicas'}"
+            ),
+            evidence=(*down, *short),
+            application=self.application.name,
+            overridable=True,
+        )
+
+    def _fails(self, cluster: ClusterName) -> bool:
+        if not PROBE_OVERRIDES.isdisjoint(self.overrides):
+            return False
+        return self.probes.answers(cluster) is False or (
+            self.can_wait and self.probes.has_just_failed(cluster)
+        )
+
+    def _serves(self, cluster: ClusterName, *, even_unseen: bool) -> bool:
+        needed = (ref for ref, need in self.needs.items() if need.follows_names)
+        empty = any(self.ready.get((cluster, ref)) == 0 for ref in needed)
+        empty |= {self.ready.get((cluster, one.ref)) for one in self.application.workloads} == {0}
+        unseen = even_unseen and self.probes.is_unseen(cluster)
+        return not empty and (unseen or self.probes.serves(cluster, self.application))
+
+    def _servable_shares(self, clients: Clients, ready: ReplicaCounts) -> dict[ClusterName, Fraction]:
+        """Return the share of each cluster's clients that its replicas can serve. Clusters whose replicas are unknown are left
+        out.
+        """
+        found: dict[ClusterName, Fraction] = {}
+        for ref, need in self.needs.items() if self.after_loss else ():
+            for name, needed in service(clients, need, {}, floor=self.application.floor).needed.items():
+                if needed and (name, ref) in ready:
+                    found[name] = min(
+                        found.get(name, Fraction(1)), ready[name, ref] / (MIN_READY_SHARE * needed)
+                    )
+        return found

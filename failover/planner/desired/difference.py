@@ -1,0 +1,17 @@
+"""Defines `Difference`: one instance of drift from the desired state."""
+
+from dataclasses import dataclass
+
+from failover.model.ids import ApplicationName, ClusterName
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DriftItem:
+    """One instance of drift. `command` corrects it. `failing`: clusters that get clients and do not serve them."""
+
+    code: str
+    subject: str
+    application: ApplicationName
+    sentence: str
+    command: str
+    failing: tuple[ClusterName, ...] = ()

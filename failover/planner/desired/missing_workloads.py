@@ -1,0 +1,89 @@
+"""Finds the workloads that the policy lists and that exist in no cluster, for example after Argo CD has renamed one."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+
+from failover.model.ids import ClusterName
+from failover.model.plan import RunKind
+from failover.model.policy import Application, Workload, WorkloadRef
+from failover.model.reasons import WORKLOAD_MISSING, Refusal
+from failover.model.text import join_abbreviated
+from failover.planner.fleet_view import FleetView
+from failover.planner.steps.builder import ApplicationSteps
+from failover.planner.what_if.unmoved_names import UnmovedName
+
+MOVING_RUNS = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN, RunKind.FAILBACK, RunKind.SYNC)
+"""The kinds of run that are complete only if they have placed every workload of an application."""
+
+
+def missing_workloads(fleet: FleetView, application: Application) -> tuple[Workload, ...]:
+    """The workloads that every cluster of their placement is known to lack. One that waits for its deploy is not missing."""
+    return tuple(
+        one
+        for one in application.workloads
+        if one.placement
+        and all(_lacks(fleet, rule.cluster, one.ref) for rule in one.placement)
+        and not _awaits_deploy(fleet, application, one)
+    )
+
+
+def _lacks(fleet: FleetView, cluster: ClusterName, ref: WorkloadRef) -> bool:
+    """Whether the cluster is known to lack the workload. A lost cluster's last inventory counts; other clusters need a recent one."""
+    state = fleet.read_state(cluster, ref)
+    if state is None or state.exists:
+        return False
+    return fleet.fresh(cluster) or not fleet.carries(cluster)
+
+
+def _awaits_deploy(fleet: FleetView, application: Application, workload: Workload) -> bool:
+    """Whether it comes from manifests, and no deploy has brought it to the clusters yet."""
+    name, release = application.name, fleet.releases.get(application.name)
+    if release is not None and workload.ref in release.workloads:
+        return name in fleet.unproven or any(busy == name for busy, _ in fleet.snapshot.busy)
+    return workload.released is not None or workload.ref in fleet.snapshot.in_manifests
+
+
+def missing_sentence(application: Application, missing: Collection[Workload]) -> str:
+    """For example "the policy of shop lists deployment/shop/web, which exists in no cluster"."""
+    refs, verb = (
+        join_abbreviated((str(one.ref) for one in missing), 3),
+        "exists" if len(missing) == 1 else "exist",
+    )
+    return f"the policy of {application.name} lists {refs}, which {verb} in no cluster"
+
+
+def with_missing_workloads(fleet: FleetView, parts: list[ApplicationSteps]) -> list[ApplicationSteps]:
+    """Adds the reason why a run ends `partial` to each part with a missing workload. The steps stay as they are."""
+    if fleet.request.run_kind not in MOVING_RUNS:
+        return parts
+    applications = {one.name: one for one in fleet.policy.applications}
+    return [
+        _with_reason(fleet, applications[part.plan.application], part)
+        if part.plan.left_out is None and part.plan.application in applications
+        else part
+        for part in parts
+    ]
+
+
+def _with_reason(fleet: FleetView, application: Application, part: ApplicationSteps) -> ApplicationSteps:
+    plan = part.plan
+    created = {row.object.workload for row in plan.objects if row.applied}
+    missing = [one for one in missing_workloads(fleet, application) if one.ref not in created]
+    if not missing:
+        return part
+    sentence = f"{missing_sentence(application, missing)} and cannot get replicas"
+    reason = Refusal(code=WORKLOAD_MISSING, sentence=sentence, application=application.name)
+    return replace(
+        part, plan=replace(plan, held_back=(*plan.held_back, reason), notes=(*plan.notes, sentence))
+    )
+
+
+def uncertain_after_loss(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[UnmovedName]:
+    """Yield the applications whose survival of this loss is unknown, because a listed workload is missing and its successor is
+    unknown.
+    """
+    for application in fleet.policy.applications:
+        missing = fleet.once(missing_workloads, application)
+        if any(rule.cluster in lost for one in missing for rule in one.placement):
+            sentence = f"{missing_sentence(application, missing)} (`failover policy suggest`)"
+            yield UnmovedName(application=application.name, sentence=sentence, certain=False)

@@ -1,0 +1,288 @@
+"""Computes the desired content of DNS names: which clusters should get an application's clients.
+
+The answer for one cluster is its `TrafficDuty`. `TORN` means that the cluster runs only some of the application's workloads.
+"""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum
+
+from failover.model.ids import ClusterName
+from failover.model.inventory import WorkloadState
+from failover.model.policy import Application, Workload, WorkloadRef
+from failover.model.records import RecordType
+from failover.model.zones import DNSName
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.losses import is_single_writer
+from failover.planner.placement.eligibility import cordon_of
+from failover.planner.records.record_changes import current_set, publishes_one, values_of
+from failover.planner.together.groups import groups_of, scales_to_zero
+
+ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
+
+
+class TrafficDuty(Enum):
+    """Whether a cluster should get the clients of an application."""
+
+    SERVES = "serves"
+    EITHER = "either"
+    """The cluster is neither added to DNS nor removed: its state is unknown, or may be deliberate."""
+    EMPTY = "runs no replica of"
+    UNREADY = "has no ready replica of"
+    TORN = "lacks a part of"
+    CROWDED = "has no capacity for enough replicas of"
+    AWAY = "was moved away from, and does not serve"
+
+    @property
+    def leaves(self) -> bool:
+        return self not in (TrafficDuty.SERVES, TrafficDuty.EITHER)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AfterPlan:
+    """A plan's effects. `replicas`: the counts afterwards. `returning`: clusters that fail back. `renewed`: clusters that get the
+    desired version.
+    """
+
+    replicas: ReplicaCounts = field(default_factory=dict)
+    returning: Collection[ClusterName] = ()
+    renewed: Collection[ClusterName] = ()
+
+
+NO_PLAN = AfterPlan()
+Duties = Mapping[ClusterName, TrafficDuty]
+
+
+def has_current_inventory(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    """Whether a recent inventory shows the application there, as its last run has left it."""
+    seen, changed = fleet.inventories.get(cluster), fleet.snapshot.changed_at.get(application.name)
+    if seen is None or not fleet.fresh(cluster):
+        return False
+    if changed is not None and fleet.snapshot.now.wall_of(seen.taken_mono) < changed:
+        return False
+    return all(fleet.was_inspected(cluster, ref) for ref in application.workloads_at(cluster))
+
+
+def serving_workloads(fleet: FleetView, application: Application) -> Sequence[Workload]:
+    """The workloads that answer clients. A single writer does so only in an application that has no other workload."""
+    return [one for one in application.workloads if not is_single_writer(fleet, one)] or application.workloads
+
+
+def duties_of(
+    fleet: FleetView,
+    application: Application,
+    outlook: AfterPlan = NO_PLAN,
+    clusters: Collection[ClusterName] = (),
+) -> Duties:
+    """Return whether each cluster listed for the application's DNS names should get traffic. `clusters`: use these instead, listed
+    or not.
+    """
+    running = [
+        one
+        for one in serving_workloads(fleet, application)
+        if any(_count_after_plan(fleet, outlook, rule.cluster, one.ref) for rule in one.placement)
+    ]
+    needed = {
+        ref
+        for group in (
+            groups_of(fleet, application, [one.ref for one in application.workloads])
+            if application.together
+            else ()
+        )
+        for ref in (
+            *(ref for ref in group.carried if any(one.ref == ref for one in running)),
+            *(one.ref for one in group.writers),
+        )
+    }
+    clusters = clusters or dict.fromkeys(cluster for name in application.dns for cluster in name.clusters)
+    return {name: _duty(fleet, application, name, running, needed, outlook) for name in clusters}
+
+
+def _count_after_plan(fleet: FleetView, outlook: AfterPlan, cluster: ClusterName, ref: WorkloadRef) -> int:
+    state = fleet.state(cluster, ref)
+    return outlook.replicas.get((cluster, ref), state.wanted if state is not None else 0)
+
+
+def _duty(
+    fleet: FleetView,
+    application: Application,
+    cluster: ClusterName,
+    running: list[Workload],
+    needed: Collection[WorkloadRef],
+    outlook: AfterPlan,
+) -> TrafficDuty:
+    """Decide whether one cluster should get traffic.
+
+    `running`: the workloads that answer clients and run somewhere. `needed`: the workloads that a cluster requires to serve.
+    """
+    returns = cluster in outlook.returning
+    away = not returns and (cluster, application.name) in fleet.snapshot.away
+    if fleet.kind(cluster).no_longer_serves:
+        return TrafficDuty.AWAY if away else TrafficDuty.EITHER  # its loss is a matter for an evacuation
+    if not (returns or has_current_inventory(fleet, application, cluster)):
+        return TrafficDuty.EITHER
+    found = _duty_by_replicas(fleet, application, cluster, running, needed, outlook)
+    if (
+        returns
+        and found is TrafficDuty.EMPTY
+        and not application.together
+        and fleet.application_serves(application.name, cluster)
+    ):
+        # Before the move, its clients were served by the replicas of other clusters.
+        return TrafficDuty.SERVES if all(fleet.state(cluster, one.ref) for one in running) else found
+    if returns:
+        return TrafficDuty.SERVES if found is TrafficDuty.EITHER and running else found
+    if found is not TrafficDuty.SERVES:
+        return found
+    starts = any(
+        count and not (state and state.ready)
+        for count, state in _counts_and_states(fleet, application, cluster, running, outlook).values()
+    )
+    starts |= fleet.gets_writer(application, cluster)  # its probe may fail on a copy
+    own = fleet.application_verdicts.get((cluster, application.name))
+    if own is not None and own.kind.no_longer_serves and not starts:
+        return TrafficDuty.AWAY if away else TrafficDuty.EITHER
+    other = fleet.snapshot.other_versions.get((cluster, application.name))
+    behind = other is not None and not other.newer and cluster not in outlook.renewed
+    unjudged = own is not None and not own.kind.serves and not starts
+    return (
+        TrafficDuty.EITHER
+        if away or behind or unjudged or not _takes_clients(fleet, cluster)
+        else TrafficDuty.SERVES
+    )
+
+
+def _counts_and_states(
+    fleet: FleetView,
+    application: Application,
+    cluster: ClusterName,
+    running: list[Workload],
+    outlook: AfterPlan,
+) -> dict[WorkloadRef, tuple[int, WorkloadState | None]]:
+    placed = application.workloads_at(cluster)
+    refs = (one.ref for one in running if one.ref in placed)
+    return {ref: (_count_after_plan(fleet, outlook, cluster, ref), fleet.state(cluster, ref)) for ref in refs}
+
+
+def _duty_by_replicas(
+    fleet: FleetView,
+    application: Application,
+    cluster: ClusterName,
+    running: list[Workload],
+    needed: Collection[WorkloadRef],
+    outlook: AfterPlan,
+) -> TrafficDuty:
+    """Return a cluster's duty by its replicas alone. Replicas that a plan adds or updates count as ready, because the run waits
+    for them.
+    """
+    if not application.workloads:
+        return (
+            TrafficDuty.EITHER
+            if application.awaits_team_push and cluster not in outlook.returning
+            else TrafficDuty.SERVES
+        )
+    rows = _counts_and_states(fleet, application, cluster, running, outlook)
+    if not rows:
+        return TrafficDuty.EITHER
+    if not any(count for count, _ in rows.values()):
+        on_demand = any(state and scales_to_zero(state) for _, state in rows.values())
+        emptied = any(state and state.wanted for _, state in rows.values())
+        return TrafficDuty.EITHER if on_demand and not emptied else TrafficDuty.EMPTY
+    if any(
+        not _count_after_plan(fleet, outlook, cluster, ref)
+        for ref in application.workloads_at(cluster)
+        if ref in needed
+    ):
+        return TrafficDuty.TORN
+    awaited = (
+        cluster in outlook.returning or cluster in outlook.renewed or fleet.gets_writer(application, cluster)
+    )
+    ready = [
+        bool(count and (awaited or state is None or count > state.wanted or state.ready))
+        for count, state in rows.values()
+    ]
+    if not any(ready):
+        return TrafficDuty.UNREADY
+    failing = [ref for ref, well in zip(rows, ready, strict=True) if not well and ref in needed]
+    if any(_is_ready_somewhere(fleet, application, ref) for ref in failing):
+        return TrafficDuty.TORN
+    return TrafficDuty.SERVES if all(ready) else TrafficDuty.EITHER
+
+
+def _is_ready_somewhere(fleet: FleetView, application: Application, ref: WorkloadRef) -> bool:
+    """Whether any remaining cluster has a ready replica. A workload that fails everywhere is no reason to take a cluster out of
+    DNS.
+    """
+    return any(
+        (state := fleet.state(name, ref)) and state.ready
+        for name in application.clusters
+        if fleet.carries(name)
+    )
+
+
+def _takes_clients(fleet: FleetView, cluster: ClusterName) -> bool:
+    verdict, entry = fleet.verdicts.get(cluster), fleet.entries.get(cluster)
+    if verdict is None or entry is None or not verdict.kind.serves:
+        return False
+    held = verdict.hold_down_until is not None and verdict.hold_down_until > fleet.snapshot.now.wall
+    return not held and cordon_of(entry, fleet.snapshot.cordons) is None
+
+
+def owners_of(fleet: FleetView, name: DNSName, value: str) -> tuple[ClusterName, ...]:
+    """The clusters whose endpoint is this value."""
+    return fleet.owners.get((name.record_type, value), ())
+
+
+def should_leave(name: DNSName, duties: Duties, cluster: ClusterName) -> bool:
+    """Whether the name should not send clients to this cluster."""
+    return cluster not in name.clusters or duties[cluster].leaves
+
+
+def desired_values(
+    fleet: FleetView, name: DNSName, duties: Duties, may_leave: Collection[ClusterName] | None = None
+) -> frozenset[str]:
+    """Return the values that a DNS name should hold. Values that belong to no cluster stay, and the last values stay until some
+    cluster can serve.
+
+    `may_leave`: the only clusters that a plan may remove, unless the name publishes a single cluster; None for all.
+    """
+    current = values_of(name, current_set(fleet, name))
+
+    def stays(value: str) -> bool:
+        owners = owners_of(fleet, name, value)
+        return not owners or not all(
+            should_leave(name, duties, one) and (may_leave is None or one in may_leave) for one in owners
+        )
+
+    staying = frozenset(filter(stays, current))
+    serving = [
+        frozenset(values)
+        for cluster in name.clusters
+        if duties[cluster] is TrafficDuty.SERVES
+        and (values := fleet.published.get((name.record_type, cluster), ()))
+    ]
+    if publishes_one(name):
+        return _first_serving_values(fleet, name, duties, staying, serving) or current
+    alive = any(
+        not fleet.kind(one).no_longer_serves for value in staying for one in owners_of(fleet, name, value)
+    )
+    return staying.union(*serving) if serving or alive else current
+
+
+def _first_serving_values(
+    fleet: FleetView, name: DNSName, duties: Duties, staying: frozenset[str], serving: list[frozenset[str]]
+) -> frozenset[str]:
+    """The values of the first cluster that serves, unless an earlier one has the clients and may keep them."""
+    foreign = frozenset(value for value in staying if not owners_of(fleet, name, value))
+    if not serving or (foreign and name.record_type is RecordType.CNAME):
+        return staying
+    for cluster in name.clusters:
+        values = frozenset(fleet.published.get((name.record_type, cluster), ()))
+        keeps = (
+            duties[cluster] is TrafficDuty.EITHER
+            and values & staying
+            and not fleet.kind(cluster).no_longer_serves
+        )
+        if keeps or values == serving[0]:
+            return foreign | values
+    return staying

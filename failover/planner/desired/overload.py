@@ -1,0 +1,115 @@
+"""Finds the clusters that get more clients than their ready replicas can carry, whatever the cause.
+
+failover sees no request rates, so it compares with the **usual replicas**: those that served the clients when the fleet was last
+in order. Suppose that two clusters get half of the clients each. With 10 and 2 replicas from the start, neither is overloaded: 2 have
+proved to be enough. If they ran 6 and 6 before, the second one is overloaded.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from fractions import Fraction
+from math import ceil
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application, WorkloadRef
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
+from failover.planner.clients.service import Ready, service
+from failover.planner.desired.names import has_current_inventory
+from failover.planner.desired.replica_drift import OverloadedCluster, baseline_reflects_load
+from failover.planner.fleet_view import FleetView
+from failover.planner.records.clients import Shares
+from failover.planner.target.target import Target, Targets
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Load:
+    """How one workload carries its clients. `usual`: the replicas by cluster that the next comparison starts from."""
+
+    overloaded: tuple[OverloadedCluster, ...]
+    usual: Mapping[ClusterName, int]
+
+
+def needed_replicas(
+    demand: Fraction, usual: Ready, baseline_shares: Shares, shares: Shares
+) -> dict[ClusterName, Fraction]:
+    """The replicas that each cluster needs for its share of the clients.
+
+    All clients together need `demand` replicas, but never more than the usual ones could carry behind the baseline weights.
+    """
+    limits = (
+        count / MIN_READY_SHARE / baseline_shares[name]
+        for name, count in usual.items()
+        if baseline_shares.get(name)
+    )
+    total = min(demand, Fraction(sum(usual.values())), *limits)
+    return {name: share * total for name, share in shares.items()}
+
+
+def loads_of(fleet: FleetView, application: Application, targets: Targets) -> dict[WorkloadRef, Load]:
+    """The load of each workload whose clients DNS divides among the clusters. There is none while a zone cannot be read."""
+    found = ((ref, _load(fleet, application, target)) for ref, target in targets.items())
+    return {ref: load for ref, load in found if load is not None}
+
+
+def _load(fleet: FleetView, application: Application, target: Target) -> Load | None:
+    clients, baseline = clients_in(fleet, application), target.replicas.resting
+    ready = dict(_ready_replicas(fleet, application, target))
+    need = need_of(fleet, application, target.workload, resting=baseline)
+    found = service(clients, need, ready, floor=application.floor)
+    if not found.needed:
+        return None
+    serving = {
+        name: number for name, count in found.ready.items() if (number := min(count, baseline.get(name, 0)))
+    }
+    # A baseline that grows while the fleet is out of order, as by a deploy during a loss, does not prove more clients.
+    usual = serving | dict(fleet.snapshot.usual.get((application.name, target.ref), {}))
+    baseline_shares = clients.baseline_shares(baseline)
+    needed = needed_replicas(sum(found.needed.values(), Fraction()), usual, baseline_shares, found.shares)
+    # A cluster without any ready replica has a condition of its own.
+    overloaded = tuple(
+        OverloadedCluster(cluster=name, ready=ready[name], needed=ceil(count), stuck=name in target.stuck)
+        for name, count in sorted(needed.items())
+        if 0 < ready.get(name, 0) < MIN_READY_SHARE * count
+        if baseline_reflects_load(target) and not _can_scale_itself(fleet, target, name)
+    )
+    in_order = (
+        not overloaded
+        and target.at_rest
+        and found.shares == baseline_shares
+        and all(serving.get(name) == baseline[name] for name in baseline_shares)
+    )
+    return Load(overloaded=overloaded, usual=serving if in_order else usual)
+
+
+def _ready_replicas(
+    fleet: FleetView, application: Application, target: Target
+) -> Iterator[tuple[ClusterName, int]]:
+    """The ready replicas of the clusters that are read and not lost. Those that a run has added since a cluster's inventory count as ready."""
+    records = fleet.moves.records.get(target.ref, {})
+    for name in (rule.cluster for rule in target.workload.placement):
+        state, record = fleet.state(name, target.ref), records.get(name)
+        if state is None or not (fleet.carries(name) and fleet.fresh(name)):
+            continue
+        if _is_outdated(fleet, application, name):
+            starting = max(state.wanted, record.set_to if record else 0) - target.stuck.get(name, 0)
+            yield name, max(state.ready, starting)
+        else:
+            yield name, state.ready
+
+
+def _is_outdated(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    busy = any(name == application.name for name, _ in fleet.snapshot.busy)
+    return busy or not has_current_inventory(fleet, application, cluster)
+
+
+def _can_scale_itself(fleet: FleetView, target: Target, cluster: ClusterName) -> bool:
+    """Whether the cluster's autoscaler is below its maximum and has all its replicas ready. It measures the real load, so those
+    replicas are enough.
+    """
+    state = fleet.state(cluster, target.ref)
+    return (
+        state is not None
+        and state.autoscaler is not None
+        and state.wanted <= state.ready < state.autoscaler.max_replicas
+    )

@@ -1,0 +1,197 @@
+"""Finds replica drift by comparing each workload with its target, and finds "starved" clusters, which have too few replicas for
+their clients.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from math import ceil
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application
+from failover.model.text import counted, join_abbreviated
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
+from failover.planner.clients.service import service
+from failover.planner.desired.difference import DriftItem
+from failover.planner.fleet_view import FleetView
+from failover.planner.target.changes import changes_of
+from failover.planner.target.lost_moves import stranded_writers
+from failover.planner.target.target import Target, Targets
+from failover.planner.target.whole_groups import partially_running_now
+from failover.planner.together.partially_running import describe_partial_clusters
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OverloadedCluster:
+    """A cluster with too few ready replicas of a workload for its clients. `stuck`: replicas there cannot start."""
+
+    cluster: ClusterName
+    ready: int
+    needed: int
+    stuck: bool
+
+
+def baseline_reflects_load(target: Target) -> bool:
+    """Whether the baseline replicas indicate the load. One replica per cluster does not, because it is needed however few clients
+    there are.
+    """
+    return any(count > 1 for count in target.replicas.resting.values())
+
+
+def starved_clusters(
+    fleet: FleetView, application: Application, targets: Targets
+) -> Iterator[OverloadedCluster]:
+    """Yield the clusters with too few ready replicas for their clients.
+
+    This applies only while a cluster awaits failback, or replicas are stuck or lack capacity. Otherwise the missing replicas
+    are just starting. During a run, starting replicas count as ready.
+    """
+    busy = any(name == application.name for name, _ in fleet.snapshot.busy)
+    for target in (one for one in targets.values() if one.has_absent_baseline or one.stuck or one.no_room):
+        states = {
+            name: state
+            for name in target.goal
+            if fleet.credited(name) and (state := fleet.state(name, target.ref))
+        }
+        ready = {
+            name: max(state.ready, state.wanted - target.stuck.get(name, 0) if busy else 0)
+            for name, state in states.items()
+        }
+        need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
+        found = service(clients_in(fleet, application), need, ready, floor=application.floor)
+        usual = fleet.snapshot.usual.get((application.name, target.ref), {})
+        for name in sorted(found.starved().keys() & states.keys()):
+            # Clients have never needed the part of a new baseline that finds no room. `loads_of` notices if they become more.
+            as_usual = name in usual and ready[name] >= usual[name]
+            if ready[name] and not baseline_reflects_load(target):
+                continue
+            if (
+                target.has_absent_baseline
+                or name in target.stuck
+                or (name in target.no_room and not as_usual)
+            ):
+                yield OverloadedCluster(
+                    cluster=name,
+                    ready=ready[name],
+                    needed=ceil(found.needed[name]),
+                    stuck=name in target.stuck,
+                )
+
+
+def undersized_clusters(
+    fleet: FleetView, application: Application, targets: Targets
+) -> Iterator[OverloadedCluster]:
+    """Yield the clusters whose baseline is below two thirds of the replicas that their share of the clients needs.
+
+    A shortfall from rounding is ignored unless another cluster has a replica to spare.
+    """
+    clients = clients_in(fleet, application)
+    for target in (one for one in targets.values() if clients.known and one.at_rest):
+        baseline = target.replicas.resting
+        need = need_of(fleet, application, target.workload, target.replicas.total, baseline)
+        if need.autoscaled or not need.follows_names:
+            continue
+        needs = service(clients, need, baseline, floor=application.floor).needed
+        spare = any(baseline.get(name, 0) > ceil(needed) for name, needed in needs.items())
+        for name, needed in needs.items():
+            if 0 < baseline.get(name, 0) < min(MIN_READY_SHARE * needed, needed if spare else int(needed)):
+                yield OverloadedCluster(cluster=name, ready=baseline[name], needed=ceil(needed), stuck=False)
+
+
+def unclear_replicas(targets: Targets) -> Iterator[str]:
+    """Describes each replica count that may or may not be a person's decision, and that therefore changes no baseline."""
+    for ref, target in targets.items():
+        for name, one in target.replicas.clusters.items():
+            if one.unclear and one.current != one.resting:
+                yield (
+                    f"{ref} has {counted(one.current, 'replica')} in {name}, and it is unclear whether a person chose that "
+                    f"number, so its baseline there stays {one.resting}; to change the baseline, set another number with "
+                    "`kubectl scale`"
+                )
+
+
+def replica_drift(fleet: FleetView, application: Application, targets: Targets) -> Iterator[DriftItem]:
+    """Yield an application's replica drift. `targets`: the replica counts that a `sync` would reach."""
+    name, sync = application.name, f"failover sync {application.name}"
+    incomplete = partially_running_now(fleet, application) if name not in fleet.unproven else {}
+    for ref, target in targets.items():
+        mended = any(ref in refs for refs in incomplete.values())
+        if not mended and (found := _workload_drift(fleet, application, target)) is not None:
+            yield DriftItem(
+                code=found[0], subject=str(ref), application=name, sentence=found[1], command=sync
+            )
+    yield from _uncreatable_drift(fleet, application, targets)
+    for ref, cluster in stranded_writers(fleet, application):
+        if targets[ref].counted:
+            yield DriftItem(
+                code="misplaced-replicas",
+                subject=str(ref),
+                application=name,
+                sentence=f"the single writer {ref} does not run in {cluster}, where it normally runs",
+                command=f"failover failback cluster/{cluster}",
+            )
+    if incomplete:
+        command = f"failover deploy {name}" if application.predates_together else sync
+        sentence = describe_partial_clusters(application, incomplete)
+        yield DriftItem(code="torn", subject=name, application=name, sentence=sentence, command=command)
+
+
+def _uncreatable_drift(fleet: FleetView, application: Application, targets: Targets) -> Iterator[DriftItem]:
+    """Report a cluster that has baseline replicas, but in which `sync` cannot create the workload. Only a deploy can take objects
+    over.
+    """
+    name = application.name
+    for target in (one for one in targets.values() if one.counted and name not in fleet.unproven):
+        for cluster in target.goal:
+            why = fleet.creations.impossible.get((cluster, name))
+            if why and target.replicas.at(cluster).resting and fleet.state(cluster, target.ref) is None:
+                yield DriftItem(
+                    code="misplaced-replicas",
+                    subject=f"{name}@{cluster}",
+                    application=name,
+                    sentence=f"{cluster} lacks {target.ref}, which cannot be created there: {why}",
+                    command=f"failover deploy {name}",
+                )
+                return
+
+
+def _workload_drift(fleet: FleetView, application: Application, target: Target) -> tuple[str, str] | None:
+    """Return the code and sentence of a workload's drift, or None. Pre-scaled replicas are not drift, because automation removes
+    them.
+    """
+    name, ref, changes = application.name, target.ref, list(changes_of(fleet, target))
+    if not target.counted:
+        return None
+    more = {one.cluster: one.added for one in changes if one.added > 0}
+    fewer = {one.cluster: -one.added for one in changes if one.shrinks}
+    if (stuck := fewer.keys() & target.stuck.keys()) and more:
+        what = counted(sum(target.stuck[one] for one in stuck), "replica")
+        return (
+            "stuck-replicas",
+            f"{name} has {what} of {ref} that cannot start in {join_abbreviated(sorted(stuck))}; {join_abbreviated(more)} can run them",
+        )
+    total = target.replicas.total
+    if (missing := sum(more.values()) - sum(fewer.values()) + target.unplaced) > 0:
+        running = min(total - missing, sum(target.goal.values()) - sum(one.added for one in changes))
+        return "too-few-replicas", f"{name} has {running} of {counted(total, 'replica')} of {ref}"
+    if more:
+        what = counted(sum(more.values()), "replica")
+        return (
+            "misplaced-replicas",
+            f"{name} runs {what} of {ref} in {join_abbreviated(fewer)} instead of {join_abbreviated(more)}",
+        )
+    if fewer and name not in fleet.snapshot.suspected:
+        what = (
+            counted(sum(fewer.values()), "replica") if any(fewer.values()) else "a raised autoscaler minimum"
+        )
+        return (
+            "surplus-replicas",
+            f"{name} has {what} of {ref} in {join_abbreviated(fewer)} that no evacuation or drain still needs",
+        )
+    if target.no_room and not fleet.snapshot.away and not target.replicas.derived:
+        what = counted(sum(target.no_room.values()), "replica")
+        return (
+            "misplaced-replicas",
+            f"{name} runs {what} of {ref} elsewhere, because {join_abbreviated(target.no_room)} has no free capacity for them",
+        )
+    return None

@@ -1,0 +1,156 @@
+"""Computes the desired weights of routing records ("members") whose weights somebody else has chosen.
+
+A record keeps the baseline weight that its owner set, unless the application was moved away from its cluster.
+"""
+
+from collections.abc import Collection
+
+from failover.model.ids import ClusterName
+from failover.model.members import Weight
+from failover.model.policy import Application
+from failover.model.records import RecordSet
+from failover.model.zones import DNSName
+from failover.planner.desired.names import Duties, TrafficDuty, desired_values
+from failover.planner.fleet_view import FleetView
+from failover.planner.records.record_changes import current_set, is_steered_by_weight
+from failover.planner.records.record_weights import (
+    activated_standbys,
+    cap_standby_weights,
+    cluster_values,
+    default_weight,
+    is_normally_off,
+    standby_weights,
+    switched_off,
+    with_weights,
+    without,
+)
+
+
+def desired_answers(
+    fleet: FleetView, application: Application, name: DNSName, duties: Duties
+) -> frozenset[str]:
+    """Return the values that a DNS name should resolve to, whether it has plain or routing records."""
+    held = current_set(fleet, name)
+    if held is not None and is_steered_by_weight(name, held):
+        return frozenset(desired_record_set(fleet, application, name, held, duties).answered)
+    return frozenset() if name.steered else desired_values(fleet, name, duties)
+
+
+def desired_record_set(
+    fleet: FleetView,
+    application: Application,
+    name: DNSName,
+    held: RecordSet,
+    duties: Duties,
+    may_leave: Collection[ClusterName] | None = None,
+) -> RecordSet:
+    """Return the record set with its desired weights. `may_leave`: see `desired_values`.
+
+    Values that belong to no cluster stay. The last active values stay until some cluster can serve.
+    """
+    own = cluster_values(fleet, held)
+    usual = default_weight(held, own)
+
+    def is_home(cluster: ClusterName) -> bool:
+        here = cluster in fleet.sources or (cluster, application.name) not in fleet.snapshot.away
+        return here and fleet.serves(cluster)
+
+    def leaves(cluster: ClusterName) -> bool:
+        due = duties[cluster].leaves if cluster in name.clusters else not held.steered
+        return due and (may_leave is None or cluster in may_leave)
+
+    def serves(cluster: ClusterName) -> bool:
+        return (
+            duties[cluster] is TrafficDuty.SERVES
+            if cluster in name.clusters
+            else held.steered and is_home(cluster)
+        )
+
+    wanted: dict[str, Weight] = {
+        value: usual
+        for cluster in name.clusters
+        if serves(cluster) and not held.steered
+        for value in fleet.published.get((name.record_type, cluster), ())
+        if value not in own
+    }
+    overwritten = {one.value for one in held.resting if one.overwritten}
+    for value, clusters in own.items():
+        home = all(map(is_home, clusters))
+        if held.is_standby(value) and not is_normally_off(
+            held, value
+        ):  # a secondary rests switched on, also without replicas
+            wanted |= {value: held.baseline_weight(value)} if home else {}
+        elif all(map(leaves, clusters)):
+            wanted |= switched_off(held, (value,))
+        elif (any(map(serves, clusters)) and not held.is_standby(value)) or (home and value in overwritten):
+            wanted[value] = held.baseline_weight(value)
+    secondaries = {
+        value: weight
+        for value, weight in wanted.items()
+        if held.is_standby(value) and not is_normally_off(held, value)
+    }
+    after = cap_standby_weights(with_weights(held, wanted, usual))
+    if not _is_served(fleet, after, duties):
+        standbys = [value for value in own if is_normally_off(held, value) and any(map(serves, own[value]))]
+        after = with_weights(after, standby_weights(after, standbys))
+    if not _is_served(fleet, after, duties):  # a secondary still returns: the provider may fail over to it
+        return with_weights(held, secondaries) if secondaries else held
+    unlisted = (value for value, clusters in own.items() if not any(one in name.clusters for one in clusters))
+    return (
+        after if held.steered else without(after, [value for value in unlisted if not after.weight_of(value)])
+    )
+
+
+def _is_served(fleet: FleetView, after: RecordSet, duties: Duties) -> bool:
+    """Whether some of its clients reach a cluster that is not known to fail them."""
+    own = cluster_values(fleet, after)
+    clusters = (cluster for value in after.answered for cluster in own.get(value, ()))
+    return any(
+        not fleet.kind(one).no_longer_serves and not duties.get(one, TrafficDuty.EITHER).leaves
+        for one in clusters
+    )
+
+
+def reenabled_by_others(
+    fleet: FleetView, application: Application, held: RecordSet, duties: Duties
+) -> list[str]:
+    """The values of evacuated and drained clusters that somebody else has switched on."""
+    remembered = {one.value: one for one in held.resting}
+    written = next((one for one in fleet.snapshot.written if one.key == held.key and one.weights), None)
+
+    def by_others(value: str, clusters: tuple[ClusterName, ...]) -> bool:
+        if value in remembered:
+            return remembered[value].overwritten
+        if written is not None and value in written.values:
+            return not written.weight_of(value)
+        return value in held.answered and all(
+            duties.get(one) in (TrafficDuty.EMPTY, TrafficDuty.TORN) for one in clusters
+        )
+
+    return [
+        value
+        for value, clusters in cluster_values(fleet, held).items()
+        if held.weight_of(value)
+        and all((one, application.name) in fleet.snapshot.away for one in clusters)
+        and by_others(value, clusters)
+    ]
+
+
+def disable_again(fleet: FleetView, application: Application, held: RecordSet, duties: Duties) -> RecordSet:
+    """Return the record set with the values from `reenabled_by_others` turned off again, and raised standby weights kept or restored.
+
+    Return the set unchanged if nothing would serve afterwards.
+    """
+    on = reenabled_by_others(fleet, application, held, duties)
+    if not on:
+        return held
+    after = with_weights(held, switched_off(held, on))
+    ready = [
+        value
+        for value, clusters in cluster_values(fleet, held).items()
+        if is_normally_off(held, value) and any(duties.get(one) is TrafficDuty.SERVES for one in clusters)
+    ]
+    if _is_served(fleet, after, duties):
+        ready = [one.value for one in held.resting if one.overwritten and one.value in ready]
+    after = with_weights(after, standby_weights(after, {*ready, *activated_standbys(after)}) if ready else {})
+    return after if _is_served(fleet, after, duties) else held

@@ -1,0 +1,79 @@
+"""Finds single writers that run in more than one cluster, as after the return of a region whose writer a person has moved."""
+
+from collections.abc import Iterator
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application, Workload
+from failover.model.text import join_abbreviated
+from failover.model.verdict import VerdictKind
+from failover.planner.desired.difference import DriftItem
+from failover.planner.desired.names import has_current_inventory
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.losses import is_single_writer
+
+
+def second_writer_drift(fleet: FleetView, application: Application) -> Iterator[DriftItem]:
+    """Report each single writer that runs in too many clusters. No run corrects this, because only a person knows which instance
+    has the right data.
+    """
+    for workload in (one for one in application.workloads if is_single_writer(fleet, one)):
+        clusters = sorted(rule.cluster for rule in workload.placement)
+        running = [one for one in clusters if _runs_in(fleet, application, workload, one)]
+        if len(running) > 1 and len(running) > _copies_allowed(fleet, workload):
+            old = min(running, key=lambda one: _stop_order(fleet, application, workload, one))
+            yield DriftItem(
+                code="writer-runs-twice",
+                subject=str(workload.ref),
+                application=application.name,
+                sentence=f"{workload.ref} of {application.name} is a single writer, but runs in "
+                f"{join_abbreviated(running[:-1])} and {running[-1]}; each copy may write its own data. "
+                f"Decide which copy to keep, and stop the other. The command stops the one in {old}",
+                command=_stop_command(fleet, workload, old),
+            )
+
+
+def _runs_in(fleet: FleetView, application: Application, workload: Workload, cluster: ClusterName) -> bool:
+    """Whether the workload runs there. Terminating pods do not count, nor does the last inventory of a cluster that stopped
+    answering.
+    """
+    state = fleet.state(cluster, workload.ref)
+    if state is None or not state.wanted or not (state.pods or state.ready) or not fleet.fresh(cluster):
+        return False
+    return fleet.control_is_up(cluster) or (
+        fleet.kind(cluster) is not VerdictKind.DOWN and has_current_inventory(fleet, application, cluster)
+    )
+
+
+def _copies_allowed(fleet: FleetView, workload: Workload) -> int:
+    """The number of clusters that run the workload in its baseline.
+
+    Every StatefulSet is a single writer by default, also one that its owner has always run in each cluster.
+    """
+    minimums = sum(rule.min_replicas > 0 for rule in workload.placement)
+    if workload.writers_said and not (minimums > 1 or workload.spread or workload.standby):
+        return 1
+    baseline = sum(_is_in_baseline(fleet, workload, rule.cluster) for rule in workload.placement)
+    written = workload.released.replicas if workload.released is not None else None
+    return max(minimums, min(baseline, written or baseline))
+
+
+def _is_in_baseline(fleet: FleetView, workload: Workload, cluster: ClusterName) -> bool:
+    if (record := fleet.moves.records.get(workload.ref, {}).get(cluster)) is not None:
+        return record.resting.replicas > 0
+    state = fleet.state(cluster, workload.ref)
+    return state is not None and state.wanted > 0
+
+
+def _stop_order(
+    fleet: FleetView, application: Application, workload: Workload, cluster: ClusterName
+) -> tuple[bool, bool, int]:
+    """A cluster that the application was moved away from comes first, then one outside the baseline, then a standby cluster."""
+    group = next(rule.group for rule in workload.placement if rule.cluster == cluster)
+    away = (cluster, application.name) in fleet.snapshot.away
+    return not away, _is_in_baseline(fleet, workload, cluster), -group
+
+
+def _stop_command(fleet: FleetView, workload: Workload, cluster: ClusterName) -> str:
+    ref, context = workload.ref, fleet.entries[cluster].access.context or cluster
+    kind = f"{ref.api.plural}.{ref.api.group}" if ref.custom is not None else ref.object_kind.lower()
+    return f"kubectl --context {context} --namespace {ref.namespace} scale {kind}/{ref.name} --replicas=0"

@@ -1,0 +1,186 @@
+"""Plans pre-scaling ("preparation"): extra replicas in other clusters before a loss is confirmed, and their removal after a false
+alarm.
+
+Pre-scaling is the part of an evacuation that takes nothing away. It uses only free capacity, sheds nothing, starts no single
+writer and changes no DNS record.
+"""
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+
+from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
+from failover.model.plan import ApplicationPlan, Plan, RunKind
+from failover.model.plan_request import PlanRequest
+from failover.model.policy import Application, Policy
+from failover.model.reasons import Refusal
+from failover.model.snapshot import Snapshot
+from failover.model.steps import Phase, ScaleStep, Step
+from failover.model.text import join_abbreviated
+from failover.planner.failback.rows import capacity_of, placement_rows
+from failover.planner.fleet_view import FleetView, view_fleet
+from failover.planner.moves.losses import is_single_writer
+from failover.planner.objects.webhook_workloads import keep_webhook_replicas
+from failover.planner.steps.assumptions import assumptions_of
+from failover.planner.steps.builder import ApplicationSteps, Builder
+from failover.planner.steps.split import split_large_steps
+from failover.planner.target.baseline_recording import baseline_rows
+from failover.planner.target.changes import changes_of, shrink_steps
+from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.target.replica_targets import grow_targets, shrink_targets
+from failover.planner.target.shares import service_of
+from failover.planner.target.target import Targets, may_change
+from failover.planner.together.groups import published_in
+
+
+def only_additions(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
+    """The steps of an evacuation that add replicas of its own application, within the limits of its autoscalers."""
+    if part.plan.left_out is not None:
+        return part
+    application = next(one for one in fleet.policy.applications if one.name == part.plan.application)
+    many = {one.ref for one in application.workloads if not is_single_writer(fleet, one)}
+    adds = [
+        _within_autoscaler(fleet, step)
+        for step in part.steps
+        if isinstance(step, ScaleStep)
+        and step.phase is Phase.CAPACITY
+        and step.owner is None
+        and step.workload in many
+        and step.after > step.before
+    ]
+    steps = [step for step in adds if step.after > step.before]
+    ends = {(step.cluster, step.workload): step.after for step in steps}
+    placements = tuple(
+        replace(row, after=max(row.before, ends.get((row.cluster, row.workload), row.before)))
+        for row in part.plan.placements
+    )
+    replaced = sum(row.after - row.before for row in placements)
+    plan = replace(
+        part.plan,
+        placements=placements,
+        sheds=(),
+        records=(),
+        record_zones=(),
+        replaced=replaced,
+        unplaced=max(0, part.plan.lost - replaced),
+    )
+    return ApplicationSteps(plan=plan, steps=_with_needs_among(steps))
+
+
+def _within_autoscaler(fleet: FleetView, step: ScaleStep) -> ScaleStep:
+    """The step without a change of `maxReplicas`, which only a confirmed loss may raise."""
+    state = fleet.state(step.cluster, step.workload)
+    autoscaler = state.autoscaler if state is not None else None
+    if autoscaler is None or step.after <= autoscaler.max_replicas:
+        return step
+    after = autoscaler.max_replicas
+    name = StepId(f"{step.id.rpartition(':')[0]}:{after}")
+    return replace(step, id=name, after=after, autoscaler_max=None, autoscaler_max_before=None)
+
+
+def _with_needs_among(steps: Iterable[ScaleStep]) -> tuple[Step, ...]:
+    steps = tuple(steps)
+    known = {step.id for step in steps}
+    return tuple(replace(step, needs=tuple(need for need in step.needs if need in known)) for step in steps)
+
+
+# -- after a false alarm -----------------------------------------------------------------------------------------------
+
+
+def end_prescaling(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[RunId, Plan]]) -> Plan:
+    """Plan the removal of the replicas that these pre-scaling runs added. The plan only scales down.
+
+    An application is left out, with a reason, while one of its pre-scaled clusters cannot be changed.
+    """
+    known = {entry.name for entry in policy.fleet.clusters}
+    sources = tuple(sorted({name for _, plan in runs for name in plan.sources if name in known}))
+    request = PlanRequest(run_kind=RunKind.PREPARATION, domain=runs[0][1].domain, sources=())
+    fleet = view_fleet(snapshot, policy, request)
+    names = snapshot.suspected.intersection(name for _, plan in runs for name in plan.changed)
+    parts = [
+        split_large_steps(fleet, _plan_scale_down(fleet, one))
+        for one in fleet.policy.applications
+        if one.name in names
+    ]
+    applications, steps = (
+        tuple(part.plan for part in parts),
+        tuple(step for part in parts for step in part.steps),
+    )
+    concerned = {row.cluster for part in applications for row in part.placements}
+    verdicts = tuple((name, fleet.kind(name)) for name in sorted(concerned.union(sources)))
+    return Plan(
+        run_kind=RunKind.PREPARATION,
+        domain=request.domain,
+        sources=sources,
+        policy_generation=policy.generation,
+        verdicts=verdicts,
+        applications=applications,
+        steps=steps,
+        reasons=(f"{request.domain} serves again: the replicas that were pre-scaled elsewhere are removed",),
+        assumptions=assumptions_of(policy.generation, verdicts, steps, frozenset(sources)),
+        undoes=tuple(run for run, _ in runs),
+        resting=baseline_rows(fleet, applications, steps),
+    )
+
+
+def _plan_scale_down(fleet: FleetView, application: Application) -> ApplicationSteps:
+    build, published = Builder(application=application.name), published_in(fleet, application)
+    targets = shrink_targets(
+        fleet, application, grow_targets(fleet, application, FleetCapacity(fleet)), published, published
+    )
+    unreachable = {
+        name
+        for one in targets.values()
+        for name in one.goal
+        if fleet.spare(name, one.ref) and not may_change(fleet, name)
+    }
+    steps = tuple(
+        step
+        for target in targets.values()
+        for change in changes_of(fleet, target)
+        if change.shrinks
+        for step in shrink_steps(
+            build, change, (), "removes replicas that were pre-scaled for an outage that was not confirmed"
+        )
+    )
+    rows = (row for one in targets.values() for row in placement_rows(fleet, one) if row.cluster in one.goal)
+    demand, capacity = capacity_of(fleet, application, targets)
+    refusal = _unreachable_refusal(application.name, unreachable) if unreachable else None
+    refusal = refusal or _refuse_if_still_needed(fleet, application, targets, published)
+    plan = ApplicationPlan(
+        application=application.name,
+        mode=application.mode,
+        left_out=refusal,
+        placements=tuple(rows),
+        demand=demand,
+        capacity_after=capacity,
+    )
+    plan, kept_steps = keep_webhook_replicas(fleet.residents, plan, () if refusal else steps)
+    return ApplicationSteps(plan=plan, steps=kept_steps)
+
+
+def _refuse_if_still_needed(
+    fleet: FleetView, application: Application, targets: Targets, published: Collection[ClusterName]
+) -> Refusal | None:
+    """Refuse a removal that would fall below the floor, for example after somebody has removed other clusters from DNS."""
+    for target in targets.values():
+        losing = [
+            one.cluster for one in changes_of(fleet, target) if one.shrinks and one.cluster in published
+        ]
+        if losing and not service_of(fleet, application, target, published).keeps(application.floor):
+            return Refusal(
+                code="capacity-floor",
+                sentence=f"the pre-scaled replicas of {target.ref} in {join_abbreviated(losing)} are still needed for the traffic that DNS sends there",
+                application=application.name,
+                overridable=False,
+            )
+    return None
+
+
+def _unreachable_refusal(application: ApplicationName, clusters: Iterable[ClusterName]) -> Refusal:
+    names = ", ".join(sorted(clusters))
+    return Refusal(
+        code="control-plane",
+        sentence=f"{names} cannot be changed now, so the pre-scaled replicas there keep running",
+        application=application,
+        overridable=False,
+    )

@@ -1,0 +1,235 @@
+"""Moves traffic by changing record weights, for DNS names whose owner chose the weights: steered names, and names with uneven
+weights.
+
+A value is switched "off" with weight 0, and its `resting` (baseline) weight is remembered. A standby record is `activated_standbys` when
+failover gives it weight.
+"""
+
+import math
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
+from fractions import Fraction
+
+from failover.model.ids import ClusterName
+from failover.model.members import BaselineWeight, Routing, Weight
+from failover.model.policy import Application
+from failover.model.records import FULL_WEIGHT, RecordSet, RecordType
+from failover.model.zones import DNSName
+from failover.planner.fleet_view import FleetView
+
+WEIGHT_MAX = 255
+"""The highest weight that every provider takes."""
+WEIGHT_DIGITS = 6
+"""The number of decimal places in a fractional weight."""
+
+
+def with_weights(held: RecordSet, wanted: Mapping[str, Weight], new: Weight = FULL_WEIGHT) -> RecordSet:
+    """Returns the record set with these weights, remembering the baseline weights. An added value gets the baseline `new`."""
+    weights = dict(zip(held.values, held.weights, strict=True)) | dict(wanted)
+    baseline = {one.value: one for one in held.resting if one.value not in wanted}
+    for value, weight in wanted.items():
+        own = held.baseline_weight(value) if value in held.values else new
+        if weight != own:
+            baseline[value] = BaselineWeight(value=value, weight=own)
+    values = tuple(sorted(weights))
+    return replace(
+        held,
+        values=values,
+        weights=tuple(weights[value] for value in values),
+        resting=tuple(baseline[value] for value in sorted(baseline)),
+    )
+
+
+def without(held: RecordSet, values: Collection[str]) -> RecordSet:
+    """The record set without these values."""
+    kept = [index for index, value in enumerate(held.values) if value not in values]
+    return replace(
+        held,
+        values=tuple(held.values[index] for index in kept),
+        weights=tuple(held.weights[index] for index in kept) if held.weights else (),
+        resting=tuple(one for one in held.resting if one.value not in values),
+    )
+
+
+def is_weighted(held: RecordSet) -> bool:
+    """Whether the weights divide the clients. Other routing records are only on or off."""
+    return held.routing in (None, Routing.WEIGHTED)
+
+
+def is_normally_off(held: RecordSet, value: str) -> bool:
+    """Whether the value is a standby record that gets clients only once failover activates it. A secondary record is normally on."""
+    if held.routing is Routing.SWITCHED:
+        return held.is_standby(value) and not held.baseline_weight(value)
+    return is_weighted(held) and held.is_standby(value)
+
+
+def scaled_weight(weight: Weight, share: Fraction) -> Weight:
+    """A share of a weight; rounded down where the provider takes no fractions."""
+    return (
+        round(weight * float(share), WEIGHT_DIGITS)
+        if isinstance(weight, float)
+        else math.floor(weight * share)
+    )
+
+
+def switched_off(held: RecordSet, values: Collection[str]) -> dict[str, Weight]:
+    """Returns weight 0 for each of these values that the record set has, as an int or float to suit the provider."""
+    return {
+        value: scaled_weight(held.weight_of(value), Fraction(0)) for value in values if value in held.values
+    }
+
+
+def default_weight(held: RecordSet, own: Collection[str]) -> Weight:
+    """Returns the weight for a cluster that is new to a DNS name with `weights: true`: the mean of the other clusters' baseline
+    weights.
+    """
+    weights = [weight for value in own if (weight := held.baseline_weight(value))]
+    return max(1, round(sum(weights) / len(weights))) if weights else FULL_WEIGHT
+
+
+def activated_standbys(held: RecordSet) -> list[str]:
+    """Returns the standby values that are normally off and are on now."""
+    return [value for value in held.values if is_normally_off(held, value) and held.weight_of(value)]
+
+
+def group_by_rank(held: RecordSet, values: Collection[str]) -> list[list[str]]:
+    """Groups these load balancer pools or routing controls by rank, leaving out those that cannot serve."""
+    able = [one for one in held.members if one.value in values and one.records[0].weight]
+    return [[one.value for one in able if one.rank == rank] for rank in sorted({one.rank for one in able})]
+
+
+def standby_weights(held: RecordSet, standbys: Collection[str]) -> dict[str, Weight]:
+    """Divides the switched-off weight among these standby records.
+
+    At a global load balancer or routing control, the records of one rank get their own weights instead: the rank that is on, or
+    else the first.
+    """
+    gone = sum(max(0, one.weight - held.weight_of(one.value)) for one in held.resting)
+    if not gone or not standbys:
+        return {}
+    if held.routing is Routing.SWITCHED:
+        turns = group_by_rank(held, standbys)
+        due = [turn for turn in turns if any(map(held.weight_of, turn))] or turns[:1]
+        return {
+            one.value: one.records[0].weight for one in held.members if any(one.value in turn for turn in due)
+        }
+    each = scaled_weight(gone, Fraction(1, len(standbys))) or 1
+    return dict.fromkeys(standbys, min(each, max(WEIGHT_MAX, *map(held.baseline_weight, held.values))))
+
+
+def cap_standby_weights(held: RecordSet) -> RecordSet:
+    """Returns the record set in which activated standby records have no more weight than is still switched off."""
+    most = standby_weights(held, activated_standbys(held))
+    return with_weights(
+        held,
+        switched_off(held, activated_standbys(held))
+        | {value: min(one, held.weight_of(value)) for value, one in most.items()},
+    )
+
+
+def cluster_values(fleet: FleetView, held: RecordSet) -> dict[str, tuple[ClusterName, ...]]:
+    """The values that lead to clusters, each with its clusters."""
+    found = {value: fleet.owners.get((held.record_type, value), ()) for value in held.values}
+    return {value: clusters for value, clusters in found.items() if clusters}
+
+
+def with_sources_off(
+    fleet: FleetView,
+    name: DNSName,
+    held: RecordSet,
+    takes_traffic: Callable[[ClusterName], bool],
+    carry: Callable[[Collection[ClusterName]], bool],
+) -> RecordSet:
+    """Returns the record set with the sources off, and with baseline weights for the clusters that may take clients.
+
+    Standby records are activated only if the remaining clusters cannot `carry` the clients.
+    """
+    own = cluster_values(fleet, held)
+    usual = default_weight(held, own)
+    taking = [
+        value
+        for cluster in name.clusters
+        if cluster not in fleet.sources and takes_traffic(cluster)
+        for value in fleet.published.get((name.record_type, cluster), ())
+    ]
+    standbys = [value for value in taking if is_normally_off(held, value)]
+    wanted = {
+        value: held.baseline_weight(value) if value in own else usual
+        for value in taking
+        if value not in standbys and (value in own or not held.steered)
+    }
+    wanted |= switched_off(
+        held, [value for value, clusters in own.items() if fleet.sources.issuperset(clusters)]
+    )
+    after = with_weights(held, wanted, usual)
+
+    def carries(one: RecordSet) -> bool:
+        return carry(
+            {cluster for value in one.answered for cluster in fleet.owners.get((held.record_type, value), ())}
+        )
+
+    if set(standbys) <= set(activated_standbys(after)) or carries(after):
+        return after
+    turns = group_by_rank(held, standbys) if held.routing is Routing.SWITCHED else [standbys]
+    tried = [
+        with_weights(after, standby_weights(after, {*turn, *activated_standbys(after)})) for turn in turns
+    ] or [after]
+    return next(filter(carries, tried), tried[0]) if tried[1:] else tried[0]
+
+
+def standby_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
+    """Returns the clusters that have a standby record for the application and get clients from none of its DNS names."""
+    idle, answered = set[ClusterName](), set[ClusterName]()
+    for name in application.dns:
+        held = fleet.record_sets.get((name.zone, name.name, name.record_type.value))
+        for value, clusters in cluster_values(fleet, held).items() if held and held.weights else ():
+            if held and value in held.answered:
+                answered.update(clusters)
+            elif held and held.is_standby(value):
+                idle.update(clusters)
+    return frozenset(idle - answered)
+
+
+def standby_order(fleet: FleetView, application: Application) -> dict[ClusterName, int]:
+    """Returns the order, from 1, in which standby clusters are used.
+
+    At a global load balancer or routing control the order follows the rank, and a cluster that cannot serve is last.
+    """
+    found = dict.fromkeys(standby_clusters(fleet, application), 1)
+    for name in application.dns:
+        held = fleet.record_sets.get((name.zone, name.name, name.record_type.value))
+        if held is not None and held.routing is Routing.SWITCHED:
+            turns = group_by_rank(held, found.keys() - fleet.sources)
+            for one in found.keys() & set(held.values):
+                turn = next((at for at, values in enumerate(turns) if one in values), len(turns))
+                found[one] = max(found[one], 1 + turn)
+    return found
+
+
+def client_shares(fleet: FleetView, application: Application, held: RecordSet) -> dict[str, Fraction]:
+    """The share of clients that each value gets. Under latency routing it is taken to be that of the replicas that ran."""
+    if held.record_type is not RecordType.STEERED:
+        return held.shares()
+    replicas = {
+        str(cluster): sum(
+            max(0, state.wanted - fleet.spare(cluster, ref))
+            for ref in application.workloads_at(cluster)
+            if (state := fleet.state(cluster, ref)) is not None
+        )
+        for cluster in application.clusters
+    }
+    return held.shares(replicas)
+
+
+def shares_sentence(fleet: FleetView, application: Application, held: RecordSet) -> str:
+    """Describes the resulting shares, for example `shop.example. then sends its clients: 60 % to south-1, 40 % to west-1`."""
+    shares = client_shares(fleet, application, held)
+    if held.by_place and len(shares) > 1:
+        return f"{held.label} then sends its clients to {', '.join(shares)} by client location: the shares are unknown"
+    told = ", ".join(f"{round(100 * share)} % to {value}" for value, share in shares.items())
+    assumed = (
+        ", assuming that latency routing divides clients in proportion to the previous replica counts"
+        if held.routing is Routing.LATENCY and len(shares) > 1
+        else ""
+    )
+    return f"{held.label} then sends its clients: {told}{assumed}"

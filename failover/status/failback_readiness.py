@@ -1,0 +1,94 @@
+"""Says from the status alone whether a failback would pass the guards, and what it has to wait for."""
+
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from failover.model.text import join_abbreviated
+from failover.model.verdict import VerdictKind
+from failover.status.document import ClusterRow, PlaceRow, Status
+from failover.status.outages import NOT_SERVING, domains_of
+from failover.status.times import seconds_of
+
+SERVING = frozenset(kind.value for kind in VerdictKind if kind.serves)
+LISTED_MAX = 2
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FailbackBlocker:
+    """An application that cannot fail back to a cluster yet. `fails` is False while its probe has no verdict."""
+
+    application: str
+    cluster: str
+    fails: bool
+
+    @property
+    def awaited(self) -> str:
+        return f"{self.application} passes its check in {self.cluster}"
+
+
+def failback_blockers(status: Status, domain: str) -> list[FailbackBlocker]:
+    """The applications that were moved away from a domain, still run there, and do not pass their check or probe there.
+
+    Leaves out an application that runs beside a database whose writer is in another region: it has to fail until the writer returns.
+    """
+    moves = [move for move in status.get("moves", ()) if move["domain"] == domain]
+    moved = {name for move in moves for name in move["applications"]}
+    clusters = {name for move in moves for name in move["clusters"]}
+    regions = {one["name"]: one["region"] for one in status["clusters"]}
+    writers = {name: one["writer"] for one in status.get("databases", ()) for name in one["beside"]}
+    found = []
+    for application in (one for one in status["applications"] if one["name"] in moved):
+        name = application["name"]
+        for place in (one for one in application["clusters"] if one["cluster"] in clusters and one["wanted"]):
+            if name in writers and regions.get(writers[name] or "") != regions[place["cluster"]]:
+                continue
+            fails = place["verdict"] in NOT_SERVING or place.get("check") == "fails"
+            if fails or place["verdict"] not in (None, *SERVING):
+                found.append(FailbackBlocker(application=name, cluster=place["cluster"], fails=fails))
+    return found
+
+
+def failback_wait_reason(status: Status, domain: str, now: float, *, may_ack: bool) -> tuple[str, list[str]]:
+    """Returns the reason why a failback must wait (I26), and the commands that end hold-downs if only those block it."""
+    moves = [move for move in status.get("moves", ()) if move["domain"] == domain]
+    names = {name for move in moves for name in move["clusters"]}
+    clusters = [
+        one for one in status["clusters"] if (one["name"] in names if names else domain in domains_of(one))
+    ]
+    if unwell := [one["name"] for one in clusters if one["verdict"] != "HEALTHY"]:
+        return f"once enough vantages find {join_abbreviated(unwell)} healthy", []
+    for database in status.get("databases", ()):
+        home = next((one for one in database["members"] if one["cluster"] == database["returns_to"]), None)
+        if (
+            home is not None
+            and not home["follows"]
+            and home["cluster"] in {one["name"] for one in clusters}
+            and database["writes"] is not None
+        ):
+            return f"once {home['cluster']} replicates from the writer of {database['name']}", []
+    moved = {name for move in moves for name in move["applications"]}
+    awaited = [(one.application, one.awaited) for one in failback_blockers(status, domain)]
+    awaited += [
+        (name, f"the single writer of {name} runs in one cluster only")
+        for one in status.get("differences", ())
+        if one["code"] == "writer-runs-twice" and (name := one["application"]) in moved
+    ]
+    if awaited:
+        others = moved.difference(name for name, _ in awaited)
+        before = " (before that, a failback can return only the other applications)" if others else ""
+        return f"once {join_abbreviated(dict.fromkeys(what for _, what in awaited), LISTED_MAX)}{before}", []
+    judged: list[tuple[str, ClusterRow | PlaceRow]] = [(one["name"], one) for one in clusters]
+    judged += [
+        (place["cluster"], place)
+        for application in status["applications"]
+        for place in application["clusters"]
+        if application["name"] in moved and place["cluster"] in names and place["wanted"]
+    ]
+    stable = max((seconds_of(one.get("since")) for _, one in judged), default=0.0) + status.get(
+        "stable_s", 0.0
+    )
+    held = [(name, until) for name, one in judged if (until := seconds_of(one.get("hold_down_until"))) > now]
+    if may_ack and stable <= now:
+        return "", [f"failover ack {name}" for name in dict(held)]
+    at = stable if may_ack else max([stable, *(until for _, until in held)])
+    return f"from {datetime.fromtimestamp(at + 0.999, UTC):%H:%M:%S} UTC" if at > now else "", []

@@ -1,0 +1,203 @@
+"""Chooses the tasks and suggested commands that `failover status` and the live page show, without duplicates.
+
+A command that cannot run yet is shown with what it waits for, or with the role that it needs.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from failover.model.text import join_abbreviated
+from failover.model.user import Role, User
+from failover.status.condition import Condition, Shown
+from failover.status.conditions import SEVERITIES
+from failover.status.document import Status
+from failover.status.failback_readiness import failback_wait_reason
+from failover.status.headline import headline_of
+from failover.status.of_etcd import local_copy_problem
+from failover.status.outages import UNFINISHED_STATES
+
+MOVE_COMMANDS = frozenset({"evacuate", "drain", "failback", "sync", "rebalance", "dns repair"})
+WRITER_COMMANDS = frozenset({"database switch", "database promote"})
+OBJECT_COMMANDS = frozenset({"deploy", "prune", "delete", "dns adopt"})
+"""With `MOVE_COMMANDS`, the commands that start a run."""
+RUN_COMMANDS = frozenset({"approve", "resume-run", "abort"})
+FLEET_COMMAND_ROLES = {
+    **dict.fromkeys(("resume", "ack", "cordon", "uncordon", "notify test"), Role.RESPONDER),
+    **dict.fromkeys(
+        ("store detach", "store attach", "dns release", "dns prepare", "policy push"), Role.ADMIN
+    ),
+}
+"""Fleet-wide commands with their lowest role. A user who is limited to some applications may not run them."""
+ROLES = {
+    **dict.fromkeys(MOVE_COMMANDS | RUN_COMMANDS | WRITER_COMMANDS, Role.RESPONDER),
+    "database rejoin": Role.ADMIN,
+    **dict.fromkeys(OBJECT_COMMANDS, Role.ADMIN),
+    **FLEET_COMMAND_ROLES,
+}
+"""The lowest role for each command that changes something."""
+MOVING_KINDS = (
+    "evacuation",
+    "steering",
+    "drain",
+    "failback",
+    "rebalance",
+    "repair",
+    "sync",
+    "switch",
+    "fencing",
+)
+"""The kinds of run that a responder may approve and resume."""
+GROUPS = ("database", "dns", "notify", "store", "policy")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Task:
+    """A task for the operator. `commands` can run now, in this order. `later` says when, or by whom, each other command can run."""
+
+    condition: Condition
+    commands: tuple[str, ...] = ()
+    later: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class SuggestedCommand:
+    """A suggested command. `unless` is what it waits for, such as `from 12:00:30 UTC`, or "" if the guards allow it now."""
+
+    command: str
+    unless: str
+
+    @property
+    def sentence(self) -> str:
+        return f"Only {self.unless}: `{self.command}`"
+
+
+def suggest_commands(
+    status: Status, commands: Iterable[str], now: float, user: User | None = None
+) -> list[SuggestedCommand]:
+    """Returns a suggestion for each distinct command, preceded by its prerequisite commands."""
+    found = dict(pair for command in commands for pair in _with_prerequisites(status, command, now, user))
+    return [SuggestedCommand(command, unless) for command, unless in found.items()]
+
+
+def tasks_of(status: Status, conditions: Sequence[Condition], now: float, user: User | None) -> list[Task]:
+    """Returns the tasks, pages first. `user` is None if no role applies.
+
+    Tasks with the same commands are grouped, and only the last in a group lists the commands.
+    """
+    groups: dict[object, list[Condition]] = {}
+    tasks = (one for one in without_repeats(status, conditions) if one.shown is Shown.TASK)
+    for one in sorted(tasks, key=lambda one: SEVERITIES.index(one.severity)):
+        groups.setdefault(one.commands or one.key, []).append(one)
+    found, seen = list[Task](), set[str]()
+    for *others, last in groups.values():
+        offers = [
+            one for one in suggest_commands(status, last.commands, now, user) if one.command not in seen
+        ]
+        seen.update(one.command for one in offers)
+        found += [Task(condition=one) for one in others]
+        found.append(
+            Task(
+                condition=last,
+                commands=tuple(one.command for one in offers if not one.unless),
+                later=tuple(one.sentence for one in offers if one.unless),
+            )
+        )
+    return found
+
+
+def without_repeats(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
+    """Drops conditions whose whole sentence already appears in the headline or in an earlier condition."""
+    headline, found = headline_of(status, conditions)[1].lower(), dict[object, Condition]()
+    for one in conditions:
+        words = one.sentence.lower().rstrip(".")
+        if one.commands or one.shown is Shown.NOWHERE:
+            found[one.key] = one
+        elif words not in headline:
+            found.setdefault(words, one)
+    return list(found.values())
+
+
+def _with_prerequisites(status: Status, command: str, now: float, user: User | None) -> list[tuple[str, str]]:
+    """Returns (command, what it waits for) for a command's prerequisites and then the command itself. "" means no wait."""
+    program, *words = command.split()
+    count = 2 if words and words[0] in GROUPS else 1
+    verb, rest = " ".join(words[:count]), words[count:]
+    if program != "failover" or verb not in ROLES or "--dry-run" in rest:
+        return [(command, "")]
+    applications = _applications(status, verb, rest)
+    waits, acks = _unmet_precondition(status, verb, rest, applications), list[str]()
+    if verb == "failback" and not waits:
+        waits, acks = failback_wait_reason(
+            status, rest[0], now, may_ack=not _unmet_permission(status, user, "ack", (), set())
+        )
+    unless = ", and ".join(filter(None, (waits, _unmet_permission(status, user, verb, rest, applications))))
+    return [*((one, "") for one in acks if not unless), (command, unless)]
+
+
+def _applications(status: Status, verb: str, rest: Sequence[str]) -> set[str]:
+    """Returns the applications that a command names, directly or through a run, database or failback. Empty if unknown."""
+    if verb in RUN_COMMANDS:
+        return {name for run in status["runs"] if run["id"] in rest for name in run["applications"]}
+    if verb.startswith("database"):
+        return {
+            name
+            for one in status.get("databases", ())
+            if one["name"] == rest[0]
+            for name in one["applications"]
+        }
+    if verb == "failback":
+        return {
+            name
+            for move in status.get("moves", ())
+            if move["domain"] in rest
+            for name in move["applications"]
+        }
+    return {one["name"] for one in status["applications"]}.intersection(rest)
+
+
+def _unmet_permission(
+    status: Status, user: User | None, verb: str, rest: Sequence[str], applications: set[str]
+) -> str:
+    if user is None:
+        return ""
+    kinds = [run["run_kind"] for run in status["runs"] if run["id"] in rest]
+    of_objects = verb in ("approve", "resume-run") and any(kind not in MOVING_KINDS for kind in kinds)
+    role = Role.ADMIN if of_objects else ROLES[verb]
+    if not user.role.includes(role):
+        return f"for the role {role}"
+    if not user.applications:
+        return ""
+    if verb in FLEET_COMMAND_ROLES:
+        return f"for the role {role} with access to all applications"
+    others = applications.difference(user.applications)
+    own_part = verb == "failback" and others != applications  # the controller narrows it to the user's own
+    return f"for a user who may change {join_abbreviated(sorted(others))}" if others and not own_part else ""
+
+
+def _unmet_precondition(status: Status, verb: str, rest: Sequence[str], applications: set[str]) -> str:
+    if local_copy_problem(status, 0.0):
+        return "" if verb.startswith("store") else "once the store can be written"
+    if verb not in MOVE_COMMANDS | OBJECT_COMMANDS:
+        return ""
+    if status["doubt"]:
+        return "once the journal is no longer unverified"
+    for run in status["runs"] if "busy" not in rest and verb not in ("evacuate", "drain") else ():
+        if (
+            run["state"] in UNFINISHED_STATES
+            and run["run_kind"] != "preparation"
+            and applications & set(run["applications"])
+        ):
+            return f"once run {run['id']} has ended"
+    if verb == "failback" and (zones := _unreadable_zones(status, applications)):
+        return f"once zone {join_abbreviated(zones)} can be read"
+    return ""
+
+
+def _unreadable_zones(status: Status, applications: set[str]) -> list[str]:
+    used = {
+        record["zone"]
+        for one in status["applications"]
+        if one["name"] in applications
+        for record in one["records"]
+    }
+    return [one["name"] for one in status["zones"] if one["name"] in used and not one["readable"]]

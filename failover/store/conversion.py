@@ -1,0 +1,204 @@
+"""Converts a state directory between a standalone SQLite store and a local copy of a store on etcd.
+
+A start with `--store` or an attach converts to etcd. A detach or a backup produces a standalone store.
+"""
+
+import os
+import sqlite3
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from itertools import count
+from pathlib import Path
+
+from failover.model.errors import StoreUnavailable, UsageError
+from failover.store.address import EtcdAddress, save_address
+from failover.store.backends import backend_of
+from failover.store.disk_reserve import DiskReserve
+from failover.store.local_copy import LocalCopy
+from failover.store.opening import connect, sync_directory, to_store_error, transaction
+from failover.store.reader import NoStore, open_reader
+from failover.store.schema import (
+    APPLICATION_ID,
+    AT_DETACH_KEY,
+    ATTACHED_KEY,
+    ATTACHING_KEY,
+    COPY_FILE,
+    COPY_ID,
+    COPY_STATE_KEY,
+    DETACHED_KEY,
+    FILE_NAME,
+)
+
+PUT_DOCUMENT = "INSERT INTO documents VALUES (?, 1, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value"
+FORGET_DETACH = f"DELETE FROM meta WHERE key = '{DETACHED_KEY}' OR key GLOB '{AT_DETACH_KEY}*'"  # noqa: S608
+
+
+def detached_from(state: Path) -> str:
+    """The prefix, if this directory's store was detached from etcd; "" otherwise."""
+    try:
+        with closing(
+            sqlite3.connect(f"{(state / FILE_NAME).absolute().as_uri()}?mode=ro", uri=True)
+        ) as database:
+            row = database.execute("SELECT value FROM meta WHERE key = ?", (DETACHED_KEY,)).fetchone()
+    except sqlite3.Error:
+        return ""
+    return str(row[0]) if row else ""
+
+
+async def follow_store(state: Path, address: EtcdAddress) -> bool:
+    """Makes the directory a local copy of the store at `address`. Returns False if it was detached from that store and stays so.
+
+    An existing standalone store is moved aside, provided that etcd has all of it. Raises StoreError.
+    """
+    finish_detach(state)
+    try:
+        if (state / FILE_NAME).exists():
+            if detached_from(state) == address.prefix:
+                return False
+            await _require_copied(state, address)
+            set_aside(state / COPY_FILE)
+        save_address(state, address)
+        copy = LocalCopy(state)
+        try:
+            await copy.standing()
+        finally:
+            await copy.close()
+        set_aside(state / FILE_NAME)
+    except (OSError, NoStore) as error:
+        raise StoreUnavailable(f"the state directory {state} is not usable: {error}") from None
+    return True
+
+
+async def _require_copied(state: Path, address: EtcdAddress) -> None:
+    from failover.store.etcd.copying import has_entry
+
+    with open_reader(state) as reader:
+        install_id, head = reader.install_id(), reader.head()
+    if not await has_entry(address, install_id, head):
+        raise StoreUnavailable(
+            f"{state} has a store of its own, and {address} lacks its journal up to entry {head[0]}: run `failover "
+            f"store copy {state} {address}` to copy the store to etcd (the prefix must be empty)"
+        )
+
+
+def set_aside(file: Path) -> None:
+    if not file.exists():
+        return
+    name = next(name for number in count(1) if not file.with_name(name := f"{file.name}.{number}").exists())
+    for suffix in ("-wal", "-shm", ""):
+        if (one := file.with_name(file.name + suffix)).exists():
+            one.rename(file.with_name(name + suffix))
+
+
+def detach(state: Path, prefix: str, epoch: int, documents: dict[str, str]) -> None:
+    """Converts the local copy in place to a standalone store whose next epoch is above `epoch`. Blocks. Raises StoreError.
+
+    The conversion is one small transaction, so it also works on a nearly full volume.
+    """
+
+    def convert() -> None:
+        with transaction(store):
+            _mark_as(store, APPLICATION_ID)
+            store.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (DETACHED_KEY, prefix))
+            store.execute(
+                "INSERT OR REPLACE INTO leadership VALUES (1, ?, 'nobody', '', 0, '', 0, 0, 1)", (epoch,)
+            )
+            store.executemany(
+                "INSERT OR IGNORE INTO meta SELECT ? || key, value FROM documents WHERE key = ?",
+                [(AT_DETACH_KEY, key) for key in documents],
+            )
+            store.executemany(PUT_DOCUMENT, documents.items())
+
+    if not (state / COPY_FILE).exists():
+        raise StoreUnavailable(f"{state} has no copy of a store on etcd")
+    try:
+        with closing(connect(state / COPY_FILE, 3000)) as store:
+            DiskReserve(state).write(store, convert)
+    except sqlite3.Error as error:
+        raise to_store_error(error, state / COPY_FILE) from None
+    finish_detach(state)
+
+
+def finish_detach(state: Path) -> None:
+    """Gives a detached copy the name of a store. A start repeats this after a crash. Raises StoreError."""
+    file = state / COPY_FILE
+    try:
+        if not file.exists() or (state / FILE_NAME).exists():
+            return
+        with closing(connect(file, 10_000)) as database:
+            if database.execute("PRAGMA application_id").fetchone()[0] != APPLICATION_ID:
+                return
+            # The write-ahead log does not follow the new name, so it must be empty.
+            if database.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0]:
+                raise StoreUnavailable(
+                    f"the store {file} was detached, but cannot be renamed while another process reads it: restart the controller"
+                )
+        file.rename(state / FILE_NAME)
+        sync_directory(state)
+        for suffix in ("-wal", "-shm"):
+            file.with_name(file.name + suffix).unlink(missing_ok=True)
+    except sqlite3.Error as error:
+        raise to_store_error(error, file) from None
+    except OSError as error:
+        raise StoreUnavailable(f"the state directory {state} is not usable: {error}") from None
+
+
+def become_copy(state: Path, epoch: int, mark: str) -> None:
+    """Creates a local copy from a detached store during an attach, then moves the store aside. Blocks. Raises StoreError, OSError."""
+    set_aside(state / COPY_FILE)
+    with _new_store(state / FILE_NAME, state, COPY_FILE) as copy:
+        copy.execute(FORGET_DETACH)
+        copy.executemany(
+            "INSERT INTO meta VALUES (?, ?)", ((ATTACHED_KEY, str(epoch)), (ATTACHING_KEY, mark))
+        )
+    set_aside(state / FILE_NAME)
+    sync_directory(state)
+
+
+def back_up(state: Path, target: Path, **amended: Callable[[str], str]) -> tuple[int, str]:
+    """Copies either kind of store to a SQLite store without a leader, even while a controller runs. Returns the journal's head.
+
+    `amended`: for each document key, a function from the source's text ("" if missing) to the backup's text. Raises NoStore,
+    UsageError, StoreError.
+    """
+    with open_reader(state) as reader:
+        backend, install_id = backend_of(state), reader.install_id()
+    if backend is None or not install_id:
+        raise UsageError(f"the store has not been copied from etcd to {state} yet")
+    if backend_of(target):
+        raise UsageError(f"{target} has a store already: specify a new directory")
+    with _new_store(state / backend.marker, target) as store:
+        store.execute(FORGET_DETACH)
+        store.execute("UPDATE leadership SET released = 1")
+        for key, amend in amended.items():
+            row = store.execute("SELECT value FROM documents WHERE key = ?", (key,)).fetchone()
+            store.execute(PUT_DOCUMENT, (key, amend(row[0] if row else "")))
+    with open_reader(target) as reader:
+        return reader.head()
+
+
+def _mark_as(database: sqlite3.Connection, application_id: int) -> None:
+    database.execute(f"PRAGMA application_id = {application_id}")
+    database.execute("DELETE FROM meta WHERE key IN (?, ?, ?)", (COPY_STATE_KEY, ATTACHED_KEY, ATTACHING_KEY))
+
+
+@contextmanager
+def _new_store(source: Path, state: Path, name: str = FILE_NAME) -> Iterator[sqlite3.Connection]:
+    """Copies a database, yields the copy for changes, and then moves it into `state` atomically."""
+    draft = state / f".{name}.draft"
+    try:
+        state.mkdir(mode=0o700, parents=True, exist_ok=True)
+        for suffix in ("", "-wal", "-shm"):
+            draft.with_name(draft.name + suffix).unlink(missing_ok=True)
+        os.close(os.open(draft, os.O_CREAT | os.O_EXCL, 0o600))
+        with closing(connect(source, 3000)) as copy, closing(connect(draft, 3000)) as store:
+            copy.backup(store)
+            with transaction(store):
+                _mark_as(store, COPY_ID if name == COPY_FILE else APPLICATION_ID)
+                yield store
+        draft.rename(state / name)
+        sync_directory(state)
+    except sqlite3.Error as error:
+        raise to_store_error(error, draft) from None
+    except OSError as error:
+        raise StoreUnavailable(f"{draft} cannot be written: {error.strerror}") from None
