@@ -17,8 +17,11 @@ from failover.status.document import ControllerRow
 from failover.status.of_controllers import name_of
 
 Row = dict[str, Any]
-NO_TARGET = "can be no target: "
-"""Marks a row about a cluster's verdict or free capacity, rather than about access to the cluster."""
+NO_TARGET = re.compile("cannot receive replicas: |can be no target: ")
+"""Marks a row about a cluster's verdict or free capacity, rather than about access to the cluster.
+
+Controllers before version 0.3.0 send the second phrase.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

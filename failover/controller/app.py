@@ -159,7 +159,7 @@ class Controller:
         self.journal_heads.hear(report)
         return self.inbox.receive(report, self.ports.clock.now())
 
-    def hear_of_leader(self, vantage: VantageName) -> None:
+    def note_other_leader(self, vantage: VantageName) -> None:
         """Record that a vantage reports another controller as leader."""
         self.inbox.leader_seen[vantage] = self.context.now().mono
 

@@ -17,12 +17,12 @@ LATER_PHASES = ("hold", "failback")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mark:
-    """One drill or incident on the trend chart. `x` is in percent; `y` and `promise_y` (the objective) are in pixels."""
+    """One drill or incident on the trend chart. `x` is in percent; `y` and `objective_y` (the objective) are in pixels."""
 
     shape: str
     x: float
     y: float
-    promise_y: float | None
+    objective_y: float | None
     title: str
     own: bool
 
@@ -80,7 +80,7 @@ def trend_of(made: DrillReport) -> Trend:
             shape=one.outcome if one.outcome in ("passed", "failed", "stopped", INCIDENT) else "unplayed",
             x=round(2 + 96 * min(1.0, (one.at - made.year_from) / year), 1),
             y=UNTIMED if seconds is None else height(seconds),
-            promise_y=None if seconds is None or promised is None else height(promised),
+            objective_y=None if seconds is None or promised is None else height(promised),
             title=f"{one.at:%Y-%m-%d}, {one.domain}: {one.outcome}{took}",
             own=one.id == made.id,
         )

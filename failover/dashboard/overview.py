@@ -10,12 +10,12 @@ from failover.status import service_texts as service_texts
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.database_rows import DatabaseRow
+from failover.status.database_texts import recovery_point_text as recovery_point_text
 from failover.status.database_texts import role_text as role_text
-from failover.status.database_texts import safe_until_text as safe_until_text
 from failover.status.document import ApplicationRow, ClusterRow, Details, RunRow, Status
 from failover.status.drill_rows import ObjectiveRow
 from failover.status.headline import headline_of
-from failover.status.off_target import intended_beside_ready as intended_beside_ready
+from failover.status.off_target import format_ready_and_target as format_ready_and_target
 from failover.status.outages import NOT_SERVING, UNFINISHED_STATES, reachable
 from failover.status.outages import verdict_shown as verdict_shown
 from failover.status.suggested_commands import without_repeats

@@ -12,7 +12,7 @@ from failover.model.verdict import Vote, VoteView
 
 SAME_REGION_REASON = "the vantage is in the same region, so its data-plane probes do not count"
 CORDONED = "the vantage is cordoned"
-HIDDEN = "it cannot or may not ask this API server"
+HIDDEN = "the vantage has no access to this API server"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -23,7 +23,7 @@ from failover.kube.fence_copies import read_copy, write_copy
 from failover.kube.permissions.permission_checks import FenceProof, check_permissions, prove_fence
 from failover.kube.reading.follower import Follower
 from failover.kube.reading.inventory import assemble
-from failover.kube.reading.neighbours import workloads_beside
+from failover.kube.reading.neighbours import sibling_workloads
 from failover.kube.reading.reader import Reader
 from failover.kube.reading.stream import NEVER
 from failover.kube.reading.template_shapes import PodTemplate
@@ -160,11 +160,11 @@ class KubeCluster:
         )
         return replace(seen, workloads=await self._add_claims_and_cache(seen.workloads))
 
-    async def workloads_beside(
+    async def sibling_workloads(
         self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()
     ) -> frozenset[str]:
         """The names of the workloads of this kind and namespace that an application could list."""
-        return await workloads_beside(self._reader, self.name, ref, rollouts)
+        return await sibling_workloads(self._reader, self.name, ref, rollouts)
 
     async def read_workloads(self, workloads: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
         """Reads only the given workloads, without a full inventory."""
@@ -241,7 +241,7 @@ class KubeCluster:
         proof = await prove_fence(self._transport, self._reader, self._clock, workload)
         return None if proof is None else proof is FenceProof.HOLDS
 
-    async def check_rights(
+    async def check_permissions(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
     ) -> tuple[PermissionProblem, ...]:
         """Every permission that a failover needs and this cluster does not grant."""

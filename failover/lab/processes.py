@@ -98,10 +98,10 @@ class LabProcesses:
         for one in lab.clusters:  # a new lab in an old folder starts from scratch
             (folder / f"{one.name}.ledger").unlink(missing_ok=True)
         for region in lab.regions:
-            self._tell(f"region-{region}", self._region_config(region, token))
-        self._tell("names", self._names(secret))
+            self._write_process_config(f"region-{region}", self._region_config(region, token))
+        self._write_process_config("names", self._names(secret))
         if lab.database:
-            self._tell("database", {"name": DATABASE, "members": lab.members})
+            self._write_process_config("database", {"name": DATABASE, "members": lab.members})
 
     def add_user(self, name: str, **spec: Any) -> Path:
         """Write a user into the policies. Returns its client file."""
@@ -122,7 +122,7 @@ class LabProcesses:
         )
         return file
 
-    def _tell(self, name: str, told: dict[str, Any]) -> None:
+    def _write_process_config(self, name: str, told: dict[str, Any]) -> None:
         path = self.folder / f"{name}.json"
         path.touch(mode=0o600)
         path.write_text(json.dumps(told, indent=1))

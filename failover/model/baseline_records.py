@@ -96,7 +96,7 @@ class BaselineRecord:
         return self.set_to == self.resting.replicas
 
 
-RestingRecords = Mapping[WorkloadRef, Mapping[ClusterName, BaselineRecord]]
+BaselineRecordMap = Mapping[WorkloadRef, Mapping[ClusterName, BaselineRecord]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -11,7 +11,7 @@ from failover.model.plan import RunKind
 
 CLAIM = "PersistentVolumeClaim"
 ORDER_MAY_BE_STORED = (
-    "the order may have been stored all the same, and is then carried out once the store works"
+    "the deletion may have been saved despite this error; if so, it is carried out when the store recovers"
 )
 
 

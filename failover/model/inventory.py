@@ -228,7 +228,7 @@ class NodeState:
         return self.free if self.whole is None else self.whole
 
 
-MISSING_PERMISSION = "failover lacks the right to "
+MISSING_PERMISSION = "failover lacks permission to "
 """Begins every sentence of `missing_permission`."""
 
 

@@ -115,7 +115,7 @@ class Cluster(Protocol):
         """
         ...
 
-    async def workloads_beside(
+    async def sibling_workloads(
         self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()
     ) -> frozenset[str]:
         """The names of the workloads with the kind and namespace of `ref` that an application could list.
@@ -235,7 +235,7 @@ class Cluster(Protocol):
         """A Kubernetes Event on the touched object; best effort."""
         ...
 
-    async def check_rights(
+    async def check_permissions(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
     ) -> tuple[PermissionProblem, ...]:
         """Return the permissions that a failover needs and this cluster denies, by SelfSubjectAccessReview and dry runs.

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 
-from failover.model.baseline_records import RestingRecords
+from failover.model.baseline_records import BaselineRecordMap
 from failover.model.ids import (
     ApplicationName,
     ClusterName,
@@ -119,7 +119,7 @@ class Snapshot:
     """Applications with an unfinished run, and that run."""
     away: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
     """Clusters from which finished runs moved an application. Replicas that are still requested there need no further replacement."""
-    resting: RestingRecords = field(default_factory=dict)
+    resting: BaselineRecordMap = field(default_factory=dict)
     """The baseline replicas of workloads that runs have scaled and that have not returned to their baseline."""
     suspected: frozenset[ApplicationName] = frozenset()
     """Applications that were pre-scaled for a loss that was not confirmed. Automation removes the extra replicas."""

@@ -86,7 +86,7 @@ RESOLVE_AFTER_MAX_S = 300.0
 """An incident ends once its region has been healthy for `stable`, at most for this long, or with its failback.
 
 Until then a relapse pages no second time."""
-CLEARING_NOTE = "This is not seen at the moment. It is resolved if it stays away."
+CLEARING_NOTE = "The problem is not observed at the moment. This alert resolves unless the problem returns."
 KEYS_PER_CODE = 10
 SENTENCE_MAX = 1500
 

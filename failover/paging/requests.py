@@ -107,7 +107,7 @@ def slack(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerR
     blocks = [
         block("header", headline(message), SLACK_HEADER_MAX),
         block("section", "\n".join(sentences(message))),
-        block("section", "\n".join(("Type:", *message.commands))),
+        block("section", "\n".join(("Run:", *message.commands))),
     ]
     links = [
         f"<{url.replace('&', '&amp;')}|{text}>" if _is_url(url) else f"{text}: {url}"

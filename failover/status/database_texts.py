@@ -15,7 +15,7 @@ def role_text(database: DatabaseRow, member: MemberRow) -> str:
     )
 
 
-def safe_until_text(database: DatabaseRow, member: MemberRow, at: str) -> str:
+def recovery_point_text(database: DatabaseRow, member: MemberRow, at: str) -> str:
     """Formats a member's recovery point, rounded down. Includes the date if it differs from the date of `at`."""
     safe = member["safe_until"]
     if member["cluster"] == database["writer"] or member["deposed"]:

@@ -18,7 +18,7 @@ def success_text(drill: DrillRow, now: float) -> str:
     return f"{ago(drill['last_success_at'], now)} ago" if drill["last_success_at"] else "none"
 
 
-def promised_text(objective: ObjectiveRow) -> str:
+def objective_text(objective: ObjectiveRow) -> str:
     return "-" if objective["promised_s"] is None else f"{objective['kind']} {objective['promised_s']:g} s"
 
 

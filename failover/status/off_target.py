@@ -17,7 +17,7 @@ def off_target(status: Status, item: ApplicationRow) -> dict[str, int]:
     }
 
 
-def intended_beside_ready(status: Status, item: ApplicationRow) -> str:
+def format_ready_and_target(status: Status, item: ApplicationRow) -> str:
     """Formats ready and target replicas, such as `south-1 8 (4 desired)`, or "" if every cluster is at its target."""
     found, ready = off_target(status, item), {one["cluster"]: one["ready"] for one in item["clusters"]}
     return (

@@ -19,7 +19,7 @@ def is_failing(application: ApplicationRow) -> bool:
     return service_of(application) == ServiceState.FAILING
 
 
-def has_exceptions(application: ApplicationRow) -> bool:
+def has_mixed_states(application: ApplicationRow) -> bool:
     """Whether one of its clusters is in another state than the application as a whole."""
     return any(service_of(one) != service_of(application) for one in application["clusters"])
 
@@ -29,7 +29,7 @@ def clusters_text(application: ApplicationRow) -> str:
     groups: dict[str, list[str]] = {state: [] for state in WORST_FIRST}
     for one in application["clusters"]:
         groups.setdefault(service_of(one), []).append(one["cluster"])
-    counted = (ServiceState.SERVING,) if has_exceptions(application) else WORST_FIRST
+    counted = (ServiceState.SERVING,) if has_mixed_states(application) else WORST_FIRST
     return "; ".join(
         f"{len(names) if state in counted else join_abbreviated(names, NAMED_MAX)} {state}"
         for state, names in groups.items()

@@ -42,7 +42,7 @@ class DiskReserve:
                 self.warning = ""
                 return
         free = self._free_bytes()
-        if free >= 2 * self.size and self._make():
+        if free >= 2 * self.size and self._create_file():
             self.warning = ""
         else:
             self.warning = self._disk_full_warning(free)
@@ -70,7 +70,7 @@ class DiskReserve:
         self.warning = self._disk_full_warning(0)
         return True
 
-    def _make(self) -> bool:
+    def _create_file(self) -> bool:
         """Writes the reserve file, and returns whether that worked. Random bytes occupy space even on a compressing file system."""
         try:
             with self._path.open("wb", buffering=0) as out:

@@ -289,8 +289,13 @@ class SQLiteStore:
                 row = _leadership(database)
                 if row is None or row["epoch"] != lease.epoch or row["released"]:
                     holder = row["holder"] if row else "nobody"
+                    why = (
+                        f"{holder} took over"
+                        if row and row["epoch"] != lease.epoch
+                        else "the lease was released"
+                    )
                     raise NotLeader(
-                        f"this controller's leadership (epoch {lease.epoch}) has ended: {holder} took over",
+                        f"this controller's leadership (epoch {lease.epoch}) has ended: {why}",
                         holder=holder,
                     )
                 expires = now.mono + seconds

@@ -45,7 +45,7 @@ class Seeding:
             return
         self._state.mkdir(mode=0o700, parents=True, exist_ok=True)
         app = web.Application()
-        app.router.add_route("*", "/{path:.*}", self._answer)
+        app.router.add_route("*", "/{path:.*}", self._handle_request)
         listener, told = BoundedListener(app, tls=certificate.context), ""
         try:
             await listener.start(host, port)
@@ -86,7 +86,7 @@ class Seeding:
                 return str(error)
             return "" if own else waiting
 
-    async def _answer(self, request: web.Request) -> web.Response:
+    async def _handle_request(self, request: web.Request) -> web.Response:
         given = bearer_in(request.headers.get("Authorization", "")).encode(errors="replace")
         if request.path != SEED_PATH or not hmac.compare_digest(given, self._token.encode()):
             return web.json_response(

@@ -27,9 +27,9 @@ from tests.benchmarks.figures import Figure
 from tests.controller.test_region_loss_in_virtual_time import PERSON
 from tests.paging.stories import many_applications
 from tests.store.worlds import lead, said
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import policy
 from tests.support.shop import Shop
-from tests.support.twin_fleet import FakeFleet
 
 DISTANCE_S, WRITERS, ENTRIES = 0.08, 50, 200_000
 

@@ -27,9 +27,9 @@ from failover.model.verdict import VerdictKind
 from failover.store.sqlite import SQLiteStore
 from tests.benchmarks.figures import Figure
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import SITE, manifest
 from tests.support.policies import policy
-from tests.support.twin_fleet import FakeFleet
 
 CLUSTERS = 100
 OBJECTS = 1000

@@ -19,9 +19,9 @@ from failover.model.timing import Timing
 from failover.store.sqlite import SQLiteStore
 from tests.benchmarks.figures import Figure
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import NGINX, SITE, manifest
 from tests.support.policies import policy
-from tests.support.twin_fleet import FakeFleet
 
 AWAY = ClusterName("north-1")
 OBJECTS = 1000

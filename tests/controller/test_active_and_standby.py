@@ -14,9 +14,9 @@ from failover.status.conditions import conditions_of
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.paging.stories import PAGER
 from tests.paging.test_three_vantages import fired, first_line, offered
+from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import NGINX, SiteFleet, site
 from tests.support.policies import NAME, REGIONS, SLOW_PROBES, policy
-from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH = ClusterName("north-1"), ClusterName("south-1")
 ADDRESS = {NORTH: ("198.51.100.11",), SOUTH: ("198.51.100.21",)}

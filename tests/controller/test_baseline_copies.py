@@ -16,8 +16,8 @@ from failover.model.ids import ClusterName
 from failover.model.inventory import Autoscaler
 from failover.model.journal import BaselinesRecovered, RunState
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import FakeFleet
 
 EVACUATED = {"north-1": (6, 6), "south-1": (6, 9), "west-1": (6, 9)}
 

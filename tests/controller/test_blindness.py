@@ -12,7 +12,7 @@ from failover.model.observation import Reference
 from failover.model.reasons import Problem
 from tests.controller.test_on_call import said
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
-from tests.support.twin_fleet import FakeFleet
+from tests.support.fake_fleet import FakeFleet
 
 
 def alerts(fleet: FakeFleet) -> dict[str, list[str]]:

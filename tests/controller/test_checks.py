@@ -18,8 +18,8 @@ from failover.status.conditions import conditions_of, is_healthy
 from failover.status.headline import headline_of
 from tests.controller.test_connection_drain import shop_policy
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH, WEST, DatabaseFleet, play
+from tests.support.fake_prober import FakeProber
 from tests.support.policies import NAME, SLOW_PROBES, WEB, with_others
-from tests.support.twin_prober import FakeProber
 
 SHOP = ApplicationName("shop")
 PAGER = Notifier(name="pager", type=NotifierType.WEBHOOK, url="http://pager.test/", severities=("page",))

@@ -6,9 +6,9 @@ from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.policy import Mode, Writers
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import SiteFleet, site
 from tests.support.policies import policy
-from tests.support.twin_fleet import FakeFleet
 
 
 async def without_west(mode: Mode) -> SiteFleet:

@@ -11,9 +11,9 @@ from failover.model.inventory import Autoscaler
 from failover.model.journal import Run, RunState
 from failover.model.policy import PlacementRule
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import NGINX, SiteFleet, a_site, site
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 NORTH = ClusterName("north-1")
 SLOW = {"timing": SLOW_PROBES}

@@ -25,8 +25,8 @@ from failover.probes.http import classify_response
 from failover.probes.kept_client import Reply
 from tests.controller.test_drills import drilled, end, held_away, records, say
 from tests.support.database_fleet import NORTH, DatabaseFleet
+from tests.support.fake_prober import FakeProber
 from tests.support.policies import WEB
-from tests.support.twin_prober import FakeProber
 
 ACCEPTS_404 = DataProbe(statuses=(200, 404))
 

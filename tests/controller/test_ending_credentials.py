@@ -16,8 +16,8 @@ from failover.lab.virtual import START, VirtualClock, run_virtual
 from failover.model.user import Role, User
 from failover.status.conditions import conditions_of
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import policy
-from tests.support.twin_fleet import FakeFleet
 
 
 def conditions_with(**changes: Any) -> list[tuple[str, str, str]]:

@@ -15,8 +15,8 @@ from failover.model.policy import Mode, OnShortage, PlacementRule, Workload, Wri
 from failover.model.steps import ScaleStep
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from tests.execution.test_crash_properties import DATABASE
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = "198.51.100.11", "198.51.100.21", "198.51.100.31"
 

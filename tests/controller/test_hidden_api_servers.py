@@ -9,8 +9,8 @@ from failover.model.observation import Outcome
 from failover.model.plan import RunKind
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import FakeFleet
 
 HIDDEN = ("south-1", "west-1")
 

@@ -9,8 +9,8 @@ from failover.model.policy import Mode
 from failover.status.conditions import conditions_of
 from failover.status.headline import headline_of
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 
 async def start(fleet: FakeFleet, kind: str, **request: Any) -> dict[str, Any]:

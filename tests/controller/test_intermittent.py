@@ -12,8 +12,8 @@ from failover.model.journal import RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Mode, OnShortage
 from failover.model.timing import Timing
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 from .test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
 from .test_status_document import shown

@@ -14,8 +14,8 @@ from failover.lab.virtual import run_virtual
 from failover.model.journal import Run, RunState
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import FakeFleet
 
 HOME = ("198.51.100.11", "198.51.100.21", "198.51.100.31")
 AWAY = ("198.51.100.21", "198.51.100.31")

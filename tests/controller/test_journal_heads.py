@@ -7,7 +7,7 @@ from failover.lab.virtual import run_virtual
 from failover.model.ids import VantageName
 from failover.model.observation import VantageReport
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
-from tests.support.twin_fleet import FakeFleet
+from tests.support.fake_fleet import FakeFleet
 
 RESUME = {"verb": "resume", "actor": "ada"}
 

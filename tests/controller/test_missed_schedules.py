@@ -14,7 +14,7 @@ from failover.model.journal import JobFinished
 from failover.model.schedule import JobKind, Schedule
 from tests.controller.test_calendar import all_good, calendar_of, schedule
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
-from tests.support.twin_fleet import FakeFleet
+from tests.support.fake_fleet import FakeFleet
 
 OFTEN = schedule(JobKind.REPORT, cron="*/4 * * * *")
 FAR = timedelta(minutes=4)

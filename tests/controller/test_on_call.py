@@ -13,8 +13,8 @@ from failover.model.policy import Mode, Workload, WorkloadRef
 from failover.model.records import FenceRecord, RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 HOME = ("198.51.100.11", "198.51.100.21", "198.51.100.31")
 LEDGER = WorkloadRef(object_kind="Deployment", namespace="ledger", name="api")

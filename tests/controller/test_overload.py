@@ -10,8 +10,8 @@ from failover.status.conditions import conditions_of
 from tests.controller.test_intended_state import ended, start, told, wanted
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 from tests.controller.test_standby_takeover import a_standby, dies
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import FakeFleet
 
 
 async def until_it_pages(fleet: FakeFleet) -> tuple[str, ...]:

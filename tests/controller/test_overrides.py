@@ -8,8 +8,8 @@ from failover.lab.virtual import run_virtual
 from failover.model.errors import Refused, UsageError
 from failover.model.journal import IntentRecorded, RunOpened, RunState
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import FakeFleet
 
 EVACUATION = {**PERSON, "verb": "start", "kind": "evacuation", "domain": "north"}
 OTHERS = ("198.51.100.21", "198.51.100.31")

@@ -13,8 +13,8 @@ from failover.model.policy import Mode, PlacementRule, Workload, WorkloadRef
 from failover.model.records import RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 BANK = WorkloadRef(object_kind="Deployment", namespace="bank", name="core")
 BANK_NAME = "bank.example.test."

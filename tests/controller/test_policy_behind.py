@@ -14,9 +14,9 @@ from failover.model.policy import Application, WorkloadRef
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of, is_healthy
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import NGINX, PERSON, a_site
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 WORKER, RENAMED, DEBUG = (replace(WEB, name=name) for name in ("worker", "worker-v2", "debug-1"))
 NORTH, SOUTH = ClusterName("north-1"), ClusterName("south-1")
@@ -187,7 +187,7 @@ def test_a_role_that_may_not_list_causes_no_condition() -> None:
         assert fleet.controller is not None
         before = conditions(fleet).keys()
         for port in fleet.controller.context.ports.clusters.values():
-            port.workloads_beside = forbidden  # type: ignore[method-assign, assignment]
+            port.sibling_workloads = forbidden  # type: ignore[method-assign, assignment]
         add(fleet, DEBUG)
         await fleet.clock.sleep(LISTED_S)
         assert conditions(fleet).keys() == before
@@ -209,7 +209,7 @@ def test_many_namespaces_are_listed_in_turn_at_a_limited_rate() -> None:
             asked.append(ref.namespace)
             return frozenset()
 
-        fleet.controller.context.ports.clusters[NORTH].workloads_beside = listing  # type: ignore[method-assign, assignment]
+        fleet.controller.context.ports.clusters[NORTH].sibling_workloads = listing  # type: ignore[method-assign, assignment]
         await fleet.clock.sleep(30)
         assert len(set(asked)) == len(asked) == 60
         await fleet.until(lambda: len(set(asked)) == 150, seconds=60, step=5)

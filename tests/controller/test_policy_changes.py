@@ -20,8 +20,8 @@ from failover.status.conditions import conditions_of
 from tests.controller.test_intended_state import ended, start, told
 from tests.controller.test_preparation import a_fleet
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, policy
-from tests.support.twin_fleet import FakeFleet
 
 WITHOUT_SHOP = policy(applications=(), generation="fedcba9876543210")
 

@@ -14,8 +14,8 @@ from failover.model.plan import RunKind
 from failover.model.policy import Mode, OnShortage
 from failover.model.records import RecordSet, RecordType
 from failover.model.timing import Timing
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 BALANCED = Timing(stable_s=10.0)
 FAST = Timing(interval_s=1.0, timeout_s=1.0, confirm_s=2.0, stable_s=10.0)

@@ -39,8 +39,8 @@ from tests.support.drains import (
     two_applications,
     waits_for,
 )
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import WEB
-from tests.support.twin_fleet import FakeFleet
 
 
 @pytest.mark.parametrize(

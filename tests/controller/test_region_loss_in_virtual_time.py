@@ -5,8 +5,8 @@ from failover.model.journal import RunState
 from failover.model.ports import Clock, Store
 from failover.model.records import RecordSet, RecordType
 from failover.model.verdict import VerdictKind
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 PERSON = {"actor": "ada@desk"}
 

@@ -9,8 +9,8 @@ from failover.model.observation import Observation, Outcome, Signal, VantageRepo
 from failover.model.records import RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.support.drains import NORTH, WEST, ended, kind_of, opened, started, two_applications
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME
-from tests.support.twin_fleet import FakeFleet
 
 SHOP = ApplicationName("shop")
 

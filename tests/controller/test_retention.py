@@ -26,8 +26,8 @@ from failover.supervision import cancel_and_wait
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.store.test_segments import sql, with_small_segments
 from tests.store.worlds import lead, said
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, policy
-from tests.support.twin_fleet import FakeFleet
 
 DAY_S = 86400.0
 

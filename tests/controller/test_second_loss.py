@@ -12,8 +12,8 @@ from failover.model.policy import OnShortage, PlacementRule, Policy
 from failover.model.records import RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, cluster, policy
-from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST, EAST, FAR = (f"198.51.100.{place}1" for place in range(1, 6))
 """Endpoints. East and far host no vantage, so their loss leaves every vote in place."""

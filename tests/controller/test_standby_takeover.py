@@ -12,8 +12,8 @@ from failover.model.ids import ClusterName, VantageName
 from failover.model.journal import RunOpened, RunState
 from failover.model.observation import VantageReport
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import WEB
-from tests.support.twin_fleet import FakeFleet
 
 REGION = "north-1"
 LEADING: dict[str, Any] = {}

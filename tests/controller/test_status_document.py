@@ -20,8 +20,8 @@ from failover.model.records import RecordSet, RecordType
 from failover.model.time import Now
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import FakeFleet
 
 
 def told(controller: Controller) -> dict[str, Any]:

@@ -9,8 +9,8 @@ from failover.model.journal import RunState
 from failover.model.policy import OnShortage
 from failover.status.waiting import waiting_notes
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = "north-1", "south-1", "west-1"
 

@@ -10,12 +10,12 @@ from failover.model.guard_settings import AddReplicas, GuardSettings
 from failover.model.journal import RunState
 from failover.model.policy import OnShortage
 from failover.status.conditions import conditions_of
-from failover.status.off_target import intended_beside_ready
+from failover.status.off_target import format_ready_and_target
 from tests.controller.test_intended_state import ended, start, told, wanted
 from tests.controller.test_preparation import a_fleet
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 
 def conditions(fleet: FakeFleet) -> set[str]:
@@ -34,7 +34,7 @@ def test_stuck_replicas_page_while_clients_fail_and_a_sync_moves_them() -> None:
         await fleet.until(lambda: told(fleet)[1].get("uneven") == "page", seconds=120)
         assert told(fleet)[1]["stuck-replicas"] == "warn"
         status = fleet.controller.status()
-        assert "west-1 1 (0 intended)" in intended_beside_ready(status, status["applications"][0])
+        assert "west-1 1 (0 intended)" in format_ready_and_target(status, status["applications"][0])
         await start(fleet, "sync")
         await ended(fleet)
         assert (wanted(fleet), len(fleet.addresses("example-test", NAME))) == ([9, 9, 0], 2)

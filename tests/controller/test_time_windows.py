@@ -15,8 +15,8 @@ from failover.model.plan import RunKind
 from failover.model.schedule import JobKind, Schedule, Window
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import SLOW_PROBES, WEB
-from tests.support.twin_fleet import FakeFleet
 
 WEST = ClusterName("west-1")
 

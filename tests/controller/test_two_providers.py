@@ -20,8 +20,8 @@ from failover.model.verdict import VerdictKind
 from failover.model.zones import ZONE_PATIENCE_BESIDE_S, ZoneServer
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.controller.test_verdict_to_dns import before_verdict
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy, with_others
-from tests.support.twin_fleet import FakeFleet
 
 SECOND = "example-test-2"
 

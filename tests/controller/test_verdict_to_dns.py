@@ -12,8 +12,8 @@ from failover.model.ids import ZoneName
 from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, Policy
 from failover.model.records import RecordSet, RecordType
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import FAST, NAME, WEB, policy, with_others
-from tests.support.twin_fleet import FakeFleet
 
 ZONE, NORTH = ZoneName("example-test"), "198.51.100.11"
 

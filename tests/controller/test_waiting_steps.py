@@ -29,8 +29,8 @@ from tests.support.drains import (
     started,
     two_applications,
 )
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import FakeFleet
 
 LONG_TTL = 300
 

@@ -17,9 +17,9 @@ from failover.model.policy import DataProbe, OnShortage, PlacementRule, Workload
 from failover.model.records import RecordSet, RecordType
 from failover.model.replicas import ReplicaMode
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import NGINX, SITE, SiteFleet, manifest, manifests, site
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = map(ClusterName, ("north-1", "south-1", "west-1"))
 CART = WorkloadRef(object_kind="Deployment", namespace="shop", name="cart")

@@ -8,7 +8,7 @@ from failover.model.journal import RunWidened, StepState
 from failover.model.plan import Plan
 from failover.model.steps import WaitReadyStep
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
-from tests.support.twin_fleet import FakeFleet
+from tests.support.fake_fleet import FakeFleet
 
 PERSON = {"actor": "ada@desk", "reason": "a look first"}
 

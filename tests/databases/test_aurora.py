@@ -14,7 +14,7 @@ from failover.model.database_steps import PromotionMethod
 from failover.model.databases import Database
 from failover.model.errors import Conflict, LocalFault, OutcomeUnknown, Rejected, Unavailable
 from failover.model.replication import MemberRole, Replication
-from tests.databases.aurora_twin import EU, SECRET, US, AuroraFake, Fault, database_at, serving
+from tests.databases.aurora_fake import EU, SECRET, US, AuroraFake, Fault, database_at, serving
 from tests.databases.driving import EXPIRED, PERMIT, SkippingClock, change_of
 from tests.support.database_fleet import NORTH, SOUTH
 

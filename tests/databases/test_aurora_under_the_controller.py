@@ -14,7 +14,7 @@ from failover.databases.aurora_global.driver import AuroraDriver
 from failover.model.database_steps import PromotionMethod
 from failover.model.journal import RunState
 from failover.model.replication import MemberRole
-from tests.databases.aurora_twin import EU, KEY, SECRET, US, AuroraFake, database_at, serving
+from tests.databases.aurora_fake import EU, KEY, SECRET, US, AuroraFake, database_at, serving
 from tests.databases.driving import PERMIT, change_of, fleet_around, offered, printed_time
 from tests.dnszones.ministack import run_ministack
 from tests.support.database_fleet import NORTH, SOUTH

@@ -42,7 +42,7 @@ def database(member: Fields, **more: Any) -> Database:
 @pytest.fixture
 async def north(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[StandIn]:
     """No answer is late because this machine is busy."""
-    for name in ("STATUSES_S", "WHOLE_S", "OTHERS_S"):
+    for name in ("STATUS_TIMEOUT_S", "POLL_TIMEOUT_S", "FOLLOWERS_WAIT_S"):
         monkeypatch.setattr(f"failover.databases.patroni.driver.{name}", 30.0)
     async with serving(StandIn()) as stand_in:
         yield stand_in

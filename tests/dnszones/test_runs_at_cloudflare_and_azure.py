@@ -20,8 +20,8 @@ from failover.model.policy import Policy
 from failover.model.records import RecordType
 from tests.steering.owners import ADDRESSES
 from tests.steering.test_losses import NORTH, WITHIN_S, Story
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy, with_others
-from tests.support.twin_fleet import FakeFleet
 
 from .test_cloudflare_and_azure import azure, both, cloudflare, owned
 from .vendor_worlds import VendorWorld

@@ -235,10 +235,10 @@ async def test_the_copy_of_the_baselines_shares_the_configmap_and_leaves_the_fen
 
 
 async def test_the_generated_rights_suffice_and_nothing_is_missing(place: Place) -> None:
-    problems = await place.least.check_rights([WEB], fence=True)
+    problems = await place.least.check_permissions([WEB], fence=True)
     assert [item for item in problems if not item.warning] == []
     (warning,) = (
-        await place.least.check_rights([GHOST], fence=False) if place.least is place.cluster else (None,)
+        await place.least.check_permissions([GHOST], fence=False) if place.least is place.cluster else (None,)
     )
     assert warning is None or "does not exist" in warning.sentence
 
@@ -247,7 +247,7 @@ async def fence_problem(place: Place, words: str) -> None:
     """Wait until the check of the rights says this of the fence, and nothing else; "" for no problem at all."""
     async with asyncio.timeout(30):  # a real server reads its policies once a second
         while True:
-            problems = await place.least.check_rights([WEB], fence=True)
+            problems = await place.least.check_permissions([WEB], fence=True)
             if not words and not problems:
                 return
             if words and len(problems) == 1 and words in problems[0].sentence and not problems[0].warning:

@@ -32,7 +32,7 @@ async def test_children_and_failovers_own_workloads_are_left_out(place: Place) -
             "POST", f"{list_path(WEB)}?fieldManager=argocd", {**body, "metadata": {"name": name, **metadata}}
         )
     try:
-        assert await place.least.workloads_beside(WEB) == {"web", "search"}
+        assert await place.least.sibling_workloads(WEB) == {"web", "search"}
     finally:
         for name in others:
             await admin.send("DELETE", f"{list_path(WEB)}/{name}", None)
@@ -45,10 +45,10 @@ async def test_the_holder_of_a_rollouts_template_is_left_out(served: Served) -> 
         "/deployments": page({"metadata": {"name": "web"}}, {"metadata": {"name": "pods"}}),
     }
     cart = WorkloadRef(object_kind="Rollout", namespace="shop", name="cart")
-    assert await served.cluster.workloads_beside(WEB, [cart]) == {"web"}
+    assert await served.cluster.sibling_workloads(WEB, [cart]) == {"web"}
 
 
 async def test_a_list_that_is_forbidden_is_an_error_and_not_empty(served: Served) -> None:  # noqa: F811
     served.instead = {"/deployments": NO_RIGHT}
     with pytest.raises(LocalFault):
-        await served.cluster.workloads_beside(WEB)
+        await served.cluster.sibling_workloads(WEB)

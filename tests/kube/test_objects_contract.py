@@ -388,7 +388,7 @@ async def test_no_answer_quotes_a_secret(place: ObjectPlace) -> None:
 
 async def test_the_generated_rights_and_fence_suffice(place: ObjectPlace) -> None:
     objects = manifests_in_use().objects
-    assert await place.cluster.check_rights([], fence=True, manifests=objects) == ()
+    assert await place.cluster.check_permissions([], fence=True, manifests=objects) == ()
 
 
 async def test_an_autoscaler_does_nothing_before_the_first_replica(place: ObjectPlace) -> None:

@@ -46,7 +46,7 @@ async def test_a_namespace_without_rights_hides_only_its_own_workloads(
     least = open_with(plane.kubeconfig("failover", path=tmp_path / "plain.yaml"))
     try:
         for _ in range(150):  # until the server has read the roles
-            if not await least.check_rights([], fence=False) and [
+            if not await least.check_permissions([], fence=False) and [
                 ref for ref, _ in (await least.inventory([PAGES, WEB])).unread
             ] == [PAGES]:
                 break

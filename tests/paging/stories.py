@@ -10,8 +10,8 @@ from failover.model.policy import Mode, Workload
 from failover.model.records import RecordSet, RecordType
 from failover.model.timing import Timing
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import FAST, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 PAGER = Notifier(name="pager", type=NotifierType.PAGERDUTY)
 CHAT = Notifier(name="chat", type=NotifierType.SLACK, severities=())

@@ -31,8 +31,8 @@ from failover.telemetry.sinks import FanOutSink, MetricsSink
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
 from tests.support.database_fleet import database_policy
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import SLOW_PROBES, policy
-from tests.support.twin_fleet import FakeFleet
 
 MONTHLY = Drill(
     name="monthly",

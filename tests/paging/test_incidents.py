@@ -21,7 +21,7 @@ from tests.paging.stories import (
     flap_three_times,
     many_applications,
 )
-from tests.support.twin_fleet import FakeFleet
+from tests.support.fake_fleet import FakeFleet
 
 
 def events(fleet: FakeFleet, notifier: str = "pager") -> list[str]:

@@ -24,7 +24,7 @@ from failover.paging.open_pages import (
 from failover.paging.outbox import Outbox, PageDelivery, Thread, sendable_messages
 from tests.controller.test_baseline_copies import restore
 from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
-from tests.support.twin_fleet import FakeFleet
+from tests.support.fake_fleet import FakeFleet
 
 NOON = datetime(2026, 1, 1, 12, tzinfo=UTC)
 TOPIC = PagingAlert(

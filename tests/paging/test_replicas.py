@@ -15,9 +15,9 @@ from failover.status.condition import Condition
 from failover.status.conditions import conditions_of
 from tests.controller.test_intended_state import ended, start, told
 from tests.paging.stories import INCIDENT, PAGER, a_told_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import NGINX, SITE, SiteFleet, site
 from tests.support.policies import FAST, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 (SHOP,) = policy().applications
 CLUSTERS = SHOP.clusters

@@ -31,8 +31,8 @@ from failover.status.headline import headline_of
 from failover.status.suggested_commands import tasks_of
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.paging.stories import CHAT, PAGER, a_told_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 TIMING: Timing = replace(SLOW_PROBES, stable_s=40.0)
 LOOK_EVERY_S = 4.0

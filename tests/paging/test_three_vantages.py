@@ -15,8 +15,8 @@ from failover.status.outages import verdict_shown
 from failover.status.suggested_commands import tasks_of
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import REGIONS, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 TIMING = Timing(stable_s=300.0)
 FAILBACK = "failover failback region/north"

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from failover.execution.runs.baseline_records import active_baselines, fold_baselines
-from failover.model.baseline_records import RestingRecords
+from failover.model.baseline_records import BaselineRecordMap
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import (
     ApplicationName,
@@ -214,7 +214,7 @@ class World:
     demands: list[Demand] = field(default_factory=list)
     cordons: list[Cordon] = field(default_factory=list)
     displacements: list[Displacement] = field(default_factory=list)
-    resting: RestingRecords = field(default_factory=dict)
+    resting: BaselineRecordMap = field(default_factory=dict)
     suspected: frozenset[ApplicationName] = frozenset()
     busy: list[tuple[ApplicationName, RunId]] = field(default_factory=list)
     reserved: list[Reservation] = field(default_factory=list)

@@ -119,7 +119,7 @@ async def reopened(release: Path, state: Path, policies: Path | None = None) -> 
         }
         (last,) = database.execute("SELECT max(at) FROM journal").fetchone()
     clock = inside("VirtualClock", "lab.virtual")(datetime.fromisoformat(last) + timedelta(hours=1))
-    fleet = inside("FakeFleet", "tests.support.twin_fleet", "lab.fleet")(policy, clock, seed=1)
+    fleet = inside("FakeFleet", "tests.support.fake_fleet", "lab.fleet")(policy, clock, seed=1)
     for name, world in fleet.clusters.items():
         world.uid = documents["identities"][name]
         for item in documents[f"inventory/{name}"]["inventory"]["workloads"]:
@@ -139,7 +139,7 @@ async def started_with(release: Path, documents: dict[str, str]) -> None:
     """A controller that finds these documents in its store: it acts, or this raises."""
     policy = inside("load_directory", "policy")(release / "policies")
     clock = inside("VirtualClock", "lab.virtual")()
-    fleet = inside("FakeFleet", "tests.support.twin_fleet", "lab.fleet")(policy, clock, seed=1)
+    fleet = inside("FakeFleet", "tests.support.fake_fleet", "lab.fleet")(policy, clock, seed=1)
     name = policy.fleet.clusters[0].name
     for key, text in documents.items():
         fleet.disk.documents[f"inventory/{name}" if key == "inventory" else key] = (1, text)

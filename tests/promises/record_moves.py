@@ -7,8 +7,8 @@ from failover.lab.virtual import run_virtual
 from failover.model.codec import to_plain
 from failover.model.journal import RunState
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import FakeFleet
 
 
 async def carry_out(fleet: FakeFleet, kind: str, region: str, *overrides: str) -> None:

@@ -7,8 +7,8 @@ from failover.model.codec import to_plain
 from failover.model.guard_settings import AddReplicas, GuardSettings
 from failover.model.plan import RunKind
 from tests.controller.test_region_loss_in_virtual_time import runs
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import WEB
-from tests.support.twin_fleet import FakeFleet
 
 from .record_moves import two_open_moves, world_of
 

@@ -64,7 +64,7 @@ def trouble(texts: Iterable[str]) -> int:
 
 def main(release: Path) -> None:
     play = doors.inside("play", "lab.simulation.player", "lab.simulation.play")
-    disk_type = doors.inside("StoreDisk", "lab.twins.store")
+    disk_type = doors.inside("StoreDisk", "lab.fakes.store", "lab.twins.store")
     text_of = doors.inside("canonical_json", "model.codec")
     written, disks = disk_type.written, {}
     documents: dict[str, set[str]] = {key: set() for key in DOCUMENTS}

@@ -32,9 +32,9 @@ from failover.telemetry.sinks import MetricsSink
 from tests.etcd.test_segments import following, keys_in
 from tests.servers.etcd import running_etcd
 from tests.store.worlds import lead
+from tests.support.fake_fleet import FakeFleet, Log
 from tests.support.manifests import NGINX, SiteFleet, site
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet, Log
 
 DAYS, DEPLOYS_A_DAY, DAY_OF_THE_LOSS = 30, 30, 8
 DAY_S, QUIET_S = 86400.0, 180.0

@@ -21,9 +21,9 @@ CONSTRUCTORS = (
     "Condition",
     "Cause",
     "AccessWarning",
-    "_Found",
+    "_AlertDraft",
     "DatabaseFinding",
-    "Difference",
+    "DriftItem",
 )
 """Calls whose first argument, or `code=`, becomes the code of a condition. So do `difference()` and `notice()`."""
 PACKAGES = (
@@ -131,7 +131,7 @@ def test_alerts_and_database_findings_that_always_page_have_that_severity() -> N
     paging = {
         one.code
         for one in raised()
-        if one.constructor in ("_Found", "DatabaseFinding")
+        if one.constructor in ("_AlertDraft", "DatabaseFinding")
         and any(ast.unparse(one.keywords[key]) == "True" for key in ("page", "pages") if key in one.keywords)
     }
     assert paging >= {"frozen", "no-writer"}

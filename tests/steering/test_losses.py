@@ -22,8 +22,8 @@ from failover.model.verdict import VerdictKind
 from failover.status.conditions import conditions_of
 from tests.dnszones.ministack import MinistackWorld
 from tests.dnszones.worlds import CloudDNSWorld, LoopClock, Route53World
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB
-from tests.support.twin_fleet import FakeFleet
 
 from .owners import ADDRESSES, Owner, alias, host, mark, steering, valued, weighted_items
 

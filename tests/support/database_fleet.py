@@ -15,8 +15,8 @@ from failover.model.records import RecordSet, RecordType
 from failover.model.verdict import VerdictKind
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = CLUSTERS = tuple(map(ClusterName, ("north-1", "south-1", "west-1")))
 ORDERS, WRITER_NAME = DatabaseName("orders"), "orders.example.test."

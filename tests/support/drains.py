@@ -14,8 +14,8 @@ from failover.model.policy import FenceMode, PlacementRule, Workload, WorkloadRe
 from failover.model.records import RecordSet, RecordType
 from failover.model.steps import WaitStep
 from failover.model.verdict import VerdictKind
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 NORTH, SOUTH, WEST = (ClusterName(name) for name in ("north-1", "south-1", "west-1"))
 LEDGER = WorkloadRef(object_kind="Deployment", namespace="ledger", name="api")

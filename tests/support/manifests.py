@@ -16,8 +16,8 @@ from failover.model.policy import (
     Writers,
 )
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import policy
-from tests.support.twin_fleet import FakeFleet
 
 SITE = ApplicationName("site")
 NGINX = WorkloadRef(object_kind="Deployment", namespace="site", name="nginx")

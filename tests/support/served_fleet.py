@@ -34,9 +34,9 @@ from failover.model.journal import RunState
 from failover.policy import LoadResult, load
 from tests.policy.manifests.web import WEB, told, write
 from tests.policy.test_broken_input import POLICIES
+from tests.support.fake_fleet import FakeFleet
 from tests.support.lab_clusters import LAB_CLUSTER
 from tests.support.policies import SLOW_PROBES, policy
-from tests.support.twin_fleet import FakeFleet
 
 NAMES = {"west": "north-1", "east": "south-1", "central": "west-1"}
 EVERYWHERE = "[{cluster: north-1}, {cluster: south-1}, {cluster: west-1}]"

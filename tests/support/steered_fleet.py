@@ -13,8 +13,8 @@ from failover.model.members import Routing, Weight
 from failover.model.policy import DataProbe, Mode, Policy
 from failover.model.records import RecordType
 from failover.model.verdict import VerdictKind
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, REGIONS, SLOW_PROBES, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 Records = tuple[RoutingRecord, ...]
 

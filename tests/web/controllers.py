@@ -91,7 +91,7 @@ class SmallController:
         now: Now = self.clock.now() if self.clock is not None else Now(mono=1000.0, wall=_WALL)
         return self.inbox.receive(report, now)
 
-    def hear_of_leader(self, vantage: VantageName) -> None:
+    def note_other_leader(self, vantage: VantageName) -> None:
         self.inbox.leader_seen[vantage] = 0.0
 
     def beat(self, cluster: ClusterName, boot_id: str, sequence: int) -> bool:

@@ -44,7 +44,7 @@ async def ended(connection: socket.socket) -> bool:
 
 @pytest.fixture
 def short(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name, value in {"STRANGER_S": 0.3, "HANDSHAKE_S": 0.2, "SWEEP_S": 0.1, "IDLE_S": 0.3}.items():
+    for name, value in {"AUTH_TIMEOUT_S": 0.3, "HANDSHAKE_S": 0.2, "SWEEP_S": 0.1, "IDLE_S": 0.3}.items():
         monkeypatch.setattr(module, name, value)
 
 

@@ -72,7 +72,7 @@ def unusable_targets(problems: Sequence[Row], policy: Policy, lost: Collection[s
         {
             names[one["target"]]
             for one in problems
-            if one["target"] in names and NO_TARGET not in one["sentence"]
+            if one["target"] in names and not NO_TARGET.search(one["sentence"])
         }
     )
 

@@ -45,7 +45,7 @@ def until(
                 "\n".join(
                     (
                         *_lines_with_details(found),
-                        f"Timed out after {waited_s:.0f} s; raise --timeout to wait longer.",
+                        f"Timed out after {waited_s:.0f} s. `failover install` waits longer with --timeout.",
                     )
                 ),
             )

@@ -185,7 +185,7 @@ def _access_problems(remote: Place, cluster: str) -> Iterator[str]:
         yield stop.sentence
         return
     for one in (one for one in rows if not one["warning"]):
-        if one["target"] == cluster and NO_TARGET not in one["sentence"]:
+        if one["target"] == cluster and not NO_TARGET.search(one["sentence"]):
             yield f"{cluster}: {one['sentence']}"
         elif one["sentence"].startswith("was not checked"):
             yield f"{one['target']} {one['sentence']}"

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from failover.cli import exit_codes, render
 from failover.cli.exit_codes import Stop
 from failover.status.database_rows import DatabaseRow
-from failover.status.database_texts import role_text, safe_until_text
+from failover.status.database_texts import recovery_point_text, role_text
 from failover.status.document import Status
 from failover.status.times import is_current
 
@@ -18,7 +18,7 @@ def member_rows(status: Status, databases: Iterable[DatabaseRow]) -> list[list[s
             database["name"],
             one["cluster"],
             role_text(database, one),
-            safe_until_text(database, one, status["at"]),
+            recovery_point_text(database, one, status["at"]),
             "-" if one["lag_s"] is None else f"{one['lag_s']:.0f} s",
         ]
         for database in databases

@@ -20,12 +20,18 @@ WORDS = {
     "unknown": "unknown",
     "owed": "owed",
 }
-"""The label for each object state (`standing`). An object that matches its manifest shows its readiness instead."""
+"""The JSON `state` for each `standing` of an object. An object that matches its manifest has its readiness instead."""
+LABELS = {"not ours": "unmanaged", "owed": "pending"}
+"""States that tables and sentences show under another name."""
 PROGRESS = {"pending": "progressing"}
 """Readiness states that are displayed under another name."""
 REMOVED = {"delete": "deleted", "release": "kept, but no longer managed by failover"}
 CLUSTERS_NAMED = 4
 """The most clusters that one change names; the rest are counted, except with `-o wide`."""
+
+
+def _label(state: str) -> str:
+    return LABELS.get(state, state)
 
 
 def show_objects(plan: Row, output: render.Format) -> None:
@@ -99,7 +105,7 @@ def _document(part: Row) -> Row:
 
 def _cell(item: Row) -> str:
     if item["state"] != item["readiness"] or item["state"] == "unknown" or item["replicas"] is None:
-        return str(item["state"])
+        return _label(item["state"])
     return f"{item['ready']}/{item['replicas']} {item['state']}"
 
 
@@ -145,5 +151,5 @@ def _change(item: Row) -> tuple[str, str] | None:
     if standing in ("same", "unknown", "owed"):
         return None
     if standing in ("missing", "differs"):
-        return "=", f"{WORDS[standing]}, and held back{f': {detail}' if detail else ''}"
-    return "=", f"{WORDS[standing]}, and left alone{f': {detail}' if detail else ''}"
+        return "=", f"{_label(WORDS[standing])}, and held back{f': {detail}' if detail else ''}"
+    return "=", f"{_label(WORDS[standing])}, and left alone{f': {detail}' if detail else ''}"

@@ -20,7 +20,7 @@ from failover.status.conditions import conditions_of
 from failover.status.document import ClusterRow, EtcdMemberRow, RunRow, ScheduleRow, Status
 from failover.status.headline import headline_of
 from failover.status.of_automation import reason_suffix, stale_sentence
-from failover.status.off_target import intended_beside_ready
+from failover.status.off_target import format_ready_and_target
 from failover.status.outages import (
     NOT_SERVING,
     UNFINISHED_STATES,
@@ -32,7 +32,7 @@ from failover.status.outages import (
     verdict_shown,
 )
 from failover.status.records import answers_of
-from failover.status.service_texts import clusters_text, has_exceptions, is_failing, service_of
+from failover.status.service_texts import clusters_text, has_mixed_states, is_failing, service_of
 from failover.status.suggested_commands import tasks_of, without_repeats
 from failover.status.times import inspected_at, is_current
 
@@ -103,7 +103,11 @@ def show(status: Status, output: render.Format, user: User | None = None) -> Non
         render.line()
         render.paragraph(_vantage_line(status))
     if "controllers" in status:
-        states = (f"{one['vantage'] or one['holder']} {one['state']}" for one in status["controllers"])
+        roles = {"acts": "is the leader", "stands by": "is on standby"}
+        states = (
+            f"{one['vantage'] or one['holder']} {roles.get(one['state'], one['state'])}"
+            for one in status["controllers"]
+        )
         members = (f"{one['name'] or one['address']} {_member_state(one)}" for one in status["members"])
         render.paragraph(f"Controllers: {', '.join(states)}")
         render.paragraph(f"etcd: {', '.join(members)}")
@@ -291,12 +295,12 @@ def service_word(word: str) -> str:
 
 def _application_table(status: Status, *, wide: bool) -> Table:
     rows, quiet = [], []
-    by_cluster = ["CLUSTERS"] if wide or any(map(has_exceptions, status["applications"])) else []
+    by_cluster = ["CLUSTERS"] if wide or any(map(has_mixed_states, status["applications"])) else []
     old = [] if is_current(status) else [age(inspected_at(status))]
     for item in status["applications"]:
         whole = item["ready"] >= item["wanted"] and not item.get("unread")
         counts = f"{item['ready']}/{item['wanted']}{UNKNOWN_PART if item.get('unread') else ''}"
-        beside = intended_beside_ready(status, item)
+        beside = format_ready_and_target(status, item)
         ready = Coloured(f"{counts}: {beside}" if beside else counts, Colour.GREEN if whole else Colour.RED)
         service = [service_word(service_of(item)), *([clusters_text(item)] if by_cluster else [])]
         for record in item["records"] or (None,):
@@ -360,7 +364,7 @@ def _drill_tables(status: Status) -> list[Table]:
     promised = [
         [
             one["name"],
-            drill_texts.promised_text(one),
+            drill_texts.objective_text(one),
             *(drill_texts.measured_text(one, by) for by in ("drill", "incident")),
         ]
         for one in drills["promises"]

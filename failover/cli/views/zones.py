@@ -19,7 +19,7 @@ def write_zones(rows: list[dict[str, Any]], output: render.Format) -> int:
     """Print the zones for `dns status`, and return the exit code."""
     if not render.data(rows, output):
         render.table(
-            ["ZONE", "PROVIDER", "APEX", "NAMES", "FENCES", "CAN", "QUOTA LEFT", "STATE"],
+            ["ZONE", "PROVIDER", "APEX", "NAMES", "FENCES", "FEATURES", "QUOTA LEFT", "STATE"],
             [
                 (
                     row["zone"],
@@ -35,7 +35,7 @@ def write_zones(rows: list[dict[str, Any]], output: render.Format) -> int:
                 )
                 for row in rows
             ],
-            optional=("CAN", "QUOTA LEFT", "APEX"),
+            optional=("FEATURES", "QUOTA LEFT", "APEX"),
             wide=output is render.Format.WIDE,
         )
         for row in rows:

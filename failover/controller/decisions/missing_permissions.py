@@ -85,7 +85,7 @@ async def _check_cluster(
     if port is not None and context.observed.may_answer(cluster):
         with suppress(TargetError, TimeoutError):
             async with asyncio.timeout(ANSWER_MAX_S):
-                problems = await port.check_rights((), fence=False, manifests=objects)
+                problems = await port.check_permissions((), fence=False, manifests=objects)
             permissions = tuple(one.rights for one in problems if isinstance(one, MissingPermissions))
     return ClusterPermissionGap(
         cluster=cluster, uid=context.observed.identities.get(cluster, ""), rights=permissions

@@ -433,7 +433,7 @@ class Commands:
 
     # -- runs ----------------------------------------------------------------------------------------------------------
 
-    def _run(self, request: api.OnRun) -> Run:
+    def _find_run(self, request: api.OnRun) -> Run:
         run = self._context.runs.get(RunId(request.run))
         if run is None:
             raise UsageError(f"there is no run {request.run!r}")
@@ -441,7 +441,7 @@ class Commands:
 
     async def approve(self, request: api.Approving, caller: Caller) -> api.Data:
         """Approve a waiting run, after all checks are made again."""
-        run, context = self._run(request), self._context
+        run, context = self._find_run(request), self._context
         if run.state is not RunState.AWAITING_APPROVAL:
             raise UsageError(f"run {run.id} is {run.state}: only a run that awaits approval can be approved")
         if not caller.confirms_plan(request.hash, run.plan.hash):
@@ -460,9 +460,11 @@ class Commands:
         if refusals:
             raise Refused(refusals)
         approved = RunApproved(actor=caller.actor, reason=request.reason)
-        return await self._move(run, caller, [approved], state="running")
+        return await self._journal_run_command(run, caller, [approved], state="running")
 
-    async def _move(self, run: Run, caller: Caller, events: list[Entry], **said: str) -> api.Data:
+    async def _journal_run_command(
+        self, run: Run, caller: Caller, events: list[Entry], **said: str
+    ) -> api.Data:
         """Journal a person's approval, abort or resumption of a run."""
         answer = {"run": run.id, **said}
         await self._context.append([*((run.id, one) for one in events), *caller.receipt(answer)])
@@ -470,7 +472,7 @@ class Commands:
         return answer
 
     async def abort(self, request: api.OnRun, caller: Caller) -> api.Data:
-        run = self._run(request)
+        run = self._find_run(request)
         if run.state.final:
             sentence = f"run {run.id} is over ({run.state}), so there is nothing to abort"
             raise Refused([Refusal(code="run-ended", sentence=sentence, evidence=(run.sentence,))])
@@ -489,16 +491,16 @@ class Commands:
             if run.role_written
             else "the run stops before it changes DNS"
         )
-        return await self._move(run, caller, events, state="aborting", note=note)
+        return await self._journal_run_command(run, caller, events, state="aborting", note=note)
 
     async def resume_run(self, request: api.OnRun, caller: Caller) -> api.Data:
         """Resume a halted run; without a controller also one that a dead controller left running."""
         self._context.releases.offer_secrets(request.secrets)
-        run = self._run(request)
+        run = self._find_run(request)
         left_running = self._alone and run.state is RunState.RUNNING
         if run.state is not RunState.HALTED and not left_running:
             raise UsageError(f"run {run.id} is {run.state}: only a halted run can be resumed")
-        return await self._move(run, caller, [RunResumed(actor=caller.actor)], state="running")
+        return await self._journal_run_command(run, caller, [RunResumed(actor=caller.actor)], state="running")
 
 
 def _expected_outcome(plan: Plan, refusals: tuple[Refusal, ...], request: api.Said) -> api.Data:

@@ -38,11 +38,11 @@ class TeamCommands:
             **verb(api.APP_PUSH, self.push),
         }
 
-    async def _last(self, application: str) -> StoredPush:
+    async def _last_push(self, application: str) -> StoredPush:
         return (await self._teams.latest()).get(application, StoredPush())
 
     async def history(self, request: api.OfApplication, caller: Caller) -> api.Data:
-        name, last = request.application, await self._last(request.application)
+        name, last = request.application, await self._last_push(request.application)
         if not last.history and all(known.name != name for known in self._context.policy.applications):
             raise UsageError(f"the policy has no application {name!r}")
         states = self._revision_states(ApplicationName(name), last)
@@ -61,7 +61,7 @@ class TeamCommands:
         return {last.number: "not deployed"}
 
     async def check(self, request: api.PushingApplication, caller: Caller) -> api.Data:
-        name, last = request.application, await self._last(request.application)
+        name, last = request.application, await self._last_push(request.application)
         before, accepted = await self._review(request, last)
         stakes, old = policy_impact_of(self._context), application_bundle(before, name)
         return {
@@ -81,7 +81,7 @@ class TeamCommands:
         """The revision holds the request's id, so after a crash the same request only completes the push."""
         context, name = self._context, ApplicationName(request.application)
         async with self._pushing:
-            last = await self._last(name)
+            last = await self._last_push(name)
             repeated = caller.request_id and any(
                 (revision.by, revision.request) == (caller.actor, caller.request_id)
                 for revision in last.history[-1:]
@@ -92,10 +92,10 @@ class TeamCommands:
                     f"another push was accepted in the meantime: {name} now has {now}. Review the new diff"
                 )
                 raise Refused([Refusal(code="stale-policy", sentence=sentence)])
-            secrets = () if repeated else await self._store(request, last, caller)
+            secrets = () if repeated else await self._store_revision(request, last, caller)
             await context.releases.read_files()
             context.releases.offer_secrets(secrets)
-            number = (await self._last(name)).number
+            number = (await self._last_push(name)).number
             answer = {"revision": number, "version": context.releases.wanted[name].version}
             if number != request.base:
                 said = PersonSaid(
@@ -107,7 +107,7 @@ class TeamCommands:
                 await context.append([("", said), *caller.receipt(answer)])
             return answer
 
-    async def _store(
+    async def _store_revision(
         self, request: api.PushingApplication, last: StoredPush, caller: Caller
     ) -> tuple[str, ...]:
         """Stores a new revision unless the push equals the last one. Returns the bodies of its Secrets."""

@@ -139,7 +139,7 @@ async def _cluster_problems(
         problems, warnings = [seen], []
     else:
         refusal = no_capacity(policy.fleet.cluster(name), seen)
-        problems = [f"can be no target: {refusal.sentence}"] if refusal is not None else []
+        problems = [f"cannot receive replicas: {refusal.sentence}"] if refusal is not None else []
         problems += [f"the state of {ref} is unknown: {why}" for ref, why in seen.unread]
         warnings = [*workload_warnings(policy, seen), *await growth_warnings(policy, name, cluster.config)]
     if any(not item.warning for item in found):
@@ -170,7 +170,7 @@ async def check_cluster(
     policy: Policy, name: ClusterName, cluster: Cluster, manifests: Iterable[Manifests] = ()
 ) -> tuple[PermissionProblem, ...]:
     """Returns the missing permissions and the changes that the cluster refuses."""
-    return await cluster.check_rights(
+    return await cluster.check_permissions(
         workloads_at(policy, name),
         fence=policy.fleet.cluster(name).fence is FenceMode.POLICY,
         manifests=[item for each in manifests if name in each.clusters for item in each.objects],
@@ -203,7 +203,7 @@ def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[str]:
 def _unready_api_servers(answers: dict[ClusterName, ProbeResult]) -> Iterator[PermissionProblem]:
     for name, result in answers.items():
         if result.outcome is Outcome.SERVER_ERROR:
-            sentence = f"can be no target: its API server says that it is not ready ({result.detail})"
+            sentence = f"cannot receive replicas: its API server says that it is not ready ({result.detail})"
             yield PermissionProblem(target=name, sentence=sentence)
 
 
@@ -272,7 +272,7 @@ def problems_from_vantages(status: Status) -> Iterator[PermissionProblem]:
     for cluster in status["clusters"]:
         if cluster["verdict"] != "HEALTHY" and not cluster.get("witness"):
             yield PermissionProblem(
-                target=cluster["name"], sentence=f"can be no target: {cluster['sentence']}"
+                target=cluster["name"], sentence=f"cannot receive replicas: {cluster['sentence']}"
             )
     yield from _unreachable_endpoints(status["clusters"], {item["name"] for item in away})
     if hidden := [item["name"] for item in status["clusters"] if _lacks_api_quorum(item)]:

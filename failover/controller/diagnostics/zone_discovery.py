@@ -250,7 +250,7 @@ class _Survey:
             "application": application,
             "routing": _describe_routing(records),
             "members": members,
-            "policy": None if why or application else self._line(name),
+            "policy": None if why or application else self._policy_entry(name),
             "reason": why,
             "next": steps,
             "terraform": {"resource": resource, "line": f"lifecycle {{ ignore_changes = [{attribute}] }}"}
@@ -313,7 +313,7 @@ class _Survey:
             for one in held.members
         ]
 
-    def _line(self, name: DNSName) -> Row:
+    def _policy_entry(self, name: DNSName) -> Row:
         """The entry of an Application's `dns`."""
         zones = [
             str(one.name)

@@ -194,9 +194,11 @@ class Fitness:
         began, generation = context.now().mono, context.policy.generation
         problem = "the access check failed; see the controller's log for the cause"
         try:
-            found = await {ZONE: self._zone, CLUSTER: self._cluster, NOTIFIER: self._check_notifier}[kind](
-                name
-            )
+            found = await {
+                ZONE: self._check_zone,
+                CLUSTER: self._check_cluster,
+                NOTIFIER: self._check_notifier,
+            }[kind](name)
             problem = next((one.sentence for one in found if not one.warning), "")
         except TargetError as error:
             problem = str(error)
@@ -210,7 +212,7 @@ class Fitness:
                 problem=problem, began=began, due=due, failures=failures, generation=generation
             )
 
-    async def _zone(self, name: str) -> Iterable[PermissionProblem]:
+    async def _check_zone(self, name: str) -> Iterable[PermissionProblem]:
         """Checks that a zone accepts updates. An HTTP API has no no-op write, so a successful read must suffice there."""
         context = self._context
         zone = context.ports.zones.get(ZoneName(name))
@@ -218,7 +220,7 @@ class Fitness:
             return ()
         return await zone.check(zone_names(context.policy.publishers, zone.name)[0])
 
-    async def _cluster(self, name: str) -> Iterable[PermissionProblem]:
+    async def _check_cluster(self, name: str) -> Iterable[PermissionProblem]:
         """Checks a cluster's permissions on one workload per kind and namespace. A missing fence has its own condition."""
         context = self._context
         cluster = context.ports.clusters.get(ClusterName(name))
@@ -226,7 +228,7 @@ class Fitness:
             return ()
         tried = {(ref.namespace, ref.object_kind): ref for ref in workloads_at(context.policy, cluster.name)}
         fenced = context.policy.fleet.cluster(cluster.name).fence is FenceMode.POLICY
-        return await cluster.check_rights(
+        return await cluster.check_permissions(
             list(tried.values())[:WORKLOADS_TRIED], fence=fenced and name not in context.observed.unfenced
         )
 

@@ -45,7 +45,9 @@ class ObjectSteps(ObjectRounds):
             for step, _ in known
             if not (step.uid or step.force or run.steps[step.id].attempts)
         }
-        others = [(self._wanted(step, body), body) for step, body in known if step.object not in states]
+        others = [
+            (self._wanted_object(step, body), body) for step, body in known if step.object not in states
+        ]
         if not others:
             return states
         async with asyncio.timeout(ANSWER_MAX_S):
@@ -104,7 +106,7 @@ class ObjectSteps(ObjectRounds):
         owned = self._context.ledger.owned.get(step.cluster, {}).get(step.object)
         return owned is not None and owned.uid == state.uid
 
-    def _wanted(self, step: ObjectStep, body: str | None) -> WantedObject:
+    def _wanted_object(self, step: ObjectStep, body: str | None) -> WantedObject:
         held = held_minimum(self._context.history.moves.records, step.cluster, step.object, body)
         return WantedObject(
             ref=step.object, api_version=step.api_version, digest=step.digest, held_minimum=held
@@ -124,7 +126,7 @@ class ObjectSteps(ObjectRounds):
             replicas=state.replicas if step.uid and state.owns_replicas else None,
             force=step.force,
             adopts=step.force and is_foreign and ADOPT in run.plan.overrides,
-            held_minimum=self._wanted(step, self._context.releases.body(step.digest)).held_minimum,
+            held_minimum=self._wanted_object(step, self._context.releases.body(step.digest)).held_minimum,
             created_for_it=state.created_for == step.application,
         )
 

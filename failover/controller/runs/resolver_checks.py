@@ -57,9 +57,9 @@ class ResolverWatch:
             context.note_store_error(error)
             return
         if not fine:
-            self._tell(question, answers)
+            self._report_stale_resolvers(question, answers)
 
-    def _tell(self, question: ResolverQuery, answers: tuple[ServerAnswer, ...]) -> None:
+    def _report_stale_resolvers(self, question: ResolverQuery, answers: tuple[ServerAnswer, ...]) -> None:
         wrong = [f"{item.server}: {item.detail or 'no answer'}" for item in answers if not item.matches]
         sentence = f"zone {question.zone}: some resolvers still give the old answer after its TTL: {'; '.join(wrong)}"
         self._context.emit_event("dns.resolver", sentence, run=question.run)

@@ -44,13 +44,13 @@ class RolloutWaits:
     def check(self, run: Run, step: WaitReadyStep, since: float) -> StepDone | StepFailed | None:
         """Returns the step's result, using only reads sent at or after `since`. None while the step still waits."""
         course = self._courses.setdefault((run.id, step.id), _RolloutProgress())
-        ended = self._step_result(run, step, course, dict(self._seen(run, step, since)))
+        ended = self._step_result(run, step, course, dict(self._readiness_by_object(run, step, since)))
         if ended is not None:
             del self._courses[run.id, step.id]
             self._objects.forget(run, step)
         return ended
 
-    def _seen(
+    def _readiness_by_object(
         self, run: Run, step: WaitReadyStep, since: float
     ) -> Iterator[tuple[tuple[ClusterName, ObjectRef], Readiness]]:
         for cluster, ref, count in step.targets:
@@ -67,7 +67,7 @@ class RolloutWaits:
     ) -> StepDone | StepFailed | None:
         now = self._context.now().mono
         open_ = {place: found for place, found in seen.items() if found.blocks_deploy}
-        unserved = self._unserved(step, seen)
+        unserved = self._why_not_serving(step, seen)
         if not open_ and not unserved:
             course.well_since, course.lost_since = (
                 now if course.well_since is None else course.well_since,
@@ -99,7 +99,7 @@ class RolloutWaits:
             return None
         return _failed(step, f"{_describe_first(open_) if open_ else unserved} after {waited:.0f} s")
 
-    def _unserved(self, step: WaitReadyStep, seen: SeenReadiness) -> str:
+    def _why_not_serving(self, step: WaitReadyStep, seen: SeenReadiness) -> str:
         """During a soak, describes any verdict that a cluster with the new version does not serve clients. Otherwise ""."""
         with_replicas = {cluster for cluster, _, _ in step.targets}
         with_pods = with_replicas | {cluster for cluster, ref in seen if ref.kind == "DaemonSet"}

@@ -11,7 +11,7 @@ from failover.controller.state.releases import Releases
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.kube.workloads import scaled_objects as keda
 from failover.kube.workloads.scaled_objects import limits_in
-from failover.model.baseline_records import BaselineRecord, RestingRecords, WorkloadAt
+from failover.model.baseline_records import BaselineRecord, BaselineRecordMap, WorkloadAt
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectRef
 from failover.model.policy import WorkloadRef
@@ -19,7 +19,7 @@ from failover.model.policy import WorkloadRef
 AUTOSCALERS = (("autoscaling", "HorizontalPodAutoscaler"), (keda.GROUP, keda.KIND))
 
 
-def held_minimum(records: RestingRecords, cluster: ClusterName, ref: ObjectRef, body: str | None) -> int:
+def held_minimum(records: BaselineRecordMap, cluster: ClusterName, ref: ObjectRef, body: str | None) -> int:
     """The replicas that failovers need of this autoscaler's workload in a cluster; 0 if none does, and for other kinds."""
     if (ref.group, ref.kind) not in AUTOSCALERS or body is None:
         return 0
@@ -34,7 +34,7 @@ def _raised_to(record: BaselineRecord) -> int:
 
 
 def deployed_limits(
-    records: RestingRecords, releases: Releases, ledger: ObjectLedger
+    records: BaselineRecordMap, releases: Releases, ledger: ObjectLedger
 ) -> Mapping[WorkloadAt, tuple[int, int]]:
     """(minReplicas, maxReplicas) by the manifest of each autoscaler that was deployed after a failover had added replicas."""
     if not (deployed := releases.deployed):

@@ -265,9 +265,9 @@ class Releases:
     def _release(self, manifests: Manifests) -> Release:
         """Clusters without an override of their own share one tuple: a fleet may hold a hundred thousand objects."""
         overridden = {cluster for one in manifests.objects for cluster, _ in one.varied}
-        usual = tuple(self._wanted(one, one.body) for one in manifests.objects)
+        usual = tuple(self._wanted_object(one, one.body) for one in manifests.objects)
         clusters = {
-            cluster: tuple(self._wanted(one, one.body_at(cluster)) for one in manifests.objects)
+            cluster: tuple(self._wanted_object(one, one.body_at(cluster)) for one in manifests.objects)
             if cluster in overridden
             else usual
             for cluster in manifests.clusters
@@ -279,7 +279,7 @@ class Releases:
             knows_together=True,
         )
 
-    def _wanted(self, one: Manifest, body: str) -> WantedObject:
+    def _wanted_object(self, one: Manifest, body: str) -> WantedObject:
         return WantedObject(
             ref=one.ref,
             api_version=one.api_version,

@@ -26,7 +26,7 @@ from failover.execution.runs.displaced import (
 from failover.execution.runs.external_changes import ScaleChanges
 from failover.execution.runs.interrupted_deploys import InterruptedDeploy, interrupted_deploys
 from failover.execution.runs.proven_versions import proving_runs
-from failover.model.baseline_records import RestingRecords
+from failover.model.baseline_records import BaselineRecordMap
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, ZoneName
 from failover.model.inventory import ClusterInventory
 from failover.model.journal import BaselinesRecovered, Run
@@ -43,7 +43,7 @@ class Folded:
     memory.
     """
 
-    records: RestingRecords = field(default_factory=dict)
+    records: BaselineRecordMap = field(default_factory=dict)
     runs: frozenset[RunId] = frozenset()
     recovered: tuple[RecoveredBaseline, ...] = ()
     """The workloads whose records a restored journal has taken from the clusters."""
@@ -83,7 +83,7 @@ class RunHistory:
     ) -> None:
         """`before`: the history that this one replaces. Runs that have not changed since keep their summaries."""
         self.runs, self.policy, self._folded = runs, policy, folded or Folded()
-        self._settled: tuple[Sequence[Run], RestingRecords] | None = None
+        self._settled: tuple[Sequence[Run], BaselineRecordMap] | None = None
         """The first runs, which had ended before the next one opened, and the records after them."""
         if before is not None and before._folded is self._folded:
             self._settled = before._settled
@@ -136,7 +136,7 @@ class RunHistory:
         return replace(moves, records={**moves.records, **again}) if again else moves
 
     @cached_property
-    def _records(self) -> RestingRecords:
+    def _records(self) -> BaselineRecordMap:
         runs = self._folded.pending(self.runs)
         first, records = self._settled or ((), self._folded.records)
         if len(first) > len(runs) or not all(map(is_, first, runs)):

@@ -83,7 +83,7 @@ class WorkloadLists:
             self._asked_at[key] = self._ports.clock.now().mono
             try:
                 rollouts = [one for one in groups.get((key[0], ROLLOUT, key[2]), ()) if one.is_rollout]
-                self._keep(key, await cluster.workloads_beside(groups[key][0], rollouts))
+                self._keep(key, await cluster.sibling_workloads(groups[key][0], rollouts))
             except (Unavailable, Throttled):
                 return
             except TargetError:

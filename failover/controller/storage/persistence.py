@@ -181,7 +181,7 @@ class StatePersistence:
         context = self._context
         self._watch_disk()
         try:
-            if self._due("status", now, self._pace.status_every_s):
+            if self._claim_if_due("status", now, self._pace.status_every_s):
                 await context.load_operator_state()
                 await self._write_users()
                 await self._write_status()
@@ -190,7 +190,7 @@ class StatePersistence:
                 await self._write_health(now)
             await context.save_required_review()
             await self._write_identities()
-            if self._due("rest", now, self._pace.save_every_s):
+            if self._claim_if_due("rest", now, self._pace.save_every_s):
                 await self._write_health(now)
                 await self._write(DEMAND_KEY, canonical_json(context.demand.dump()))
                 await self._save_inventories(now)
@@ -241,7 +241,7 @@ class StatePersistence:
         rest_s = min(BACKOFF_MAX_S, BACKOFF_FACTOR * self._took_s.get(what, 0.0))
         return not self._only_urgent and now.mono - self._last.get(what, float("-inf")) >= every_s + rest_s
 
-    def _due(self, what: str, now: Now, every_s: float) -> bool:
+    def _claim_if_due(self, what: str, now: Now, every_s: float) -> bool:
         if not self._is_due(what, now, every_s):
             return False
         self._last[what] = now.mono

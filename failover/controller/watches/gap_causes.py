@@ -386,7 +386,7 @@ def expiring_credentials(policy: Policy, now: datetime) -> Iterator[Cause]:
             and expiry_stage(left := user.expires - now)
             and -left < WARN_AFTER_EXPIRY
         ):
-            ends = "ended" if user.has_expired(now) else "ends"
+            ends = "expired" if user.has_expired(now) else "expires"
             yield Cause(
                 code="user-token-ends",
                 subject=user.name,

@@ -61,7 +61,7 @@ def result(one: ObjectiveResult) -> str:
     if one.promised_s is None:
         return "-"
     return (
-        "unknown" if one.kept is None else "kept" if one.kept else "inconclusive" if one.at_most else "missed"
+        "unknown" if one.kept is None else "met" if one.kept else "inconclusive" if one.at_most else "missed"
     )
 
 

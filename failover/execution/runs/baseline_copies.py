@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from failover.model.baseline_records import BaselineRecord, BaselineReplicas, RestingRecords
+from failover.model.baseline_records import BaselineRecord, BaselineRecordMap, BaselineReplicas
 from failover.model.baselines import COPY_BYTES_MAX, BaselineCopy, ClusterBaseline, WorkloadBaselines
 from failover.model.codec import canonical_json
 from failover.model.ids import ClusterName, RunId, StepId
@@ -84,7 +84,7 @@ def _initial_counts(row: ClusterBaseline) -> tuple[int, ...]:
 
 
 def wanted_copies(
-    records: RestingRecords, policy: Policy, bytes_max: int = COPY_BYTES_MAX
+    records: BaselineRecordMap, policy: Policy, bytes_max: int = COPY_BYTES_MAX
 ) -> dict[ClusterName, tuple[tuple[WorkloadBaselines, ...], int]]:
     """By cluster: the workloads for its copy, and the number of those that do not fit. Earlier tiers come first.
 
@@ -145,7 +145,7 @@ def recovery_entry(
     )
 
 
-def with_recovered(records: RestingRecords, event: BaselinesRecovered) -> RestingRecords:
+def with_recovered(records: BaselineRecordMap, event: BaselinesRecovered) -> BaselineRecordMap:
     """The records with the recovered baselines applied."""
     kept = {ref: rows for ref, rows in records.items() if ref not in event.at_baseline}
     return kept | {one.workload: records_in(one, event.written_at) for one in event.workloads}

@@ -14,9 +14,9 @@ from failover.execution.runs.reservations import changed_applications
 from failover.model.baseline_records import (
     OUTSIDE,
     BaselineRecord,
+    BaselineRecordMap,
     BaselineReplicas,
     FormerLimits,
-    RestingRecords,
 )
 from failover.model.changes import EffectResult, ScaleChange
 from failover.model.ids import ApplicationName, ClusterName, RunId
@@ -31,7 +31,7 @@ BaselineEvent = tuple[datetime, Run, ScaleStep | None]
 """The time at which a run opened, or at which one of its steps sent its write."""
 
 
-def fold_baselines(runs: Iterable[Run], before: RestingRecords) -> RestingRecords:
+def fold_baselines(runs: Iterable[Run], before: BaselineRecordMap) -> BaselineRecordMap:
     """The records after these runs. `before`: after all earlier ones."""
     found: BaselineRecords = {ref: dict(some) for ref, some in before.items()}
     events = (event for one in runs for event in _events(one))
@@ -44,8 +44,8 @@ def fold_baselines(runs: Iterable[Run], before: RestingRecords) -> RestingRecord
 
 
 def active_baselines(
-    records: RestingRecords, moved: Collection[ApplicationName], open_runs: Collection[RunId]
-) -> RestingRecords:
+    records: BaselineRecordMap, moved: Collection[ApplicationName], open_runs: Collection[RunId]
+) -> BaselineRecordMap:
     """The records still needed. Drops an application once all its workloads are back at baseline. `moved`: applications that await
     failback.
     """

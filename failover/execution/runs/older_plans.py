@@ -2,14 +2,14 @@
 
 from collections.abc import Iterator
 
-from failover.model.baseline_records import UNDIVIDED, BaselineReplicas, RestingRecords
+from failover.model.baseline_records import UNDIVIDED, BaselineRecordMap, BaselineReplicas
 from failover.model.ids import ApplicationName
 from failover.model.journal import Run
 from failover.model.plan import Placement, RunKind
 from failover.model.steps import ScaleField
 
 
-def baselines_in_older_plan(run: Run, records: RestingRecords) -> list[BaselineReplicas]:
+def baselines_in_older_plan(run: Run, records: BaselineRecordMap) -> list[BaselineReplicas]:
     """The rows that the plan would record. `records`: those of all earlier runs."""
     plan = run.plan
     autoscaled = {step.workload for step in plan.scales if step.field is ScaleField.AUTOSCALER_MIN}

@@ -272,7 +272,7 @@ class ObjectClient:
             trial = await self._dry_run(path, sent, preview_patch(live, sent, handover), MERGE)
             stay = {entry["manager"] for entry in handover.entries}
             left = (
-                one for one in conflicts if one.manager in stay and one.field not in handover.ours_by_right
+                one for one in conflicts if one.manager in stay and one.field not in handover.owned_by_right
             )
             conflicts = (*left, *handover.conflicts)
         elif conflicts:

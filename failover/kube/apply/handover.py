@@ -66,12 +66,12 @@ _PRESERVED_ANNOTATIONS = (
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FieldHandover:
     """A change of field ownership. `entries`: the new `managedFields`. `conflicts`: fields that can be taken from other managers
-    only by force. `ours_by_right`: fields that failover takes regardless of their owner.
+    only by force. `owned_by_right`: fields that failover takes regardless of their owner.
     """
 
     entries: list[dict[str, Any]]
     conflicts: tuple[FieldConflict, ...] = ()
-    ours_by_right: frozenset[str] = frozenset()
+    owned_by_right: frozenset[str] = frozenset()
 
 
 def handover_for(live: Item, sent: Item, *, adopts: bool, migrates: bool = False) -> FieldHandover | None:
@@ -110,7 +110,7 @@ def handover_for(live: Item, sent: Item, *, adopts: bool, migrates: bool = False
             for entry in others
             if has_field(entry["fieldsV1"], path) and not is_failover_manager(entry["manager"])
         ),
-        ours_by_right=frozenset(map(format_field_path, rightful)),
+        owned_by_right=frozenset(map(format_field_path, rightful)),
     )
 
 

@@ -24,7 +24,7 @@ RENEW_AHEAD_S = 10.0
 """How long before its expiry an id-token is refreshed. kubectl uses the same value."""
 TIMEOUT_S = 30.0
 ISSUER_CA_FIELD = "idp-certificate-authority"
-EXPIRED_MESSAGE = "e30.eyJleHAiOjB9.x"
+EXPIRED_JWT = "e30.eyJleHAiOjB9.x"
 """A token with the claims {"exp": 0}, which makes the client refresh."""
 
 
@@ -75,7 +75,7 @@ def _renew(user: ConfigEntry, settings: ConfigEntry) -> None:
     if not issuer.startswith("https://"):
         raise LocalFault(f"{settings}: idp-issuer-url {issuer!r} is not an https address")
     config = {key: settings.text(key) for key in ("client-id", "client-secret", "refresh-token")} | {
-        "id-token": EXPIRED_MESSAGE,
+        "id-token": EXPIRED_JWT,
         "idp-issuer-url": issuer,
         f"{ISSUER_CA_FIELD}-data": base64.b64encode(_issuer_ca_bundle(settings).encode()).decode(),
     }

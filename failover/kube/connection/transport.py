@@ -282,7 +282,7 @@ class Transport:
 
     async def read(self, path: str, accept: str = "", *, timeout_s: float = READ_TIMEOUT_S) -> bytes:
         """The body of an answer, not decoded. Raises as `get` does."""
-        return await self._answer("GET", path, None, "", timeout_s, write=False, accept=accept)
+        return await self._response_body("GET", path, None, "", timeout_s, write=False, accept=accept)
 
     async def send(
         self,
@@ -294,14 +294,14 @@ class Transport:
         before_send: BeforeSend = None,
     ) -> dict[str, Any]:
         """Send a write. Also raises Conflict, FencedOff, Rejected, OutcomeUnknown, and what `before_send` raises."""
-        text = await self._answer(
+        text = await self._response_body(
             method, path, body, content_type, WRITE_TIMEOUT_S, write=True, before_send=before_send
         )
         return self._parse_object(method, path, text, write=True)
 
     async def ask(self, path: str, body: Any) -> dict[str, Any]:
         """A POST that changes nothing, such as an access review."""
-        text = await self._answer("POST", path, body, "application/json", READ_TIMEOUT_S, write=False)
+        text = await self._response_body("POST", path, body, "application/json", READ_TIMEOUT_S, write=False)
         return self._parse_object("POST", path, text)
 
     def _parse_object(self, method: str, path: str, text: bytes, *, write: bool = False) -> dict[str, Any]:
@@ -314,7 +314,7 @@ class Transport:
             raise (OutcomeUnknown if write else Unavailable)(sentence, target=self.target)
         return found
 
-    async def _answer(
+    async def _response_body(
         self,
         method: str,
         path: str,

@@ -11,7 +11,7 @@ from failover.model.errors import Unavailable
 from failover.model.policy import WorkloadRef
 
 
-async def workloads_beside(
+async def sibling_workloads(
     reader: Reader, cluster: str, ref: WorkloadRef, rollouts: Sequence[WorkloadRef]
 ) -> frozenset[str]:
     """The names of the workloads with the kind and namespace of `ref`, from one list of metadata. Raises TargetError.

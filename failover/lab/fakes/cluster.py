@@ -260,7 +260,7 @@ class InMemoryCluster:
             known = self._read[state.ref] = (state, pods), replace(state, **pods)
         return known[1]
 
-    async def workloads_beside(
+    async def sibling_workloads(
         self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()
     ) -> frozenset[str]:
         """List sibling workloads. Counted faults are left for inventories and changes."""
@@ -454,7 +454,7 @@ class InMemoryCluster:
         del permit, change, message
         await self._reach()
 
-    async def check_rights(
+    async def check_permissions(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
     ) -> tuple[PermissionProblem, ...]:
         del manifests  # a twin grants every right

@@ -262,14 +262,14 @@ class DatabaseWorld:
         self.on_change(change)
         self.changes.append(change)
         member.version += 1
-        self._make(member, change)
+        self._apply_change(member, change)
 
     def _switches_over(self, change: DatabaseChange) -> bool:
         """True for a lossless Aurora promotion, which demotes the writer in the same call."""
         one_call = self.database.driver is Driver.AURORA_GLOBAL and not change.way.lossy
         return one_call and change.action is DatabaseAction.PROMOTE
 
-    def _make(self, member: InMemoryDatabaseMember, change: DatabaseChange) -> None:
+    def _apply_change(self, member: InMemoryDatabaseMember, change: DatabaseChange) -> None:
         if self._switches_over(change) and member.source is not None:
             former = self.members[member.source]
             former.source, former.role, member.log = member.cluster, MemberRole.COPY, list(former.log)

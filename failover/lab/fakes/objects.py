@@ -189,7 +189,7 @@ class InMemoryObjects:
         version = str(self._made)
         ref = _workload(key)
         if ref is not None:
-            version = str(self._run(ref, after["spec"], manager))
+            version = str(self._upsert_workload(ref, after["spec"], manager))
         metadata = {**after["metadata"], "uid": uid, "resourceVersion": version}
         item = self._items[key] = {**after, "metadata": metadata}
         if kind is CRD_KIND:
@@ -199,7 +199,7 @@ class InMemoryObjects:
             self._attach_autoscaler(item)
         return item
 
-    def _run(self, ref: WorkloadRef, spec: Object, manager: str) -> int:
+    def _upsert_workload(self, ref: WorkloadRef, spec: Object, manager: str) -> int:
         """Create or update the workload with this spec's replicas and template. Returns the workload's version."""
         world, replicas = self._world, spec["replicas"]
         workload = world.workloads.get(ref)

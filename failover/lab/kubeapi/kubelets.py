@@ -84,7 +84,7 @@ class Kubelets:
 
     def start(self) -> None:
         """Begin to follow changes of the store."""
-        self.store.on_change = self._changed
+        self.store.on_change = self._on_change
         for kind in WORKLOADS:
             for item in self.store.select(kind, None):
                 self._dirty.add((kind.plural, item["metadata"]["namespace"], item["metadata"]["name"]))
@@ -126,7 +126,7 @@ class Kubelets:
             self._remove_stopped_pods(loop.time())
             await asyncio.sleep(0.005)
 
-    def _changed(self, change: Any) -> None:
+    def _on_change(self, change: Any) -> None:
         metadata = change.object["metadata"]
         if change.kind.scale or change.kind is DAEMONS:
             self._kinds[change.kind.plural] = change.kind
@@ -173,7 +173,7 @@ class Kubelets:
             for pod in pods:
                 self._stop_pod(pod, now)
             return
-        wanted = self._wanted(kind, item)
+        wanted = self._desired_pods(kind, item)
         template = item["spec"].get("template", {}).get("spec", {})
         cpu_m, bytes_ = requests_of(template)
         step = next_step(kind, item, pods, wanted)
@@ -193,7 +193,7 @@ class Kubelets:
             self._unplaced[plural, namespace, name] = now + RETRY_S
         self._update_status(kind, namespace, name)
 
-    def _wanted(self, kind: Kind, item: Object) -> int:
+    def _desired_pods(self, kind: Kind, item: Object) -> int:
         """How many pods the workload should have: a DaemonSet has one on each node."""
         return len(self._free) if kind is DAEMONS else int(item["spec"].get(kind.replicas_field, 1))
 
@@ -292,7 +292,7 @@ class Kubelets:
             status |= rollout_status(item, counts)
             if holder := self.store.peek(DEPLOYMENTS, namespace, (workload_ref_of(item) or ("", ""))[1]):
                 status["workloadObservedGeneration"] = str(holder["metadata"]["generation"])
-        if self.quota_full and len(pods) < self._wanted(kind, item):
+        if self.quota_full and len(pods) < self._desired_pods(kind, item):
             before = item.get("status", {}).get("conditions")
             status["conditions"] = before or [quota_failure(name, len(pods))]
         if item.get("status") != status:

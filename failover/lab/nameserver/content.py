@@ -113,7 +113,7 @@ class ZoneContent:
                     authority=referral,
                     authoritative=bool(answer),
                 )
-            found = self._at(name, kind)
+            found = self._rrsets_at(name, kind)
             if found:
                 return QueryAnswer(rcode=dns.rcode.NOERROR, answer=(*answer, *found))
             alias = self.rrset(name, dns.rdatatype.CNAME)
@@ -128,7 +128,7 @@ class ZoneContent:
                 break
         return QueryAnswer(rcode=dns.rcode.NOERROR, answer=tuple(answer))
 
-    def _at(self, name: dns.name.Name, kind: dns.rdatatype.RdataType) -> list[dns.rrset.RRset]:
+    def _rrsets_at(self, name: dns.name.Name, kind: dns.rdatatype.RdataType) -> list[dns.rrset.RRset]:
         source = self.source(name)
         kinds = (
             [item for owner, item in self.records if owner == source] if kind == dns.rdatatype.ANY else [kind]

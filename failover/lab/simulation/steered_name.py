@@ -38,7 +38,7 @@ class SteeredName:
     records: tuple[RoutingRecord, ...]
     clusters: dict[str, ClusterEntry]
     weights: tuple[Weight, ...]
-    taken_for_ours: dict[tuple[str, str], Weight] = field(default_factory=dict)
+    treated_as_managed: dict[tuple[str, str], Weight] = field(default_factory=dict)
     """The previous baseline weight of each record to which the owner last gave exactly the weight that failover had set.
 
     Such a write leaves the zone unchanged, so the failback may restore the previous baseline

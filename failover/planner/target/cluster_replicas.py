@@ -12,8 +12,8 @@ from msgspec import Struct, structs
 from failover.model.baseline_records import (
     OUTSIDE,
     BaselineRecord,
+    BaselineRecordMap,
     FormerLimits,
-    RestingRecords,
     SpareReplicas,
     Spares,
     WorkloadAt,
@@ -30,7 +30,7 @@ class MovesAwaitingFailback:
     """The moves that await failback. `away`: clusters that an application has left, where its replicas are duplicates (I27)."""
 
     away: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
-    records: RestingRecords = field(default_factory=dict)
+    records: BaselineRecordMap = field(default_factory=dict)
 
 
 class ClusterReplicas(Struct, frozen=True, kw_only=True):

@@ -56,9 +56,9 @@ class KustomizeReferences:
         self.problems: list[Problem] = []
         self._root = root
         self._seen: set[tuple[Path, bool]] = set()
-        self._folder(folder, plugins=False)
+        self._check_folder(folder, plugins=False)
 
-    def _folder(self, folder: Path, *, plugins: bool) -> None:
+    def _check_folder(self, folder: Path, *, plugins: bool) -> None:
         """Checks a folder's kustomization file. `plugins` means that its resources configure generators and transformers."""
         self._seen.add((folder.resolve(), plugins))
         self.folders.append(folder)
@@ -103,7 +103,7 @@ class KustomizeReferences:
         elif len(self.folders) >= FOLDERS_MAX:
             self.problems.append(marked.problem(at, f"exceeds the limit of {FOLDERS_MAX} bases: use fewer"))
         else:
-            self._folder(path, plugins=plugins)
+            self._check_folder(path, plugins=plugins)
 
     def _check_plugin(self, folder: Path, marked: MarkedDocument) -> None:
         """Checks a generator or transformer. Only Kustomize's built-in plugins are allowed, with files in the policy folder."""

@@ -37,7 +37,9 @@ OPTIONS = (
     ("grpc.keepalive_time_ms", 10_000),
     ("grpc.keepalive_timeout_ms", 5000),
 )
-HANGS_UP = "hangs up: it is down, or does not take this controller's TLS settings (--store-ca, --store-cert)"
+HANGS_UP = (
+    "closes the connection: it is down, or rejects this controller's TLS settings (--store-ca, --store-cert)"
+)
 PERMANENT_ERRORS = {
     "database space exceeded": "its quota is full; raise the quota, and the controllers recover automatically (runbooks/store-fills.md)",
     "permission denied": "the etcd user lacks permission to read and write this prefix",

@@ -60,6 +60,6 @@ def pages_for_consequences() -> list[Patch]:
 def outlasts_the_failback() -> list[Patch]:
     """An incident stays open for an hour after its region is back."""
     return [
-        *((module, "failed_back", lambda status, opened: set()) for module in (alerts, dispatcher)),
-        *((alerts, name, 3600.0) for name in ("OVER_AFTER_S", "CALM_MAX_S")),
+        *((module, "ended_by_failback", lambda status, opened: set()) for module in (alerts, dispatcher)),
+        *((alerts, name, 3600.0) for name in ("RESOLVE_AFTER_S", "RESOLVE_AFTER_MAX_S")),
     ]

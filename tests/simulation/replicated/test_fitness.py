@@ -195,7 +195,7 @@ def test_a_key_that_may_not_update_is_one_warning_for_all_and_no_handover(tmp_pa
 def test_rights_and_files_of_a_standby_are_checked(tmp_path: Path) -> None:
     async def story(world: ThreeControllers) -> None:
         west = world.running["west"][0]
-        restrict(world, "west", "south-1", check_rights=read_only)
+        restrict(world, "west", "south-1", check_permissions=read_only)
         west.fitness.doubt(("cluster", "south-1"))
         west.ports.sender = Restricted(west.ports.sender, check=refused)  # type: ignore[assignment]
         await world.until(

@@ -17,8 +17,8 @@ from failover.model.records import RecordSet, RecordType
 from failover.store.etcd.keyspace import parse_head
 from failover.store.etcd.store import EtcdStore
 from tests.simulation.replicated.etcd import REGIONS, InlineCopy, SimulatedClient, SimulatedEtcd
+from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import NAME, WEB, policy
-from tests.support.twin_fleet import FakeFleet
 
 FAULTS_S, SETTLING_S = 90.0, 240.0
 LEADER, HEAD = b"/sim/leader", b"/sim/head"

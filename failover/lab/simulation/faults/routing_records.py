@@ -43,15 +43,15 @@ def _write_as_owner(world: SimulatedWorld, keys: Collection[tuple[str, str]]) ->
     world.log(f"the owner writes {', '.join(written)}")
     memory = parse_baselines(_current_routing(world).remembered)
     for one in (one for one in records if one.key in keys):
-        steered.taken_for_ours.pop(one.key, None)
+        steered.treated_as_managed.pop(one.key, None)
         line = memory.get(one.key)
         if line is not None and line.set_to == one.weight and not isinstance(line.resting, str):
-            steered.taken_for_ours[one.key] = line.resting
+            steered.treated_as_managed[one.key] = line.resting
     world.zones[ZONE].set_routing(steered.name, records)
 
 
 def _edit_a_weight(world: SimulatedWorld, dice: Random) -> None:
-    """Change a random weight as the owner. The new weight may equal one that a failback set: see `SteeredName.taken_for_ours`."""
+    """Change a random weight as the owner. The new weight may equal one that a failback set: see `SteeredName.treated_as_managed`."""
     steered, held = _require_steered_name(world), _current_routing(world).records
     identifier = dice.choice(sorted({one.identifier for one in steered.records if one.weight}))
     present = {one.weight for one in steered.records if one.identifier == identifier}

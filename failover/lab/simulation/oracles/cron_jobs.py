@@ -40,7 +40,7 @@ class DueOnce(Oracle):
     def see(self, event: trace.Event) -> None:
         if self.world.folder is None:
             return
-        self.silent_at |= {name: event.at for name in self.world.clusters if not self._answers(name)}
+        self.silent_at |= {name: event.at for name in self.world.clusters if not self._is_reachable(name)}
         if isinstance(event, trace.Applied) and event.kind == "cron-job" and not event.after:
             others = [name for name in self._active_and_reachable() if name != event.target]
             self.must(
@@ -57,7 +57,7 @@ class DueOnce(Oracle):
     def unsettled(self) -> list[str]:
         if self.world.folder is None or not any(self._has_cron_job(name) for name in self._policy_clusters()):
             return []
-        due = [name for name in self._policy_clusters() if self._is_due(name)]
+        due = [name for name in self._policy_clusters() if self._is_active(name)]
         serves = len(due) == 1 and self.world.ready(due[0], WEB)
         return (
             []
@@ -76,7 +76,7 @@ class DueOnce(Oracle):
     def _policy_clusters(self) -> list[ClusterName]:
         return [name for name in self.world.clusters if name not in self.world.left_out]
 
-    def _answers(self, name: ClusterName) -> bool:
+    def _is_reachable(self, name: ClusterName) -> bool:
         api, acting = self.world.clusters[name].api, self.world.acting
         troubled = api.has("local") or api.top("slow", 0.0) >= SLOW_S or acting is None or acting.cut_off
         return self.world.control_is_up(name) and not troubled
@@ -86,12 +86,12 @@ class DueOnce(Oracle):
         return [
             name
             for name in self._policy_clusters()
-            if self._is_due(name) and self._answers(name) and self.silent_at.get(name, 0.0) < since
+            if self._is_active(name) and self._is_reachable(name) and self.silent_at.get(name, 0.0) < since
         ]
 
     def _has_cron_job(self, name: ClusterName) -> bool:
         return self.world.clusters[name].objects.find(key_of(INVOICES)) is not None
 
-    def _is_due(self, name: ClusterName) -> bool:
+    def _is_active(self, name: ClusterName) -> bool:
         item = self.world.clusters[name].objects.find(key_of(INVOICES))
         return item is not None and not item["spec"].get("suspend")

@@ -48,7 +48,7 @@ class OnlyAfterTenBadMinutes(Oracle):
     def _check_evidence(self, run: TrackedRun, at: float) -> None:
         worst = 0.0
         for cluster in run.plan.sources:
-            seen = list(self._seen(run.holder, cluster))
+            seen = list(self._failure_stats(run.holder, cluster))
             failed = sorted((item.failed_s for item in seen), reverse=True)
             level = failed[self.quorum - 1] if len(failed) >= self.quorum else 0.0
             worst = max(worst, level)
@@ -71,7 +71,7 @@ class OnlyAfterTenBadMinutes(Oracle):
         homes = {self.world.region_of(name) for name in run.plan.sources}
         for other in self.world.clusters:
             if self.world.region_of(other) not in homes:
-                failed = sorted(item.failed_s for item in self._seen(run.holder, other))
+                failed = sorted(item.failed_s for item in self._failure_stats(run.holder, other))
                 usual = failed[len(failed) // 2] if failed else 0.0
                 self.must(
                     usual <= worst * self.ELSEWHERE,
@@ -80,7 +80,7 @@ class OnlyAfterTenBadMinutes(Oracle):
                     f"another region also failed for {usual:.0f} s",
                 )
 
-    def _seen(self, holder: str, cluster: str) -> Iterator[_VantageFailureStats]:
+    def _failure_stats(self, holder: str, cluster: str) -> Iterator[_VantageFailureStats]:
         interval_s = self.world.policy.fleet.timing.interval_s
         for vantage in self.world.policy.fleet.outside_vantages(self.world.region_of(cluster)):
             probes = self.runs.observations.ten_minutes.get((holder, vantage.name, cluster))

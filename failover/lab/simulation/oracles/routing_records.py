@@ -145,7 +145,7 @@ def _describe_changed_records(
     weights = steered.switches(held)
     for one, own in zip(held.records, steered.records, strict=False):
         cluster = steered.cluster_of(own)
-        earlier = replace(own, weight=steered.taken_for_ours.get(own.key, own.weight))
+        earlier = replace(own, weight=steered.treated_as_managed.get(own.key, own.weight))
         if (
             one not in (own, earlier)
             and cluster in clusters

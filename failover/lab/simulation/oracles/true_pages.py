@@ -74,9 +74,9 @@ class PagesAreTrue(Oracle):
             if fails or cut_off:
                 yield "lost", region
             if fails or world.blind_vantages(name) or FAILURES.intersection(seen):
-                yield from (("failure seen", region), ("in doubt", region), ("in doubt", ""))
+                yield from (("failure seen", region), ("uncertain", region), ("uncertain", ""))
             if Outcome.OK not in seen:
-                yield from (("in doubt", region), ("in doubt", ""))
+                yield from (("uncertain", region), ("uncertain", ""))
             if fails or cut_off or not world.control_is_up(name) or not self._serves_all(name):
                 yield "clients fail", name
             database = world.database
@@ -130,7 +130,7 @@ class PagesAreTrue(Oracle):
             case "incident":
                 return held("lost", message.subject.removeprefix("region/"))
             case "not-judged":
-                return held("in doubt", message.subject)
+                return held("uncertain", message.subject)
             case "frozen":
                 return sum(held("failure seen", name) for name in self.world.regions) > correlated_limit(
                     self.world

@@ -13,6 +13,7 @@ from failover.planner.placement.engine.problem import EngineShed, EngineStrategy
 from failover.planner.placement.engine.spread import Spreads, domain_at
 from failover.planner.placement.engine.state import EngineState
 
+UNITS = {"cpu": "millicores of cpu", "memory": "bytes of memory"}
 RULES = (
     "weight",  # its share by weight and strategy
     "shed",
@@ -305,13 +306,15 @@ class PlacementExplainer:
         return ", ".join(name for name, _ in self._shortages(row))
 
     def _lacks(self, row: int) -> str:
-        return ", ".join(f"{amount} more {name} free there" for name, amount in self._shortages(row))
+        return ", ".join(
+            f"{amount} more {UNITS.get(name, name)} free there" for name, amount in self._shortages(row)
+        )
 
     def _describe_needed_node(self, row: int) -> str:
         prepared = self._state.prepared
         largest, asked = prepared.largest[prepared.site[row]], prepared.request[prepared.demand[row]]
         lacks = [
-            f"a node with {need} {name} free (the largest has {have})"
+            f"a node with {need} {UNITS.get(name, name)} free (the largest has {have})"
             for name, need, have in zip(prepared.resources, asked.tolist(), largest.tolist(), strict=True)
             if need > have
         ]

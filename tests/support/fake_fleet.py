@@ -26,7 +26,7 @@ from failover.model.ports import Clock, Cluster, DatabaseDriver, Store
 from failover.model.telemetry import TelemetryEvent
 from failover.model.timing import Timing
 from failover.probes import ProbeRunner
-from tests.support.twin_prober import FakeProber, PathWorld
+from tests.support.fake_prober import FakeProber, PathWorld
 
 
 async def no_problems() -> str:
