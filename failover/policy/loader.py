@@ -374,7 +374,12 @@ def _limit_problems(found: Iterator[Problem]) -> list[Problem]:
 def _policy_error(problems: Iterable[Problem], directory: Path) -> PolicyError:
     shown = sort_problems(problems)
     if len(shown) >= PROBLEMS_MAX:
-        shown.append(Problem(file=str(directory), sentence="has more problems; fix these first"))
+        shown.append(
+            Problem(
+                file=str(directory),
+                sentence="has more problems than are shown; fix the listed problems first",
+            )
+        )
     return PolicyError(shown)
 
 

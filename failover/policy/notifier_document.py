@@ -16,7 +16,7 @@ class NotifierSpec(Document):
     url: OneLine = Field(
         "",
         max_length=2000,
-        description="The receiver's address. `pagerduty` needs none, except in its EU region.",
+        description="The URL that notifications are sent to. `pagerduty` needs a URL only for PagerDuty's EU region.",
     )
     url_file: OneLine = Field(
         "",
@@ -32,11 +32,12 @@ class NotifierSpec(Document):
     )
     severity: Literal["page", "warn", "info", "none"] = Field(
         "page",
-        description="The lowest severity sent to this notifier. `none`: only heartbeats, and messages redirected by `otherwise`.",
+        description="The lowest severity sent to this notifier. With `none`, it receives only heartbeats, and the "
+        "messages of notifiers that name it as their fallback (`otherwise`).",
     )
     applications: list[Name] = Field(
         [],
-        description="Send only conditions that concern one of these applications. Default: all conditions.",
+        description="Send only alerts that concern one of these applications. Default: all alerts.",
     )
     otherwise: Name | None = Field(
         None,
@@ -44,5 +45,6 @@ class NotifierSpec(Document):
     )
     heartbeat: Duration | None = Field(
         None,
-        description="`webhook`, `alertmanager`: the leader sends a heartbeat this often, 1s to 24h, for a dead man's switch.",
+        description="How often the leader sends a heartbeat for a dead man's switch, 1s to "
+        "24h. Only for `webhook` and `alertmanager`.",
     )

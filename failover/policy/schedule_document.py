@@ -20,6 +20,8 @@ class ScheduleSpec(Document):
     ] = Field(
         description="`deep-probe` reads every cluster and zone and checks permissions. `validate` runs `failover validate --live`. `report` summarizes the fleet in one sentence. `survivability` checks the loss of every domain. `drain` and `failback` act on `domain`. `rebalance` moves replicas to a better placement. `deploy` corrects drift from the last deployed version, and never deploys a new version."
     )
-    domain: OneLine = Field("", description="Domain of a `drain` or a `failback`, such as `region/eu-west`.")
+    domain: OneLine = Field(
+        "", description="Failure domain that a `drain` or `failback` job acts on, such as `region/eu-west`."
+    )
     reason: Words = Field("", description="Reason to show in the run's report.")
     suspended: bool = Field(False, description="Disables the schedule without removing it.")

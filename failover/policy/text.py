@@ -67,7 +67,11 @@ def with_plain_spaces(text: str) -> str:
 def odd_space_warning(file: str, text: str, odd: list[int]) -> Problem:
     """Returns a warning about the space-like characters at the offsets `odd`."""
     line, column = Source(file, text).place(odd[0])
-    more = f", and {len(odd) - 1:,} more like it" if len(odd) > 1 else ""
+    more = (
+        f", and so {'is' if len(odd) == 2 else 'are'} {len(odd) - 1:,} more in this file"
+        if len(odd) > 1
+        else ""
+    )
     sentence = (
         f"a character that looks like a space (U+{ord(text[odd[0]]):04X}) is read as a normal space{more}"
     )

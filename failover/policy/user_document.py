@@ -37,6 +37,7 @@ class UserSpec(Document):
     )
     applications: list[Name] = Field(
         [],
-        description="The user may change only these applications, and cannot push the whole policy, pause or cordon. An admin may "
-        "push the listed applications that have a `team` field. Default: all applications.",
+        description="Restricts the user to changing these applications. A restricted user cannot pause "
+        "automation, cordon, or push the whole policy. A restricted admin may still push a listed "
+        "application if it has a `team` field. Default: all applications.",
     )

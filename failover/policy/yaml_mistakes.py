@@ -76,7 +76,7 @@ def _describe_mistake(source: Source, at: int, opened: int, context: str, proble
     if "node content" in problem:
         return "a value is missing here, or a [ or { above is not closed"
     if "flow" in context and text[opened : opened + 1] in ("[", "{"):
-        return f"the {text[opened]} of line {began} is not closed, or a comma is missing before this"
+        return f"the {text[opened]} of line {began} is not closed, or a comma is missing before this position"
     if ("block" in context and "did not find expected" in problem) or "expected <block end>" in problem:
         if here in ("]", "}"):
             return f"this {here} has no matching opening bracket"
@@ -97,5 +97,8 @@ def _explain_quoting_error(text: str, at: int, opened: int, problem: str) -> tup
         return at, r"a \ in double quotes begins an escape; write \\, or use single quotes"
     if "escape" in problem:
         half = re.match("[dD][89a-fA-F]", text[at : at + 2])
-        return at, LONE_SURROGATE_MESSAGE if half else "a number in an escape is out of range"
+        return (
+            at,
+            LONE_SURROGATE_MESSAGE if half else "the character code in a backslash escape is out of range",
+        )
     return opened, "the quote that begins here is not closed"

@@ -120,7 +120,7 @@ class TextReader:
         except (yaml.YAMLError, ValueError, OverflowError):
             # PyYAML's own parser leaves the numbers of escapes and directives to `chr` and `int`.
             at = last = base + parser.get_mark().index
-            sentence = "is not YAML: a number in an escape or a directive is out of range"
+            sentence = "is not YAML: a number in a backslash escape or a %YAML directive is out of range"
         finally:
             parser.dispose()
         self.refuse(at, sentence)

@@ -26,7 +26,8 @@ class ZoneSpec(Document):
 
     apex: HostName = Field(description="Name of the zone, such as `example.test`.")
     provider: DNSProvider = Field(
-        "rfc2136", description="The zone's provider. It decides how the zone is changed."
+        "rfc2136",
+        description="The zone's DNS or traffic provider. It determines which API failover uses to change the zone.",
     )
     primary: NameServerDocument | None = Field(
         None, description="Required for `rfc2136`: the name server that accepts dynamic updates."
@@ -72,17 +73,20 @@ class ZoneSpec(Document):
     )
     fence: Literal["best-effort", "selftested"] | None = Field(
         None,
-        description="Required if the provider may accept a former leader's changes, as with `cloudflare`, global load balancers and routing controls. `best-effort` accepts that risk. `selftested` states that `failover dns selftest` saw this zone reject such a change.",
+        description="Required if the provider may accept changes from a controller that is no longer the leader, as with "
+        "`cloudflare`, global load balancers and routing controls. Set `best-effort` to accept that risk. Set "
+        "`selftested` once `failover dns selftest` has shown that this zone rejects such a change.",
     )
     credentials_file: OneLine = Field(
         "",
-        description="`route53`: shared credentials file; `clouddns`: service account file; `cloudflare`: API token; "
-        "`azure`: service principal as JSON. Mode 0600. Default: the credentials of the environment.",
+        description="File with the provider's credentials, with mode 0600: a shared credentials file for `route53`, a "
+        "service account file for `clouddns`, an API token for `cloudflare`, or a service principal as "
+        "JSON for `azure`. Default: the credentials of the environment.",
     )
     profile: OneLine = Field(
         "",
         max_length=128,
-        description="`route53`, `arc`, `global-accelerator`: profile of the credentials file.",
+        description="For `route53`, `arc` and `global-accelerator`: the AWS profile to use from the credentials file.",
     )
     credentials_expire: OneLine = Field(
         "",
@@ -114,8 +118,8 @@ class ZoneSpec(Document):
     )
     adopt: bool = Field(
         False,
-        description="Lets any change take over existing DNS records that failover did not "
-        "write. If false, adopt them with `failover dns adopt`.",
+        description="Lets failover take over existing DNS records that it did not create, whenever it needs "
+        "to change them. If false, adopt them with `failover dns adopt`.",
     )
     repair: bool = Field(
         False,

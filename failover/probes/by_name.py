@@ -143,6 +143,6 @@ def _without_address(host: str, cached: _CachedResolution) -> ProbeResult:
     elif cached.seen:
         outcome, detail = Outcome.WRONG_ANSWER, f"{host} has no address any more"
     else:
-        outcome, detail = Outcome.LOCAL, f"{host} has never resolved at this vantage"
+        outcome, detail = Outcome.LOCAL, f"host name {host} has never resolved to an address at this vantage"
     answer = Answer.NO_ANSWER if outcome.counts_as_failure else None
     return ProbeResult(outcome=outcome, answer=answer, detail=one_line(detail, DETAIL_MAX))

@@ -232,7 +232,10 @@ class ProbeRunner:
             result.outcome.counts_as_failure and self.lag.explains_failure(started, definition.timeout_s)
         ):
             return result
-        detail = f"the vantage's own event loop lagged during this failure ({result.outcome}), so the result is inconclusive"
+        detail = (
+            f"the probe failed ({result.outcome}) while the vantage's own event loop lagged, "
+            "so the failure does not count against the probed address"
+        )
         return replace(result, outcome=Outcome.LOCAL, detail=detail)
 
     def _emit(
@@ -278,7 +281,9 @@ async def _probe_with_timeout(probe: Callable[[], Awaitable[ProbeResult]], limit
         async with asyncio.timeout(limit_s + STUCK_MARGIN_S):
             return await probe()
     except TimeoutError:
-        return ProbeResult(outcome=Outcome.LOCAL, detail="the prober exceeded its own time limit")
+        return ProbeResult(
+            outcome=Outcome.LOCAL, detail="the probing code did not return a result within its own time limit"
+        )
     except Exception as error:
         detail = one_line(
             f"the prober failed with an internal error: {type(error).__name__}: {error}", DETAIL_MAX

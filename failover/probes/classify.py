@@ -39,7 +39,7 @@ _OUTCOME_MESSAGES = {
     Outcome.TIMEOUT: "no answer came in time",
     Outcome.TLS: "TLS failed",
     Outcome.WRONG_ANSWER: "the answer is not valid HTTP",
-    Outcome.LOCAL: "the request could not be sent from here",
+    Outcome.LOCAL: "the probe request could not be sent because of a local problem",
 }
 _PYTHON_ERROR = re.compile(r"(?:[A-Z]\w*Error|gaierror|InvalidURL)\b")
 _CERTIFICATE = re.compile(r"certificate verify failed: ([\w -]*\w)")

@@ -110,7 +110,7 @@ class KeptConnection:
     async def send(self) -> Reply | None:
         if self._too_long:
             return _inconclusive_reply(
-                "the response is 4 MiB or larger; give the application a `probe` with another path"
+                "the response is 4 MiB or larger; give the application a `probe` with a path that returns a smaller response"
             )
         if refusal := self._refusal():
             return _inconclusive_reply(refusal)

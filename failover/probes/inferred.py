@@ -25,10 +25,10 @@ BODY_WAIT_S = 1.0
 NO_CERTIFICATE_ALERTS = ("TLSV1_UNRECOGNIZED_NAME", "TLSV1_ALERT_INTERNAL_ERROR")
 """How nginx with `ssl_reject_handshake` and Caddy say that they have no certificate for a name."""
 FATAL_CERTIFICATE_ERRORS = {
-    9: "its certificate is not yet valid",
-    10: "its certificate has expired",
-    18: "its certificate is self-signed, like the default one of an ingress",
-    62: "its certificate is for another host name",
+    9: "the server's certificate is not yet valid",
+    10: "the server's certificate has expired",
+    18: "the server's certificate is self-signed, like the default certificate of an ingress controller",
+    62: "the server's certificate is for another host name",
 }
 """By OpenSSL's X509_V_ERR code. With any other code, the application's clients may trust an authority that we do not know."""
 _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})")
@@ -88,7 +88,7 @@ async def _check_over_https(definition: ProbeDefinition, local_addr: LocalAddres
     except ssl.SSLCertVerificationError as error:
         if problem := FATAL_CERTIFICATE_ERRORS.get(error.verify_code):
             return _wrong_certificate(problem)
-        detail = f"its certificate is not from an authority that the vantage trusts: {error.verify_message}"
+        detail = f"the server's certificate is not from an authority that the vantage trusts: {error.verify_message}"
         return replace(_inconclusive(one_line(detail, DETAIL_MAX)), certificate=Certificate.UNTRUSTED)
     except _ERRORS as error:
         if isinstance(error, ssl.SSLError) and error.reason in NO_CERTIFICATE_ALERTS:

@@ -63,7 +63,7 @@ class KeptClient:
         self._served = False
         """Whether the drilled cluster accepted the request with a better status than 404."""
         self._unopened = _inconclusive_result(
-            "the vantage started too late to open a connection before the DNS change"
+            "the vantage started too late to open its long-lived test connection before the drill changed DNS"
         )
         self._failure = ""
         self.count = KeptCount(id=order)
@@ -149,8 +149,8 @@ class KeptClient:
         if result.outcome.is_success and reply.status == HTTPStatus.NOT_FOUND:
             if not self._served:
                 return _inconclusive_result(
-                    "the response was already HTTP 404 before traffic was moved; give the "
-                    "application's `probe` a path that answers 200"
+                    "the cluster already answered HTTP 404 before traffic was moved, so the test is "
+                    "inconclusive; give the application's `probe` a path that answers 200"
                 )
             result = replace(result, outcome=Outcome.WRONG_ANSWER, detail="HTTP 404")
         if result.outcome.is_success:

@@ -45,7 +45,8 @@ class SelfCheck:
         self.suspect = (
             ""
             if answering >= ANSWERING_MIN
-            else f"only {answering} of {len(results)} reference addresses answer (no answer from: {', '.join(silent)})"
+            else f"only {answering} of {len(results)} reference addresses answer the vantage's "
+            f"network check (no answer from: {', '.join(silent)})"
         )
         return self.suspect
 

@@ -26,7 +26,7 @@ RETRY_S = 300.0
 FOLDERS_MAX = 1000
 """The maximum number of cached results. The oldest is evicted first."""
 
-_CHANGED = RenderOutput(failure="changed while it was rendered: try again")
+_CHANGED = RenderOutput(failure="the source files changed while they were being rendered: try again")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -150,7 +150,7 @@ def _run(command: list[str], order: RenderRequest, timezone: str, stop: Event) -
             failure=f"{name} printed more than {limit} MiB and was killed: look for a loop in the templates, or split the application"
         ), True
     if ran.ending is not ExitCause.EXITED:
-        remedy = f"run it by hand to see why, or set a longer timeout (in seconds) in {TIMEOUT_VARIABLE}"
+        remedy = f"run that command by hand to see why it is slow, or set a longer timeout (in seconds) in {TIMEOUT_VARIABLE}"
         return RenderOutput(
             failure=f"{name} did not finish within {timeout_s:g} s and was killed: {remedy}"
         ), False
@@ -170,19 +170,22 @@ def _describe_failure(name: str, ran: programs.ProgramResult, order: RenderReque
     if lacks:
         remedy = f"run `helm dependency build {order.folder}`, and keep its charts/ folder"
         return RenderOutput(
-            failure=f"lacks the dependencies {names.splitlines()[0] if names else ''}, and rendering uses no network: {remedy}"
+            failure=f"lacks the dependencies {names.splitlines()[0] if names else ''}, which failover "
+            f"cannot download because it renders charts offline: {remedy}"
         )
     if "unknown flag: --skip-schema-validation" in complaint:
         return RenderOutput(
-            failure="has a values schema with external references, and rendering uses no network. Only Helm 3.16 "
-            "or newer can skip schema validation: install it where failover runs"
+            failure="has a values schema with external references, which failover cannot fetch because it renders charts offline. "
+            "Install Helm 3.16 or newer where failover runs, so that schema validation can be skipped"
         )
     if "out of memory" in complaint or "cannot allocate memory" in complaint:
         return RenderOutput(
             failure=f"{name} ran out of memory: look for a loop in the templates, or split the application"
         )
     ended = f"was killed by signal {-ran.code}" if ran.code < 0 else f"fails with exit code {ran.code}"
-    return RenderOutput(failure=f"{name} {ended} (run it by hand to see more)", complaint=complaint)
+    return RenderOutput(
+        failure=f"the command {name} {ended} (run it by hand to see more)", complaint=complaint
+    )
 
 
 def _timeout_s() -> float | None:

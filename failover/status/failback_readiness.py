@@ -23,7 +23,7 @@ class FailbackBlocker:
 
     @property
     def awaited(self) -> str:
-        return f"{self.application} passes its check in {self.cluster}"
+        return f"application {self.application} passes its health check in {self.cluster}"
 
 
 def failback_blockers(status: Status, domain: str) -> list[FailbackBlocker]:
@@ -65,17 +65,20 @@ def failback_wait_reason(status: Status, domain: str, now: float, *, may_ack: bo
             and home["cluster"] in {one["name"] for one in clusters}
             and database["writes"] is not None
         ):
-            return f"once {home['cluster']} replicates from the writer of {database['name']}", []
+            return (
+                f"once the standby database in {home['cluster']} replicates from the writer of database {database['name']}",
+                [],
+            )
     moved = {name for move in moves for name in move["applications"]}
     awaited = [(one.application, one.awaited) for one in failback_blockers(status, domain)]
     awaited += [
-        (name, f"the single writer of {name} runs in one cluster only")
+        (name, f"the single-writer workload of application {name} no longer runs in several clusters")
         for one in status.get("differences", ())
         if one["code"] == "writer-runs-twice" and (name := one["application"]) in moved
     ]
     if awaited:
         others = moved.difference(name for name, _ in awaited)
-        before = " (before that, a failback can return only the other applications)" if others else ""
+        before = " (until then, only the unaffected applications can fail back)" if others else ""
         return f"once {join_abbreviated(dict.fromkeys(what for _, what in awaited), LISTED_MAX)}{before}", []
     judged: list[tuple[str, ClusterRow | PlaceRow]] = [(one["name"], one) for one in clusters]
     judged += [

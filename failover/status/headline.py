@@ -87,7 +87,10 @@ def _describe_healthy(status: Status) -> str:
     clusters = [item for item in status["clusters"] if not item.get("witness")]
     if hidden := [item["name"] for item in clusters if not reachable(item)]:
         who = f"{hidden[0]} has" if len(hidden) == 1 else f"{len(hidden)} clusters have"
-        return f"no failure is known. {who} no endpoint yet (`failover join`){_serving_counts(status)[1]}."
+        return (
+            f"no failure is known. {who} no endpoint for clients yet (set one with "
+            f"`failover join`){_serving_counts(status)[1]}."
+        )
     serving, unverified = _serving_counts(status)
     serve = f" and serve {counted(serving, 'application')}" if serving or not unverified else ""
     return f"all {len(clusters)} clusters are healthy{serve}{unverified}."

@@ -56,7 +56,9 @@ def drift_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condi
         moving = outage is not None and outage.run is not None and outage.run["state"] in UNFINISHED_STATES
         own = outage is None or (outage.run is not None and not moving and not status["refusals"])
         sentence = first["sentence"] + (
-            f"; clients are also sent there by {counted(len(others), 'more DNS name')}" if others else ""
+            f"; clients are also sent to cluster {cluster} by {counted(len(others), 'more DNS name')}"
+            if others
+            else ""
         )
         yield Condition.of(
             "dead-address",
@@ -145,8 +147,9 @@ def unmanaged_traffic_conditions(status: Status) -> Iterator[Condition]:
                 "still-answered",
                 f"{zone['name']}/{one['name']}/{one['cluster']}",
                 severity=DEFAULT if fails else WARN,
-                sentence=f"{one['sentence']}. Meanwhile, failover does not stop replicas in that cluster. Inspect "
-                "the health checks and load balancers of the other routing records.",
+                sentence=f"{one['sentence']}. While DNS still sends clients to cluster {one['cluster']}, "
+                "failover does not stop replicas in that cluster. Inspect the health checks and load "
+                "balancers of the other clusters' routing records.",
                 rank=DEFAULT if fails else Rank.DIFFERENCE,
                 name=one["name"],
                 cluster=one["cluster"],
@@ -175,8 +178,8 @@ def reverted_scale_conditions(status: Status, found: list[OutagePlace]) -> Itera
         if task:
             more = f" (and {len(needed) - 1} more like it)" if needed[1:] else ""
             sentence += (
-                f"{more}. These replicas replace those lost in the outage: stop the other tool from "
-                "managing the replica count, then scale up again with `kubectl scale`."
+                f"{more}. The removed replicas are needed to replace those lost in the outage. Stop the tool that reset "
+                "the replica count from managing it, then scale up again with `kubectl scale`."
             )
         yield Condition.of(
             "set-back",
@@ -219,8 +222,8 @@ def replica_conditions(status: Status) -> Iterator[Condition]:
                 "uneven",
                 name,
                 severity=INFO,
-                sentence=f"{name} runs few replicas for the share of traffic that DNS sends to {places}; `failover rebalance "
-                f"--application {name}` redistributes the replicas according to the placement",
+                sentence=f"application {name} runs fewer replicas in {places} than the share of DNS traffic calls for; `failover "
+                f"rebalance --application {name}` redistributes the replicas according to the placement",
                 shown=Shown.NOTE,
                 summary="",
                 rank=Rank.NONE,
@@ -243,12 +246,12 @@ def _shortage_condition(
         advice, command = "", sync
     elif desired and desired.get("rebalancing_helps") and not running:
         advice, command = (
-            " Scale the application up there, or redistribute its replicas according to the placement:",
+            " Scale the application up in each listed cluster, or redistribute its replicas according to the placement:",
             f"failover rebalance --application {name}",
         )
     else:
         advice, command = (
-            " Find out why the other replicas there are not ready, or free up capacity there:",
+            " In each listed cluster, find out why replicas are not ready, or free up capacity:",
             f"failover explain {name}",
         )
     uneven = Condition.of(

@@ -64,7 +64,7 @@ def controller_conditions(status: Status, now: float) -> Iterator[Condition]:
     if status["doubt"]:
         yield Condition.of("doubt", sentence=f"JOURNAL UNVERIFIED: {status['doubt']}", commands=RESUME)
     if freeze := status["freeze"]:
-        sentence = f"FROZEN: {freeze['sentence']}. The freeze ends automatically; to end it now:"
+        sentence = f"FROZEN: {freeze['sentence']}. Automation has stopped, and will resume by itself. To end the freeze now:"
         yield Condition.of("frozen", sentence=sentence, since=freeze.get("since"), commands=RESUME)
     if pause := status["pause"]:
         yield Condition.of(
@@ -83,7 +83,7 @@ def _store_and_policy_conditions(status: Status) -> Iterator[Condition]:
         sentence = f"The journal cannot be written, so failover cannot make any changes: {trouble}"
         yield Condition.of("journal", sentence=sentence)
     elif disk := status["leader"].get("disk"):
-        sentence = f"{capitalised(disk)}. The controller works normally until the reserved space is used up."
+        sentence = f"{capitalised(disk)}. The controller works normally until the disk space reserved for its journal is used up."
         yield Condition.of("disk-full", sentence=sentence)
     for number, problem in enumerate(status["policy_problems"]):
         yield Condition.of(
@@ -115,7 +115,7 @@ def notifier_conditions(status: Status) -> Iterator[Condition]:
             instead = (
                 f"Its messages go to {one['otherwise']}"
                 if one["otherwise"]
-                else "It has no fallback notifier (`otherwise`)"
+                else "This notifier has no fallback notifier (`otherwise`)"
             )
             waiting = f"; {counted(one['waiting'], 'message')} not delivered" if one["waiting"] else ""
             yield Condition.of(

@@ -57,7 +57,8 @@ def _past_drill_conditions(drill: DrillRow, stranded: set[str]) -> Iterator[Cond
             times=drill["unplayed"],
         )
         yield replace(
-            unplayed, sentence=f"{unplayed.summary}; the last start was {last['outcome']}: {last['sentence']}"
+            unplayed,
+            sentence=f"{unplayed.summary}; the last attempt to start the drill was {last['outcome']}: {last['sentence']}",
         )
 
 

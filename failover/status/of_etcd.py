@@ -24,11 +24,15 @@ def local_copy_problem(status: Status, now: float) -> str:
 
 def etcd_conditions(status: Status, now: float) -> Iterator[Condition]:
     if status.get("detached"):
-        failed = f" The last attach has failed: {why}." if (why := status.get("attach_failure")) else ""
+        failed = (
+            f" The last `failover store attach` failed: {why}."
+            if (why := status.get("attach_failure"))
+            else ""
+        )
         sentence = (
-            "The store is detached from etcd, and this controller runs alone, without the health "
-            "votes of the other controllers. Once etcd has a quorum again, run `failover store "
-            f"attach` to return to etcd ({RUNBOOK}).{failed}"
+            "The store is detached from etcd: this controller runs alone on a local store, and gets no "
+            "probe results from the other controllers. Once etcd has a quorum again, run `failover "
+            f"store attach` to return to etcd ({RUNBOOK}).{failed}"
         )
         yield Condition.of("detached", sentence=sentence)
     if (trouble := local_copy_problem(status, now)).startswith(LEFT_BEHIND):
@@ -37,8 +41,8 @@ def etcd_conditions(status: Status, now: float) -> Iterator[Condition]:
     if trouble:
         yield Condition.of(
             "no-quorum",
-            sentence=f"{trouble}. Automation has stopped, and traffic is not moved. Bring etcd back ({RUNBOOK}). "
-            "If you have to act before that, and the other controllers are dead:",
+            sentence=f"{trouble}. Automation has stopped, and traffic is not moved. Bring etcd back ({RUNBOOK}). If you cannot "
+            "wait and the other controllers are dead, let this controller run without etcd:",
             commands=("failover store detach",),
         )
         return
@@ -62,19 +66,23 @@ def _etcd_member_condition(status: Status, member: EtcdMemberRow, sentence: str)
     runs = any(one["vantage"] == name and one["state"] != "silent" for one in status.get("controllers", ()))
     if member["trouble"] and cluster is not None:
         if cluster.get("witness") and cluster["inventory_error"] and not runs:
-            rank, summary = Rank.VERDICT, f"the witness {name} in region {cluster['region']} is unreachable"
+            rank, summary = (
+                Rank.VERDICT,
+                f"the etcd witness cluster {name} in region {cluster['region']} is unreachable",
+            )
             if not _can_lose_another(status["members"]):
                 summary += ", so losing another etcd member would prevent failover"
             sentence = (
-                f"The API server, the controller and the etcd member in {name} do not answer. Bring "
-                "that cluster back. If it is lost for good, join another witness, and pass the three "
-                f"contexts to `failover install --replace {name}`."
+                f"The API server, the controller and the etcd member in witness cluster {name} do not "
+                "answer. Bring that cluster back. If it is lost for good, join another cluster as the "
+                f"witness. Then run `failover install --replace {name}` with the kubeconfig contexts of "
+                "the new witness and the two remaining clusters."
             )
         elif runs and not member["voters"]:  # a member that answers tells its voters
             sentence += (
-                ". The controller in that cluster is running, so check the etcd pod. If the "
-                f"member has lost its volume, `failover install --replace {name}` recreates the "
-                f"member, and deletes failover's volumes in {name}."
+                f". The controller in cluster {name} is running, so check the etcd pod. If the etcd "
+                "member has lost its volume, recreate the member with `failover install --replace "
+                f"{name}`. That command deletes failover's volumes in {name}."
             )
     return Condition.of("store-member", member["address"], sentence=sentence, rank=rank, summary=summary)
 
@@ -91,7 +99,7 @@ def member_warnings(members: Sequence[EtcdMemberRow]) -> Iterator[tuple[str, str
         if one["trouble"]:
             yield one["address"], f"{name}: {one['trouble']}"
         elif (quota := quota_of(one)).fullness:
-            yield one["address"], f"{name} uses {quota.share:.0%} of its quota. {QUOTA_REMEDY}"
+            yield one["address"], f"{name} uses {quota.share:.0%} of its storage quota. {QUOTA_REMEDY}"
 
 
 def layout_warnings(members: Sequence[EtcdMemberRow], regions: Sequence[str]) -> Iterator[str]:

@@ -106,7 +106,7 @@ def no_verdict_conditions(status: Status) -> Iterator[Condition]:
             any(_is_overdue(status, item) for item in here),
         )
         if any(item["verdict"] == "PATH_PROBLEM" for item in here):
-            what = f"Vantages disagree about {names}, so automation takes no action for region {region}"
+            what = f"Vantages disagree about the health of {names}, so automation takes no action for region {region}"
         elif lasting:
             what = f"Too few vantages can determine the health of {names}, so automation takes no action for region {region}"
         else:
@@ -145,7 +145,8 @@ def few_vantages_conditions(status: Status) -> Iterator[Condition]:
         names = join_abbreviated(item["name"] for item in reached)
         yield Condition.of(
             "loss-unseen",
-            sentence=f"Clients are served in {names}, but too few vantages vote to confirm an outage if one occurs there.",
+            sentence=f"Clients are served in {names}, but a future outage could not be confirmed, "
+            "because too few vantages report usable probe results.",
             since=min(filter(None, (item["since"] for item in reached)), default=None),
             shown=Shown.NOWHERE if status["warm_up"] else Shown.NOTE,
             rank=Rank.NONE if status["warm_up"] else DEFAULT,
@@ -157,8 +158,8 @@ def slow_cluster_conditions(status: Status) -> Iterator[Condition]:
     for cluster, applications, all_there in badly_served(status):
         only = "" if all_there else "".join(f" --application {name}" for name in applications)
         sentence = (
-            f"{cluster} serves clients of {', '.join(applications)} slowly or with errors; other clusters "
-            "serve them well. Automation does not move these clients. To move them:"
+            f"cluster {cluster} serves clients of {', '.join(applications)} slowly or with errors, while other "
+            "clusters respond normally. Automation does not move this traffic. To move it yourself:"
         )
         yield Condition.of(
             "badly-served", cluster, sentence=sentence, commands=(f"failover drain cluster/{cluster}{only}",)

@@ -82,7 +82,7 @@ def describe_response(status: Status, outage: OutagePlace) -> str:
     """What happens about an outage at the moment, as one sentence."""
     run = outage.run
     if "copy" in status["leader"] and status["leader"]["copy"]["trouble"]:
-        return "Nothing can be moved while the store is unavailable."
+        return "No traffic or replicas can be moved while the state store is unavailable."
     if run is not None and run["state"] in UNFINISHED_STATES:
         return {
             "running": f"The {run['run_kind']} is running: {progress_of(run)}.",
@@ -93,7 +93,7 @@ def describe_response(status: Status, outage: OutagePlace) -> str:
     causes = (status["doubt"], status["freeze"], status["pause"], status["warm_up"])
     if held := next((word for word, cause in zip(words, causes, strict=True) if cause), ""):
         by_hand = f" To move traffic now, run `{_response_command(outage)}`." if held == words[-1] else ""
-        return f"Automation {held}, so nothing is moved.{by_hand}"
+        return f"Automation {held}, so no traffic or replicas are moved.{by_hand}"
     if not outage.confirmed:
         return (
             f"Nothing is moved until the outage is confirmed{_pre_scaling_clause(status, outage)}. "
@@ -105,8 +105,8 @@ def describe_response(status: Status, outage: OutagePlace) -> str:
         return "The DNS records will be updated as soon as their zone can be read."
     if any(item["code"] == "no-writer" for item in refusals_of(status, outage)):
         return (
-            "The DNS records of applications that run `beside` a database stay "
-            "unchanged until the database's writer has moved."
+            "Applications that must run in their database's region (`beside`) keep "
+            "their DNS records until the database has failed over."
         )
     if run is not None and _last_run_error(status, outage):
         return f"The {run['run_kind']} failed, and automation will try again."
@@ -190,9 +190,15 @@ def _not_moved_conditions(
         named += " --override cordoned" if _blocking_cordons(status, refusals) else ""
         sentence = f"Automation does not move {outage.name}{': ' + '; '.join(reasons) if reasons else ''}. To move it yourself:"
         if failure := _last_run_error(status, outage):
-            sentence = f"{capitalised(failure)}. {sentence.removesuffix('To move it yourself:')}Once the cause is removed:"
+            sentence = (
+                f"{capitalised(failure)}. {sentence.removesuffix('To move it yourself:')}Fix the "
+                "cause of the failure, then start the move yourself:"
+            )
         if "single-writer" in codes:
-            sentence = f"{sentence.removesuffix(':')} (a single-writer workload is not moved unless you add `--override single-writer`):"
+            sentence = (
+                f"{sentence.removesuffix(':')} (add `--override single-writer` to also move "
+                "workloads that must never run in two clusters at once):"
+            )
         summary = f"Automation does not move {outage.name}"
         yield replace(
             base, sentence=sentence, summary=summary, commands=(f"{_response_command(outage)}{named}",)
@@ -202,7 +208,9 @@ def _not_moved_conditions(
         and (run := outage.run) is not None
         and all(item["domain"] != outage.domain for item in status["recommendations"])
     ):
-        sentence = f"The {run['run_kind']} of {run['domain']} ended as {run['state']}: {run['sentence']}"
+        sentence = (
+            f"The {run['run_kind']} of {run['domain']} ended in the state {run['state']}: {run['sentence']}"
+        )
         yield replace(
             base,
             severity=Severity.WARN,
@@ -242,7 +250,8 @@ def recommendation_conditions(status: Status) -> Iterator[Condition]:
         yield Condition.of(
             "recommended",
             item["domain"],
-            sentence=f"Recommended for {', '.join(item['applications'])}: {item['run_kind']} of {item['domain']}. To start it:",
+            sentence=f"Automation recommends the {item['run_kind']} of {item['domain']} for "
+            f"{', '.join(item['applications'])}. To start it:",
             commands=(f"failover {verb} {item['domain']}",),
         )
 
@@ -265,8 +274,11 @@ def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
         summary += _undrained_clause(status, move)
         stops = ""
         if kept := move.get("keep_running"):
-            summary = f"{name} was drained of its clients {ago(move['since'], now)} ago, and keeps running {join_abbreviated(kept)}"
-            stops = f", and `failover drain {domain}` stops the replicas there"
+            summary = (
+                f"{name} was drained of its traffic {ago(move['since'], now)} ago, and keeps "
+                f"running the replicas of {join_abbreviated(kept)}"
+            )
+            stops = f", and `failover drain {domain}` stops the replicas that still run in {name}"
         waits, _ = failback_wait_reason(status, domain, now, may_ack=False)
         failback = f"{waits}{', ' if waits else ''}`failover failback {domain}`"
         if move.get("used_again"):
@@ -285,12 +297,13 @@ def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
         if not planned and (failing := [one for one in failback_blockers(status, domain) if one.fails]):
             back.pop(domain, None)
             places = join_abbreviated(
-                (f"{one.application} fails its check in {one.cluster}" for one in failing), 3
+                (f"application {one.application} fails its health check in {one.cluster}" for one in failing),
+                3,
             )
             yield Condition.of(
                 "moved",
                 domain,
-                sentence=f"{summary}, and {places}. Repair that before you bring its clients back.",
+                sentence=f"{summary}, and {places}. Repair each failing application before you move traffic back to {name}.",
                 since=move["since"],
                 commands=(f"failover failback {domain}",),
                 shown=Shown.TASK,
@@ -302,7 +315,7 @@ def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
             yield Condition.of(
                 "moved",
                 domain,
-                sentence=f"{summary}; no quorum of vantages has confirmed whether it serves clients again",
+                sentence=f"{summary}; too few vantages have confirmed that {name} can serve clients again",
                 since=move["since"],
                 move=summary,
             )
@@ -313,7 +326,7 @@ def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
             domain,
             sentence=f"{summary}; {failback} brings {', '.join(move['applications'])} back{stops}"
             if planned
-            else f"{back.pop(domain, f'{summary}, and {serves}')}. To bring its clients back:",
+            else f"{back.pop(domain, f'{summary}, and {serves}')}. To move traffic back to {name}:",
             since=move["since"],
             commands=(f"failover failback {domain}",),
             move=summary,
@@ -321,7 +334,7 @@ def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
     for domain, sentence in back.items():
         if domain not in returning:
             sentence, commands = (
-                f"{sentence}. To bring its clients back:",
+                f"{sentence}. To move traffic back to {domain.replace('/', ' ')}:",
                 (f"failover failback {domain}",),
             )
             yield Condition.of(
@@ -360,7 +373,7 @@ def _recovered_domains(status: Status) -> Iterator[tuple[str, str]]:
         applications = ", ".join(
             sorted({one for _, item in rows if item["domain"] == domain for one in item["applications"]})
         )
-        recovered = f"{clusters} can serve again, but DNS sends no clients of {applications} there"
+        recovered = f"{clusters} can serve again, but DNS does not yet send the traffic of {applications} back to {clusters}"
         yield (
             domain,
             recovered
@@ -377,4 +390,7 @@ def _recovered_domains(status: Status) -> Iterator[tuple[str, str]]:
             else ("still runs", "still run")
         )
         verbs = singular if len(names) == 1 else plural
-        yield domain, f"{', '.join(names)} {verbs} {replicas} replicas that also run elsewhere"
+        yield (
+            domain,
+            f"{', '.join(names)} {verbs} {replicas} replicas whose replacements also run in other clusters",
+        )

@@ -59,7 +59,10 @@ def _describe_fullest(
         return None
     worst = spaces[found[0]]
     summary = f"{what} {found[0]} is {worst.share:.0%} full"
-    others = f", and it is nearly full at {join_abbreviated(found[1:])} too" if found[1:] else ""
+    others = f", and storage is nearly full at {join_abbreviated(found[1:])} too" if found[1:] else ""
     when = "now" if worst.fullness is Fullness.RESERVE else f"once usage reaches {Fullness.RESERVE.value}%"
-    sentence = f"{capitalised(summary)}{others}. Deploys, pushes and drills are refused {when}. {remedy}"
+    sentence = (
+        f"{capitalised(summary)}{others}. To save storage space, deploys, policy "
+        f"pushes and drills are refused {when}. {remedy}"
+    )
     return Severity.PAGE if worst.fullness >= Fullness.PAGE else Severity.WARN, summary, sentence

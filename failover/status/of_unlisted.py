@@ -13,8 +13,8 @@ def unlisted_workload_conditions(status: Status) -> Iterator[Condition]:
     if workloads := [one["workload"] for one in status.get("unlisted", ())]:
         yield Condition.of(
             "workload-unlisted",
-            sentence=f"No application lists {join_abbreviated(workloads, 3)}, so a failover would not move "
-            f"{'them' if workloads[1:] else 'it'}. `{SUGGEST_COMMAND}` prints the lines to add to "
-            "the policy; use `ignoreWorkloads` to silence this note.",
+            sentence=f"No Application in the policy lists the {'workloads' if workloads[1:] else 'workload'} "
+            f"{join_abbreviated(workloads, 3)}, so a failover would not move {'them' if workloads[1:] else 'it'}. "
+            f"`{SUGGEST_COMMAND}` prints the lines to add to the policy; use `ignoreWorkloads` to silence this note.",
             commands=(SUGGEST_COMMAND,),
         )

@@ -168,7 +168,7 @@ def _unmet_permission(
     if not user.applications:
         return ""
     if verb in FLEET_COMMAND_ROLES:
-        return f"for the role {role} with access to all applications"
+        return f"for a user with the role {role} and access to all applications"
     others = applications.difference(user.applications)
     own_part = verb == "failback" and others != applications  # the controller narrows it to the user's own
     return f"for a user who may change {join_abbreviated(sorted(others))}" if others and not own_part else ""
@@ -180,7 +180,7 @@ def _unmet_precondition(status: Status, verb: str, rest: Sequence[str], applicat
     if verb not in MOVE_COMMANDS | OBJECT_COMMANDS:
         return ""
     if status["doubt"]:
-        return "once the journal is no longer unverified"
+        return "once an operator has reviewed the fleet and accepted the unverified journal"
     for run in status["runs"] if "busy" not in rest and verb not in ("evacuate", "drain") else ():
         if (
             run["state"] in UNFINISHED_STATES

@@ -64,7 +64,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.DIFFERENCE,
         TASK,
         "controller-dead",
-        "the store's disk is full; the journal uses its reserved space",
+        "the store's disk is full; the journal is using its emergency reserve",
         counts_as="journal.reserve",
         present=False,
     ),
@@ -92,7 +92,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.HELD,
         TASK,
         "store-without-quorum",
-        "this controller still uses the old store after `failover store detach`",
+        "this controller still uses etcd, but another controller's store was detached from etcd",
     ),
     "volume-fills": ConditionKind(WARN, Rank.BLIND, TASK, "store-fills"),
     "quota-fills": ConditionKind(WARN, Rank.BLIND, TASK, "store-fills"),
@@ -171,7 +171,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.VERDICT,
         NOWHERE,
         "two-things-broken",
-        "vantages disagree about {place}, so automation waits",
+        "vantages disagree about the health of {place}, so automation waits",
         counts_as="failing",
     ),
     "unknown": ConditionKind(
@@ -194,12 +194,16 @@ TABLE: Mapping[str, ConditionKind] = {
     "no-dissent": ConditionKind(INFO, Rank.NONE, ALERT, "something-unseen", counts_as=BLIND_SPOT),
     "badly-served": ConditionKind(INFO, Rank.NONE, TASK, "planned-drain"),
     # Blind spots: what the controller cannot see. `failover status` lists them in this order, so the worst is first.
-    "loss-unseen": _blind_spot(WARN, "too few vantages vote to confirm an outage if one occurs"),
+    "loss-unseen": _blind_spot(
+        WARN, "too few vantages are voting, so a future outage could not be confirmed"
+    ),
     "cluster-unreadable": _blind_spot(
         WARN, "cluster {subjects} cannot be read, so it receives no new replicas"
     ),
-    "application-unreadable": _blind_spot(WARN, "{subjects} cannot be read, so its state there is unknown"),
-    "fence-missing": _blind_spot(PAGE, "{subjects} would not reject changes from a former leader"),
+    "application-unreadable": _blind_spot(
+        WARN, "application {subjects} cannot be read from the API server, so its state is unknown"
+    ),
+    "fence-missing": _blind_spot(PAGE, "cluster {subjects} would not reject changes from a former leader"),
     "cluster-replaced": ConditionKind(
         PAGE,
         Rank.BLIND,
@@ -222,15 +226,19 @@ TABLE: Mapping[str, ConditionKind] = {
     "same-cluster": _blind_spot(WARN, "cluster {subjects} is in the policy twice"),
     "vantage-silent": _blind_spot(WARN, "vantage {subjects} is silent"),
     "self-suspect": _blind_spot(WARN, "vantage {subjects} fails its own network check and does not vote"),
-    "vantage-voteless": _blind_spot(WARN, "vantage {subjects} has no vote on any cluster"),
-    "reference-unasked": _blind_spot(WARN, "vantage {subjects} never probes some of its reference addresses"),
+    "vantage-voteless": _blind_spot(WARN, "vantage {subjects} cannot vote on the health of any cluster"),
+    "reference-unasked": _blind_spot(
+        WARN, "vantage {subjects} skips some addresses in its own network check"
+    ),
     "certificate": _blind_spot(WARN, "a certificate must be renewed"),
     "vantage-twice": _blind_spot(WARN, "two processes report as vantage {subjects}"),
-    "cluster-twice": _blind_spot(WARN, "two processes send heartbeats as {subjects}"),
-    "vantage-claims": _blind_spot(WARN, "vantage {subjects} alone claims that the journal was replaced"),
+    "cluster-twice": _blind_spot(WARN, "two processes send heartbeats under the same name, {subjects}"),
+    "vantage-claims": _blind_spot(
+        WARN, "vantage {subjects} reports a replaced journal, which no other vantage confirms"
+    ),
     "vantage-clock": _blind_spot(WARN, "the clock of vantage {subjects} differs from the controller's"),
     "port-crowded": _blind_spot(
-        WARN, "many unauthenticated connections from {subjects} occupy the port for vantages"
+        WARN, "many unauthenticated connections from {subjects} occupy the port that vantages report to"
     ),
     "vantage-cordoned": ConditionKind(
         INFO, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=NOWHERE
@@ -340,7 +348,12 @@ TABLE: Mapping[str, ConditionKind] = {
         present=False,
     ),
     "promise-too-short": ConditionKind(
-        WARN, Rank.NONE, NOTE, "drill", "An rto objective is shorter than a failover takes", present=False
+        WARN,
+        Rank.NONE,
+        NOTE,
+        "drill",
+        "A failover takes longer than a recovery time objective (`rto`) allows",
+        present=False,
     ),
     # Notices: recent events in one controller. They describe the past, so they never page.
     "defect": _notice("controller-dead", counts_as="defect"),

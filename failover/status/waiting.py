@@ -20,7 +20,7 @@ def waiting_notes(applications: Iterable[ApplicationRow]) -> Iterator[str]:
             yield f"{item['name']}: {count} {noun} cannot start in {places}: {kubernetes_reason(found[0][1])}"
         for cluster in item["clusters"]:
             for one in cluster.get("rollouts", ()) if cluster["serves"] else ():
-                yield f"{item['name']}: {one['workload']} in {cluster['cluster']}: {one['progress']}: {one['detail']}"
+                yield f"{item['name']}: rollout of {one['workload']} in cluster {cluster['cluster']}: {one['progress']}: {one['detail']}"
 
 
 def waiting_in(cluster: PlaceRow, now: float) -> Iterator[str]:

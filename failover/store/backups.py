@@ -59,7 +59,7 @@ def verified_head(directory: Path) -> int:
     def check(store: sqlite3.Connection) -> int:
         refuse_newer(store, directory)
         if not version_of(store):
-            raise StoreDoubt("the database file is empty, or holds no store")
+            raise StoreDoubt("the database file is empty, or holds no failover state")
         if (found := store.execute("PRAGMA quick_check(1)").fetchone()[0]) != "ok":
             raise StoreDoubt(f"the database file is damaged: {one_line(found)}")
         chain = ChainCheck(install_id_of(store))
@@ -117,7 +117,7 @@ def write_backup(
         raise StoreUnavailable("the controller has not copied the store from etcd yet")
     try:
         if backend_of(target):
-            raise UsageError(f"{target} has a store already: specify a new directory")
+            raise UsageError(f"directory {target} has a store already: specify a new directory")
         target.mkdir(mode=0o700, parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=target, prefix=".backup-") as folder:
             create_if_missing(draft := Path(folder) / FILE_NAME)
@@ -152,7 +152,7 @@ def _write_journal(
             else []
         )
         if segment is None or not lines:
-            raise StoreDoubt(f"the controller no longer has journal entry {last + 1}")
+            raise StoreDoubt(f"the backup needs journal entry {last + 1}, which the controller no longer has")
         if fault := verify(lines, first_previous=digest, first_sequence=last + 1):
             raise StoreDoubt(f"the controller's journal is damaged: {fault.sentence}")
         is_old = segment.last <= contents.head - segments.RECENT_ENTRIES

@@ -76,8 +76,9 @@ async def _require_copied(state: Path, address: EtcdAddress) -> None:
         install_id, head = reader.install_id(), reader.head()
     if not await has_entry(address, install_id, head):
         raise StoreUnavailable(
-            f"{state} has a store of its own, and {address} lacks its journal up to entry {head[0]}: run `failover "
-            f"store copy {state} {address}` to copy the store to etcd (the prefix must be empty)"
+            f"directory {state} holds a local store whose journal (up to entry {head[0]}) is not "
+            f"fully in etcd at {address}. Run `failover store copy {state} {address}` to copy "
+            "the store to etcd (the prefix must be empty)"
         )
 
 
@@ -110,7 +111,7 @@ def detach(state: Path, prefix: str, epoch: int, documents: dict[str, str]) -> N
             store.executemany(PUT_DOCUMENT, documents.items())
 
     if not (state / COPY_FILE).exists():
-        raise StoreUnavailable(f"{state} has no copy of a store on etcd")
+        raise StoreUnavailable(f"cannot detach from etcd: directory {state} has no local copy of the store")
     try:
         with closing(connect(state / COPY_FILE, 3000)) as store:
             DiskReserve(state).write(store, convert)
@@ -131,7 +132,8 @@ def finish_detach(state: Path) -> None:
             # The write-ahead log does not follow the new name, so it must be empty.
             if database.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0]:
                 raise StoreUnavailable(
-                    f"the store {file} was detached, but cannot be renamed while another process reads it: restart the controller"
+                    f"the store was detached from etcd, but its file {file} cannot be renamed "
+                    "while another process reads it: restart the controller"
                 )
         file.rename(state / FILE_NAME)
         sync_directory(state)
@@ -166,7 +168,7 @@ def back_up(state: Path, target: Path, **amended: Callable[[str], str]) -> tuple
     if backend is None or not install_id:
         raise UsageError(f"the store has not been copied from etcd to {state} yet")
     if backend_of(target):
-        raise UsageError(f"{target} has a store already: specify a new directory")
+        raise UsageError(f"directory {target} has a store already: specify a new directory")
     with _new_store(state / backend.marker, target) as store:
         store.execute(FORGET_DETACH)
         store.execute("UPDATE leadership SET released = 1")

@@ -57,7 +57,8 @@ class LocalCopy:
         try:
             if not _is_copy(database):
                 raise StoreDoubt(
-                    f"{self.path} is not a local copy of a store on etcd: move the file away, and the controller recreates it"
+                    f"{self.path} should be this controller's copy of the store on etcd, but holds other "
+                    "data: move the file away, and the controller recreates it"
                 )
             refuse_newer(database, self.path)
         except BaseException:

@@ -111,8 +111,8 @@ def _check_database(connection: sqlite3.Connection, path: Path) -> None:
     mark = connection.execute("PRAGMA application_id").fetchone()[0]
     if mark == COPY_ID:
         raise StoreDoubt(
-            f"{path} is a local copy of a store on etcd, and a leader cannot use it as its store: "
-            "`failover store detach` converts it to a standalone store"
+            f"{path} is only a local copy of a store on etcd. To run a controller on this copy without "
+            "etcd, convert it to a standalone store with `failover store detach`"
         )
     if mark != APPLICATION_ID:
         raise StoreDoubt(f"{path} is a database of another program; use another state directory")

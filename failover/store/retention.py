@@ -50,7 +50,10 @@ def delete_until(connection: sqlite3.Connection, until: int) -> None:
 def begin_after(connection: sqlite3.Connection, deleted: SealedSegment, genesis: str) -> None:
     """Puts the empty segment in the place of all entries up to its last, inside the caller's transaction. Raises StoreDoubt."""
     if (deleted.first, deleted.previous_hash) != (1, genesis):
-        raise StoreDoubt("the journal does not begin with this installation's first entry")
+        raise StoreDoubt(
+            "the journal does not begin with this installation's first entry, so it "
+            "is damaged or belongs to another installation"
+        )
     migrate(connection, SCHEMA_VERSION)
     connection.execute("DELETE FROM journal WHERE sequence <= ?", (deleted.last,))
     connection.execute("DELETE FROM segments WHERE last <= ?", (deleted.last,))

@@ -63,14 +63,14 @@ def _probe_mismatches(entry: ClusterEntry) -> Iterator[tuple[str, bool]]:
     other = [str(status) for status in probe.statuses if status not in HEALTHY_STATUSES]
     if other:
         sentence = (
-            f"status {', '.join(other)} counts as a failure in Route 53, and the healthy cluster would "
-            "be removed from DNS. Probe a path that answers with 200 to 399"
+            f"the probe accepts HTTP status {', '.join(other)}, which counts as a failure in Route 53, so a healthy "
+            "cluster would be removed from DNS. Probe a path that answers with 200 to 399"
         )
         yield sentence, False
     if len(probe.path) > PATH_MAX:
         yield f"the path of a health check may have at most {PATH_MAX} characters", False
     if probe.body_contains:
         yield (
-            "the health check ignores `bodyContains`, so Route 53 keeps a cluster in DNS that returns the wrong page",
+            "Route 53's health check ignores `bodyContains`, so a cluster that returns the wrong page still passes that check",
             True,
         )

@@ -51,12 +51,15 @@ def check_notifiers(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) 
         elif circle := _find_fallback_cycle(item.document.metadata.name, following):
             yield problem_at(
                 ("spec", "otherwise"),
-                f"forms a cycle ({' -> '.join(circle)}): remove `otherwise` from the last notifier",
+                f"forms a cycle of fallback notifiers ({' -> '.join(circle)}): remove `otherwise` from the last notifier",
             )
     if items and all(
         item.document.spec.applications or item.document.spec.severity == "none" for item in items
     ):
-        sentence = "no notifier receives fleet-wide pages, such as for an automation freeze: add a notifier without `applications`"
+        sentence = (
+            "no notifier receives pages that concern the whole fleet, for example when "
+            "automation stops: add a notifier without an `applications` filter"
+        )
         yield items[0].marked.problem(("spec",), sentence, warning=True)
 
 
@@ -103,7 +106,10 @@ def _check_heartbeat(item: Parsed) -> Iterator[Problem]:
     if spec.heartbeat is None:
         return
     if spec.type not in ("webhook", "alertmanager"):
-        sentence = f"a heartbeat would notify people through {spec.type} each time: use a `webhook` or `alertmanager`"
+        sentence = (
+            f"a notifier of type {spec.type} would notify people at every heartbeat: set "
+            "`heartbeat` only on a `webhook` or `alertmanager` notifier"
+        )
         yield item.marked.problem(("spec", "heartbeat"), sentence)
     elif not HEARTBEAT_MIN_S <= spec.heartbeat <= HEARTBEAT_MAX_S:
         yield item.marked.problem(("spec", "heartbeat"), "must be 1s to 24h")

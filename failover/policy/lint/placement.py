@@ -33,8 +33,8 @@ def check_placement(
         yield item.marked.problem((*path, "placement"), "every weight is 0, so no replicas can be placed")
     if one.standby and not any(rule.group for rule in one.placement):
         sentence = (
-            "`standby` keeps replicas running in fallback clusters (those with a "
-            "higher `group`), but placement has one group only"
+            "`standby` keeps replicas running in fallback clusters, but the placement has no fallback clusters: "
+            "all clusters have the same `group`, and a fallback cluster needs a higher one"
         )
         yield item.marked.problem((*path, "standby"), sentence)
     yield from _check_requests(item, path, one)
@@ -60,7 +60,11 @@ def _check_kind(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
         )
     elif usual is not None and (one.api_version or usual.group).partition("/")[0] == usual.group:
         for name in sorted(one.model_fields_set & {"plural", "replicas_field"}):
-            yield item.marked.problem((*path, to_camel(name)), f"does not apply to a {one.kind}", key=True)
+            yield item.marked.problem(
+                (*path, to_camel(name)),
+                f"does not apply to a workload of kind {one.kind}: remove this field",
+                key=True,
+            )
     elif one.api_version.partition("/")[0] in ("apps", "batch"):
         yield item.marked.problem(
             (*path, "kind"), f"a {one.kind} has no `scale` subresource, so it cannot be listed as a workload"
@@ -109,7 +113,7 @@ def _describe_redundant_entry(rule: Any, excluded_all: bool) -> str:
         return "matches no cluster: all clusters that it selects are listed in `exclude`"
     if rule.cluster is not None:
         return f"{rule.cluster} is listed twice"
-    return "has no effect: it matches no cluster beyond those that earlier entries already select"
+    return "has no effect: earlier placement entries already select every cluster that this entry matches"
 
 
 def _check_single_writer(
@@ -120,12 +124,14 @@ def _check_single_writer(
     )
     if single and sum(1 for rule in rules if rule.min_replicas > 0) > 1:
         yield item.marked.problem(
-            (*path, "placement"), "a single-writer workload may have a `min` above 0 in one cluster at most"
+            (*path, "placement"),
+            "sets `min` above 0 in several clusters, but a single-writer workload may run in only one cluster at a time",
         )
     if single and (one.spread or one.standby):
         field = "spread" if one.spread else "standby"
         yield item.marked.problem(
-            (*path, field), "cannot be set for this workload: a single writer runs in one cluster only"
+            (*path, field),
+            "cannot be set for this workload: it is a single writer, which may run in only one cluster at a time",
         )
 
 
@@ -160,12 +166,14 @@ def _check_spreads(
         warning = spread.when_unsatisfiable == "ScheduleAnyway"
         domains = len(index.domains_of(placed.clusters, DomainKind(spread.over)))
         if spread.at_least > domains:
-            sentence = f"requires {spread.at_least} domains of kind {spread.over}, but the placement covers only {domains}"
+            sentence = f"requires replicas in at least {spread.at_least} {spread.over}s, but the placement covers only {domains}"
             yield item.marked.problem((*here, "atLeast"), sentence, warning=warning)
         if spread.at_most is not None and spread.at_most * domains < 100:
             sentence = (
-                f"at most {spread.at_most} % in each of {domains} domains ({spread.over}) adds up to only "
-                f"{spread.at_most * domains} %: the remaining replicas cannot be placed within this limit"
+                f"a limit of {spread.at_most} % of the replicas per {spread.over} adds up to only "
+                f"{spread.at_most * domains} %, because the placement covers {domains} "
+                f"{spread.over}{'' if domains == 1 else 's'}: the remaining replicas cannot be placed within this "
+                "limit"
             )
             yield item.marked.problem((*here, "atMost"), sentence, warning=warning)
 
@@ -191,12 +199,17 @@ def check_survives(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     if spec.survives is None or known.index is None:
         return
     if not spec.placed:
-        yield item.marked.problem(("spec", "survives"), "needs workloads, but the application has none")
+        yield item.marked.problem(
+            ("spec", "survives"), "`survives` needs workloads to check, but the application has none"
+        )
     for number, one in enumerate(spec.placed):
         found = known.index.domains_of(
             resolve_placement(known.index, one).clusters, DomainKind(spec.survives)
         )
         if len(found) == 1:
-            sentence = f"cannot survive the loss of a {spec.survives}, as `survives` requires: the workload may run in {min(found)} only"
+            sentence = (
+                f"allows the workload to run in {min(found)} only, but `survives` requires the "
+                f"workload to survive the loss of a {spec.survives}"
+            )
             above = ("workloads", number) if number < len(spec.workloads) else ()
             yield item.marked.problem(("spec", *above, "placement"), sentence)

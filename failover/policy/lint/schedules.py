@@ -14,14 +14,16 @@ def check_schedule(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     if name == DEFAULT_SURVIVABILITY_CHECK.name and spec.job != DEFAULT_SURVIVABILITY_CHECK.job:
         yield item.marked.problem(
             ("metadata", "name"),
-            f"is reserved for the job {DEFAULT_SURVIVABILITY_CHECK.job}; choose another name for this {spec.job} schedule",
+            f"is reserved for schedules with `job: {DEFAULT_SURVIVABILITY_CHECK.job}`; "
+            f"choose another name for this {spec.job} schedule",
         )
     yield from _check_trigger(item)
     if spec.job in ("drain", "failback"):
         yield from _check_domain(item, known)
     elif spec.domain:
         yield item.marked.problem(
-            ("spec", "domain"), f"a {spec.job} job covers the whole fleet; remove the domain"
+            ("spec", "domain"),
+            f"a {spec.job} job covers the whole fleet; remove the `domain` field from this schedule",
         )
 
 
@@ -45,7 +47,9 @@ def _check_trigger(item: Parsed) -> Iterator[Problem]:
 def _check_domain(item: Parsed, known: KnownNames) -> Iterator[Problem]:
     spec = item.document.spec
     if not spec.domain:
-        yield item.marked.problem(("spec",), f"a scheduled {spec.job} needs a domain")
+        yield item.marked.problem(
+            ("spec",), f"a scheduled {spec.job} needs a domain to act on, such as `domain: region/eu-west`"
+        )
         return
     if sentence := known.domain_problem(spec.domain):
         yield item.marked.problem(("spec", "domain"), sentence)

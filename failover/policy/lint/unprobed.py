@@ -11,8 +11,9 @@ def unprobed_notes(policy: Policy) -> list[str]:
     if not names:
         return []
     note = (
-        f"note: {', '.join(names)} {'has' if len(names) == 1 else 'have'} a DNS name but no `probe`, so vantages infer a check "
-        "from each cluster's probe. An inferred check pages when clients fail, but never starts a move, and it proves nothing "
-        "until it has passed once. With a `probe`, automation can take a failing cluster out of the DNS name (docs/guides/checks.md)."
+        f"note: {', '.join(names)} {'has' if len(names) == 1 else 'have'} a DNS name but no `probe`, so vantages "
+        "infer a check from each cluster's probe. Once an inferred check has passed for the first time, it can page "
+        "you when client requests fail, but it never moves traffic. Add a `probe` so that automation can take a "
+        "failing cluster out of the DNS name (docs/guides/checks.md)."
     )
     return [note]

@@ -37,7 +37,8 @@ def check_windows(item: Parsed, known: KnownNames) -> Iterator[Problem]:
         first, second, at = found
         number = next(number for number, window in sound if window is second)
         sentence = (
-            f"is still active when it is due to start again ({at:%Y-%m-%d %H:%M} UTC, for example)"
+            f"this time window is still active when it is due to start again ({at:%Y-%m-%d %H:%M} "
+            "UTC, for example): shorten the window, or start it less often"
             if first is second
             else f"begins while window {first.name} is active ({at:%Y-%m-%d %H:%M} UTC, for example): windows must not overlap"
         )
@@ -69,7 +70,10 @@ def _check_weights_and_groups(
     item: Parsed, path: tuple[str | int, ...], one: Any, known: KnownNames
 ) -> Iterator[Problem]:
     if not one.weights and not one.groups:
-        yield item.marked.problem(path, "has neither weights nor groups, so it changes nothing")
+        yield item.marked.problem(
+            path,
+            "this time window has neither weights nor groups, so it does not change the placement of replicas",
+        )
     for field in ("weights", "groups"):
         for text in getattr(one, field):
             if sentence := known.domain_problem(text):
@@ -88,7 +92,11 @@ def _check_placement_effect(
         if rules and not any(weights.get(rule.cluster, rule.weight) for rule in rules):
             name = document.name or ", ".join(document.names)
             yield item.marked.problem(
-                (*path, "weights"), f"leaves no cluster with a weight above 0 for {name}"
+                (*path, "weights"),
+                f"leaves no cluster with a weight above 0 for workload {name} during this time window",
             )
     if not used:
-        yield item.marked.problem(path, "names no cluster that a workload may use, so it changes nothing")
+        yield item.marked.problem(
+            path,
+            "this time window changes nothing, because none of the clusters that it names is in a workload's placement",
+        )

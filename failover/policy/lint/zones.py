@@ -26,8 +26,9 @@ def check_zones(items: Sequence[Parsed]) -> Iterator[Problem]:
         name, place = item.document.metadata.name, _hosting_key(item.document.spec)
         if places.setdefault(place, name) != name:
             sentence = (
-                f"{place[0]} is the apex of zone {places[place]} already, at the same provider; the "
-                "fence records of the two DNSZone documents would conflict"
+                f"{place[0]} is already the apex of DNSZone {places[place]} at the same provider. "
+                "Two DNSZone documents cannot share a zone, because their fence records, which "
+                "identify the current leader, would conflict"
             )
             yield item.marked.problem(("spec", "apex"), sentence)
 
@@ -124,9 +125,9 @@ def _check_fence(item: Parsed) -> Iterator[Problem]:
     elif CAPABILITIES[spec.provider].fence_inferred and spec.fence is None:
         yield item.marked.problem(
             ("spec",),
-            f"fence is missing: {spec.provider} does not guarantee to reject a stale change from a "
-            "former leader. Write `fence: best-effort`, and `fence: selftested` once `failover dns "
-            f"selftest {item.document.metadata.name}` has passed",
+            f"fence is missing: {spec.provider} may accept a DNS change from a controller that is no longer the "
+            "leader. Write `fence: best-effort` to accept that risk. Change it to `fence: selftested` once "
+            f"`failover dns selftest {item.document.metadata.name}` has passed",
         )
 
 

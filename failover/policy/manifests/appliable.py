@@ -23,9 +23,12 @@ _LIST_MERGE_KEYS = {
 }
 """The lists that server-side apply merges by key, with their key fields."""
 _DUPLICATE_ADVICE = {
-    (True, "ports"): "give one of them another `port`, and keep its `targetPort`",
-    (False, "volumes"): "give one of them another name",
-    (False, "volumeMounts"): "mount one of them at another path, or join both in a projected volume",
+    (True, "ports"): "give one of the duplicate Service ports another `port`, and keep its `targetPort`",
+    (False, "volumes"): "give one of the duplicate volumes another name",
+    (
+        False,
+        "volumeMounts",
+    ): "mount one of the two volumes at another path, or join both in a projected volume",
 }
 """Maps (is a Service, list field) to advice, for lists whose keys must be unique. `kube/apply` sends other duplicates unchanged."""
 _CA_BUNDLE_PLACEHOLDER = "Cg=="
@@ -80,7 +83,9 @@ def _duplicates_in_list(written: SourceObject, path: Path_, items: list[Any]) ->
         twice = f"{quote_value(name)} is listed twice"
         if number not in kept:
             yield written.problem(
-                (*path, number), f"{twice}: this entry is ignored, and the last one is used", warning=True
+                (*path, number),
+                f"{twice}: this entry is ignored, and the last of the duplicate entries is used",
+                warning=True,
             )
         elif remedy := _DUPLICATE_ADVICE.get((written.get("kind") == "Service", field)):
             yield written.problem((*path, number), f"{twice}, which Kubernetes refuses: {remedy}")

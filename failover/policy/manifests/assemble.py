@@ -230,12 +230,16 @@ def _check_placement(made: AssembledManifests, index: FleetIndex) -> None:
         if ref.workload is None or (ref.kind, ref.namespace, ref.name) in listed:
             continue
         if document is None:
-            sentence = f"{ref} has no placement: list it under workloads, or add placement"
+            sentence = (
+                f"{ref} has no placement that says in which clusters it runs: list it under "
+                "`workloads`, or add `placement` to the Application"
+            )
             made.problems.append(read.written.problem((), sentence))
         elif many and ref.kind == "StatefulSet" and spec.replicas != "each":
             sentence = (
-                f"{ref} is a single writer and may run in only one cluster, but placement has a min above 0 in several "
-                "clusters: list it under workloads, with a placement of its own or `writers: many`"
+                f"{ref} is a single writer and may run in only one cluster, but `placement` sets "
+                "`min` above 0 in several clusters. List the StatefulSet under `workloads`, and give "
+                "it either its own `placement` or `writers: many`"
             )
             made.problems.append(read.written.problem((), sentence))
 

@@ -80,7 +80,10 @@ def _to_percentage(budget: Manifest, least: int, total: int) -> Manifest:
         del data["spec"]["minAvailable"]
         return canonical_json({**data, "spec": {**data["spec"], "maxUnavailable": share}})
 
-    said = f"minAvailable {least} of {total} replicas in all clusters becomes maxUnavailable {share} in each cluster"
+    said = (
+        f"the PodDisruptionBudget is converted: minAvailable {least} of {total} replicas in "
+        f"all clusters becomes maxUnavailable {share} in each cluster"
+    )
     return replace(
         budget,
         body=rewritten(budget.body),

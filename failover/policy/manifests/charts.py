@@ -40,7 +40,11 @@ def values_files(item: Parsed, chart: Path, root: Path) -> tuple[tuple[Path, ...
                 name, [path.name for path in real.glob("*") if path.suffix.lower() in SUFFIXES]
             )
             sentence = f"there is no file {quote_value(name)} in {chart}; "
-            sentence += f"did you mean {near!r}?" if near else "put it there, or remove it from `values`"
+            sentence += (
+                f"did you mean {near!r}?"
+                if near
+                else "put the file in the chart's folder, or remove it from `values`"
+            )
         problems.append(item.marked.problem(("spec", "values", number), sentence))
     return tuple(found), problems
 

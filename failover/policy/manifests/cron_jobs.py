@@ -36,8 +36,8 @@ def single_cluster_cron_jobs(
             found.add(item.ref)
             if clusters != 1 and "startingDeadlineSeconds" not in (json.loads(item.body).get("spec") or {}):
                 sentence = (
-                    "has no `startingDeadlineSeconds`, so a cluster that returns from an outage starts the Job that it "
-                    "missed, although another cluster has already run it: set one, such as 120"
+                    "has no `startingDeadlineSeconds`, so a cluster that returns from an outage starts a missed Job "
+                    "that another cluster has already run: set this field, for example to 120"
                 )
         elif scopes.get(item.ref) is JobScope.ONCE and len(suspended) > 1:
             sentence = (
@@ -46,8 +46,9 @@ def single_cluster_cron_jobs(
             )
         elif item.ref not in scopes and suspended != {True} and clusters != 1:
             sentence = (
-                "runs in every cluster of the placement at each scheduled time: set `jobs: once` or `jobs: each` in "
-                f"the Application, or `jobs: {{{item.ref.name}: once}}` for this CronJob alone"
+                "runs in every cluster of the placement at each scheduled time. In the Application, set "
+                "`jobs: once` to run in one cluster only, or `jobs: each` to confirm all clusters. For this "
+                f"CronJob alone, write `jobs: {{{item.ref.name}: once}}`"
             )
         if sentence:
             warnings.append(written[item.ref].written.problem(("kind",), sentence, warning=True))

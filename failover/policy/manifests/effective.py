@@ -100,7 +100,10 @@ def _refuse_listed(one: AssembledManifests, listed: Mapping[WorkloadRef, Applica
         owner = listed.get(ref, one.name)
         if owner != one.name:
             _refuse(
-                one, object_of(ref), f"belongs to the application {owner}, which lists it under workloads"
+                one,
+                object_of(ref),
+                f"belongs to the application {owner}, which lists it under workloads: two "
+                "applications cannot manage the same workload",
             )
 
 

@@ -12,7 +12,7 @@ from failover.policy.parsing import did_you_mean
 ALL_OTHER_JOBS = "*"
 _JOBS_PATH = ("spec", "jobs")
 _SCOPE_HINT = (
-    "`each` runs a Job in every cluster, `once` in one cluster of the fleet, for example for a migration"
+    "`each` runs a Job in every cluster, and `once` runs a Job such as a migration in only one cluster"
 )
 
 
@@ -33,7 +33,7 @@ def job_scopes(
     for name in sorted(told.keys() - {ALL_OTHER_JOBS, *names, *jobs.values()}) if whole else ():
         near = (
             did_you_mean(name, jobs.values() if "/" in name else names)
-            or ", which contain none: remove this entry"
+            or ", which contain no Jobs or CronJobs at all: remove this entry"
         )
         problems.append(
             item.marked.problem(
@@ -47,7 +47,7 @@ def job_scopes(
         sentence = (
             f"is missing, but required because the manifests contain Jobs ({left}): {_SCOPE_HINT}"
             if written is None
-            else f'has no entry for {left}: add each Job by name, or "*" for the others'
+            else f'has no entry for {left}: add each Job by name, or add a "*" entry that covers all unlisted Jobs'
         )
         problems.append(item.marked.problem(_JOBS_PATH, sentence))
     return scopes, problems

@@ -101,7 +101,9 @@ class KustomizeReferences:
                 )
             )
         elif len(self.folders) >= FOLDERS_MAX:
-            self.problems.append(marked.problem(at, f"exceeds the limit of {FOLDERS_MAX} bases: use fewer"))
+            self.problems.append(
+                marked.problem(at, f"exceeds the limit of {FOLDERS_MAX} Kustomize bases: use fewer bases")
+            )
         else:
             self._check_folder(path, plugins=plugins)
 

@@ -69,8 +69,8 @@ def check_binding_subjects(
     for number, one in enumerate(subjects):
         if _is_account(one) and one.get("namespace") == "default" and str(one.get("name")) in moved:
             sentence = (
-                f"the ServiceAccount {one['name']} is in namespace {namespace}, so this binding grants it no "
-                f"permissions: write {namespace} here, or `namespace: default` in the policy"
+                f"the ServiceAccount {one['name']} is in namespace {namespace}, but this binding names `default`, so it grants the "
+                f"account no permissions: write {namespace} here, or `namespace: default` in the policy"
             )
             yield written.problem(("subjects", number, "namespace"), sentence, warning=True)
 

@@ -140,7 +140,10 @@ def _type_problems(written: SourceObject) -> Iterator[Problem]:
         usual = KINDS[kind].api_version if kind in KINDS else "v1"
         yield written.problem(("apiVersion",), f"is missing: write `apiVersion: {usual}`")
     elif version.startswith("failover/"):
-        yield written.problem((), f"is a policy ({kind}): move it out of the folder of manifests")
+        yield written.problem(
+            (),
+            f"is a failover policy document ({kind}), not a Kubernetes object: move it out of the folder of manifests",
+        )
     elif version == "v1" and kind == "Config":
         yield written.problem((), "is a kubeconfig: move it out of the folder of manifests")
     elif group_of(version) == "kustomize.config.k8s.io":
@@ -168,7 +171,10 @@ def _object_problems(
     namespace = metadata.get("namespace")
     if namespace in (None, ""):
         if not usual_namespace and _has_namespace(group, kind, scopes):
-            sentence = f"is missing, and a {kind} needs one: add `namespace: …` to the spec of the Application, or here"
+            sentence = (
+                f"is missing, and a {kind} needs a namespace: add `namespace: …` to the "
+                "spec of the Application, or to this manifest"
+            )
             yield written.problem(("metadata", "namespace"), sentence)
     elif not _matches(namespace, namespaces.NAME):
         sentence = f"{quote_value(namespace)} is not a valid namespace: use lower-case letters, digits and - (at most 63 characters)"
@@ -187,7 +193,7 @@ def _matches(value: Any, pattern: re.Pattern[str]) -> bool:
 def _check_name(written: SourceObject, kind: str, metadata: dict[str, Any]) -> Iterator[Problem]:
     name = metadata.get("name")
     if name is None and metadata.get("generateName"):
-        sentence = "would create a new object on every deploy: write `name` instead"
+        sentence = "`generateName` would create a new object on every deploy: write `name` instead"
         yield written.problem(("metadata", "generateName"), sentence, key=True)
     elif name is None:
         yield written.problem(("metadata", "name"), "is missing")

@@ -38,7 +38,8 @@ def why_not_overridable(path: str, *, workload: bool) -> str:
         return "status is written by the cluster and cannot be overridden"
     if workload and path == "spec.replicas":
         return (
-            "cannot be overridden, because replicas are divided by `placement`: use weight, min and max there"
+            "cannot be overridden, because `placement` divides the replicas among the "
+            "clusters: use weight, min and max in `placement` instead"
         )
     return ""
 

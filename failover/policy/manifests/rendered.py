@@ -133,8 +133,8 @@ def _check_deterministic(first: list[SourceObject], second: list[SourceObject]) 
         if data[0] != data[1]:
             fields = [dotted(path[1:]) for path in _differing_paths(data[0], data[1], ()) if path[1:]]
             sentence = (
-                f"differs each time that the chart is rendered ({join_abbreviated(fields or ['its name'], 3)}), so every deploy would "
-                "change it: set a fixed value in a `values` file, or name an existing Secret there"
+                f"differs each time that the chart is rendered ({join_abbreviated(fields or ['its name'], 3)}), so every deploy "
+                "would change this object. In a `values` file, set a fixed value or name an existing Secret"
             )
             yield found[0].problem((), sentence)
 

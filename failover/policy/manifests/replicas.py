@@ -72,7 +72,8 @@ def _check_replicas_field(read: ValidatedObject, workload: WorkloadRef) -> Itera
     )
     if workload.custom is not None and numbers:
         sentence = (
-            f"{read.ref} has no spec.{field}. If its replica count is in {join_abbreviated(numbers)}, name that key as "
-            f"`replicasField` under workloads; otherwise add `{field}` to the manifest"
+            f"{read.ref} has no spec.{field}. If another field ({join_abbreviated(numbers)}) "
+            "holds the replica count, set `replicasField` under workloads to that field's "
+            f"name. Otherwise add `{field}` to the manifest"
         )
         yield read.written.problem(("spec",), sentence, key=True)

@@ -45,11 +45,15 @@ def _check_object(written: SourceObject, known: BuiltInKinds) -> Iterator[Proble
             yield written.problem(path, sentence, key=True, warning=True)
     elif usual is not None:
         sentence = (
-            f"current clusters have no {kind} in {quote_value(version)}: did you mean {usual.api_version!r}?"
+            f"current Kubernetes versions have no {kind} in apiVersion "
+            f"{quote_value(version)}: did you mean {usual.api_version!r}?"
         )
         yield written.problem(("apiVersion",), sentence, warning=True)
     else:
-        sentence = f"{quote_value(kind)} is not a known kind of {quote_value(version)} in current clusters{_suggest_kind(kind, models)}"
+        sentence = (
+            f"{quote_value(kind)} is not a known kind of apiVersion {quote_value(version)} in "
+            f"current Kubernetes versions{_suggest_kind(kind, models)}"
+        )
         yield written.problem(("kind",), sentence, warning=True)
 
 
@@ -99,7 +103,7 @@ def _suggest_field(key: str, fields: Mapping[str, str], outer: str, known: Built
         return f": did you mean {near!r}?"
     inner = [name for name, type_ in fields.items() if key in known.fields(_element_type(type_) or type_)]
     if inner:
-        return f": does it belong below {inner[0]!r}?"
+        return f": should this field be nested under {inner[0]!r}?"
     if key in known.fields(outer):
-        return ": does it belong one level up?"
+        return ": does this field belong one level up in the YAML?"
     return f": did you mean {near!r}?" if near else ""

@@ -106,9 +106,9 @@ def single_writer_warnings(
                 by_volume=manifest.traits.single_writer
             ):
                 sentence = (
-                    f"{manifest.ref} is a single writer that a Service selects, so it binds "
-                    f"{item.document.metadata.name} to one cluster, and automation will not move the application. "
-                    "Set `replicas: each` for this workload if every cluster may run an independent instance, or "
-                    "`together: false` if the other workloads reach it across clusters"
+                    f"{manifest.ref} is a single writer, so it may run in only one cluster. Because a Service selects this workload, "
+                    f"application {item.document.metadata.name} is kept in that cluster too, and automation will not move the "
+                    "application. If every cluster may run an independent instance, set `replicas: each` for this workload. If the "
+                    "other workloads can reach it across clusters, set `together: false`"
                 )
                 yield written[manifest.ref].written.problem((), sentence, warning=True)

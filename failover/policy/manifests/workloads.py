@@ -57,8 +57,8 @@ def _check_template_holder(
     kept = rollout.written.get("spec", "workloadRef", "scaleDown") in (None, "never")
     if kept and holder.ref.kind != "PodTemplate" and holder.written.get("spec", "replicas") != 0:
         sentence = (
-            f"{holder.ref} provides the pod template of {rollout.ref}, so failover never scales it, "
-            "and its own pods run in every cluster: give it `replicas: 0`"
+            f"{holder.ref} provides the pod template of {rollout.ref}, and failover never scales it. Give "
+            f"{holder.ref} `replicas: 0`, or its own pods will run in every cluster"
         )
         yield holder.written.problem((), sentence, warning=True)
 

@@ -28,9 +28,15 @@ def field_problems(team: Team, own: Parsed) -> Iterator[Problem]:
     for name, value in own.marked.get("spec").items():
         if team.boundary.may_set(name) or value == team.platform.marked.get("spec", name):
             continue
-        remedy = "" if name == "team" else f", or ask the platform administrator for `team.fields: [{name}]`"
+        remedy = (
+            ""
+            if name == "team"
+            else f", or ask the platform administrator to allow the field with `team.fields: [{name}]`"
+        )
         yield own.marked.problem(
-            ("spec", name), f"is set by the platform: remove this field{remedy}", key=True
+            ("spec", name),
+            f"is set by the platform's policy, and the team may not change it: remove this field{remedy}",
+            key=True,
         )
 
 
@@ -71,7 +77,7 @@ class BoundaryCheck:
             if workload.get("placement") and not boundary.may_set("placement"):
                 yield (
                     ("workloads", number, "placement"),
-                    "needs `team.fields: [placement]` in the platform's policy",
+                    "is not allowed for this team: it needs `team.fields: [placement]` in the platform's policy",
                 )
 
     def _check_object(self, team: Team, item: Manifest, written: SourceObject) -> Iterator[Problem]:
@@ -97,10 +103,14 @@ class BoundaryCheck:
         if not _API_VERSION.fullmatch(item.api_version):
             yield ("apiVersion",), "is not an API version such as apps/v1"
         elif not may_deploy_kind(team.boundary, ref):
-            unneeded = ". Or remove the object: failover creates the application's `namespace`" * (
-                ref.kind == "Namespace"
+            unneeded = (
+                ". Or remove this Namespace manifest, because failover creates the application's `namespace` itself"
+                * (ref.kind == "Namespace")
             )
-            yield ("kind",), f"needs `team.kinds: [{kind_name(ref)}]` in the platform's policy{unneeded}"
+            yield (
+                ("kind",),
+                f"is not allowed for this team: it needs `team.kinds: [{kind_name(ref)}]` in the platform's policy{unneeded}",
+            )
         elif not _NAME.fullmatch(ref.name):
             yield ("metadata", "name"), "may hold only letters, digits and - _ . :"
         elif namespace_of(ref) not in ("", *team.boundary.namespaces):
@@ -125,7 +135,10 @@ class BoundaryCheck:
         yield from metadata_faults(ref, data, boundary)
         for path, permission in required_permissions(ref, data, boundary.namespaces):
             if permission not in boundary.allow:
-                yield path, f"needs `team.allow: [{permission}]` in the platform's policy"
+                yield (
+                    path,
+                    f"is not allowed for this team: it needs `team.allow: [{permission}]` in the platform's policy",
+                )
         for path, host in hosts_of(ref, data):
             if sentence := host_problem(host, team, self._hosts):
                 yield path, sentence

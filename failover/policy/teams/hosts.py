@@ -61,14 +61,19 @@ def host_problem(host: str, team: Team, claimed: list[tuple[str, str]]) -> str:
         return (
             ""
             if any_host
-            else "names no host, so it answers for all hosts, and needs `team.allow: [any-host]` in the platform's policy"
+            else "names no host, so it would receive requests for all hosts. For that, the team "
+            "needs `team.allow: [any-host]` in the platform's policy"
         )
     patterns = [pattern for pattern in granted if _covers(pattern, host)]
     for other, owner in claimed:
         carved_out = any(pattern != other and _covers(other, pattern) for pattern in patterns)
         if owner != team.name and (_covers(host, other) or (_covers(other, host) and not carved_out)):
-            return f"{other} belongs to the application {owner}"
-    return "" if any_host or patterns else f'needs `team.hosts: ["{host}"]` in the platform\'s policy'
+            return f"the host name {other} belongs to the application {owner}, so this team may not use it"
+    return (
+        ""
+        if any_host or patterns
+        else f'is not allowed for this team: it needs `team.hosts: ["{host}"]` in the platform\'s policy'
+    )
 
 
 def _covers(pattern: str, host: str) -> bool:

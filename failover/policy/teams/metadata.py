@@ -60,12 +60,15 @@ def metadata_faults(
                 if _matches(key, _OWNER_MARKS):
                     yield (
                         (*path, field, key),
-                        "is an ownership marker, but failover sets its own ownership markers: remove this key",
+                        "marks which tool owns the object, but failover sets its own ownership markers: remove this key",
                     )
                 elif field == "annotations" and not (
                     is_free or _matches(key, (*HARMLESS_ANNOTATIONS, *boundary.annotations))
                 ):
-                    yield (*path, field, key), f"needs `team.annotations: [{key}]` in the platform's policy"
+                    yield (
+                        (*path, field, key),
+                        f"is not allowed for this team: it needs `team.annotations: [{key}]` in the platform's policy",
+                    )
 
 
 def _matches(key: str, patterns: Iterable[str]) -> bool:

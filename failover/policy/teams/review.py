@@ -196,7 +196,9 @@ def _lost_fields(before: Team, after: Team) -> Iterator[Problem]:
     for name in before.own_fields:
         if before.merged.marked.get("spec", name) != after.merged.marked.get("spec", name):
             yield before.merged.marked.problem(
-                ("spec", name), f"needs `team.fields: [{name}]` in the platform's policy", key=True
+                ("spec", name),
+                f"was set by the team, which needs `team.fields: [{name}]` in the platform's policy to keep its value",
+                key=True,
             )
 
 
@@ -212,8 +214,8 @@ def shadowed_fields(result: LoadResult) -> Iterator[str]:
                 yield f"{name}: the team has pushed its own `{field}`, which overrides the value in your policy"
         if team.push and platform.get("spec", "manifests"):
             yield (
-                f"{name}: the team's manifests stay in force. From your own manifests, only "
-                "the objects that the team may not deploy are used"
+                f"{name}: the team's manifests stay in force. Your manifests are ignored, "
+                "except for objects that the team is not allowed to deploy"
             )
 
 

@@ -125,15 +125,17 @@ class Attachment:
         elif beats:
             yield Refusal(
                 code="leader-acts",
-                sentence="another controller is the leader on etcd while this controller leads "
-                "the detached store: stop one of the two first",
-                evidence=(f"{row['holder']} renews its lease, with epoch {row['epoch']}",),
+                sentence="there are two leaders: another controller leads on etcd, and this controller leads with its "
+                "detached local store. Stop one of the two controllers before you attach the store",
+                evidence=(
+                    f"controller {row['holder']} is still renewing its leadership on etcd (epoch {row['epoch']})",
+                ),
             )
         elif row["epoch"] > epoch:
             yield Refusal(
                 code="store-is-newer",
-                sentence="the store on etcd has had a newer leader than the local store: stop this "
-                "controller, and start it with an empty state directory",
+                sentence="the local store is out of date, because a newer leader has been elected on etcd: stop "
+                "this controller, and start it with an empty state directory",
                 evidence=(f"etcd has epoch {row['epoch']}", f"this store has epoch {epoch}"),
             )
 
@@ -177,7 +179,9 @@ class Attachment:
         ]
         await keys.client.txn(operations, guards=guards)
         if (await keys.read(keys.copying))[0] != mark:
-            raise StoreUnavailable(f"another controller has written to {self.store} meanwhile")
+            raise StoreUnavailable(
+                f"cannot attach the local store: another controller has written to {self.store} since the attach began"
+            )
         return mark
 
     async def _merge(self, keys: Keyspace, source: sqlite3.Connection) -> None:

@@ -41,7 +41,8 @@ HANGS_UP = (
     "closes the connection: it is down, or rejects this controller's TLS settings (--store-ca, --store-cert)"
 )
 PERMANENT_ERRORS = {
-    "database space exceeded": "its quota is full; raise the quota, and the controllers recover automatically (runbooks/store-fills.md)",
+    "database space exceeded": "etcd's storage quota is full; raise the quota, and the controllers "
+    "recover automatically (runbooks/store-fills.md)",
     "permission denied": "the etcd user lacks permission to read and write this prefix",
     "user name is empty": "a client certificate with a user name is required: pass --store-cert and --store-key",
     "has been compacted": "the revision being read was compacted",

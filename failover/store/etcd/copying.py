@@ -63,8 +63,8 @@ async def to_etcd(state: Path, address: EtcdAddress, clock: Clock) -> Head:
     assert backend is not None
     if lease and not lease["gone"] and lease["expires_wall"] > clock.now().wall.timestamp():
         raise UsageError(
-            f"controller {lease['holder']} is the leader of the store in {state}, and copying the "
-            "store would allow a second leader: stop the controller first"
+            f"controller {lease['holder']} is still the leader and uses the store in {state}. Copying the "
+            "store now would allow a second leader on etcd: stop the controller first"
         )
     keys = Keyspace(Client(address))
     try:
@@ -136,7 +136,7 @@ async def _lock_prefix(keys: Keyspace, install_id: str, head: Head) -> bytes:
         return b""
     used = (await client.txn([get(keys.root, prefix_end(keys.root), limit=1)])).responses[0].ranged.kvs
     if used and not copying.startswith(f"{install_id} ".encode()):
-        raise UsageError(f"{client.address} is not empty: specify a new prefix")
+        raise UsageError(f"the etcd prefix {client.address} is not empty: specify a new prefix")
     mark = f"{install_id} {secrets.token_hex(8)}".encode()
     emptying = [delete(keys.root, keys.copying), delete(keys.copying + b"\0", prefix_end(keys.root))]
     await client.txn(
@@ -160,7 +160,7 @@ async def from_etcd(address: EtcdAddress, state: Path, clock: Clock) -> Head:
                     parse_head(head),
                 ):
                     return reader.head()
-            raise UsageError(f"{state} has a store already: specify a new directory")
+            raise UsageError(f"directory {state} has a store already: specify a new directory")
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=state, prefix=".copy-") as folder:
             found = await _download(keys, LocalCopy(Path(folder)), clock, state / FILE_NAME)

@@ -60,9 +60,9 @@ async def _await_segment(keys: Keyspace, head: int, until: int) -> tuple[SealedS
         await asyncio.sleep(POLL_EVERY_S)
     await keys.client.txn([delete(wanted)])
     raise StoreUnavailable(
-        f"journal entries {head + 1} to {until} are only in the controllers' state directories, "
-        "and no running controller supplied them: start a controller that has them, or copy its "
-        "state directory or a backup with `failover store copy`"
+        f"journal entries {head + 1} to {until} are not in etcd, and no running controller supplied them "
+        "from its state directory. Start a controller that has these entries, or run `failover store "
+        "copy` from that controller's state directory or from a backup"
     )
 
 

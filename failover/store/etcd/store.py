@@ -180,7 +180,10 @@ class EtcdStore:
             for one in outcome.responses[0].ranged.kvs:
                 version, text = one.version, await keys.text_of(one, outcome.header.revision)
                 await self._copy.put_documents([(key, version, text)], only_newer=False)
-            raise Conflict(f"{key} is at version {version}, not {expected_version}", target="store")
+            raise Conflict(
+                f"write conflict in the store: document {key} is at version {version}, not {expected_version} as expected",
+                target="store",
+            )
         await self._copy.put_documents([(key, expected_version + 1, value)], only_newer=False)
         return expected_version + 1
 
@@ -294,7 +297,7 @@ class EtcdStore:
             or provably_gone(row["boot_id"], row["process"], row["identity"])
         )
         if not free and (left := seen.lease_left_s(now)) > 0:
-            sentence = f"{row['holder']} (epoch {row['epoch']}) is the leader; its lease ends in {left:.0f} s"
+            sentence = f"controller {row['holder']} (epoch {row['epoch']}) is the leader; its lease ends in {left:.0f} s unless renewed"
             raise NotLeader(sentence, holder=row["holder"])
         epoch, beat = Epoch(max(minimum_epoch, row["epoch"]) + 1), _new_beat(seconds)
         mine = {
@@ -362,7 +365,7 @@ class EtcdStore:
         keys, term = self._keys, self._term
         if term is None or term.epoch != lease.epoch:
             return
-        term.over = f"this controller has stepped down as leader (epoch {term.epoch} was released)"
+        term.over = f"this controller has stepped down as leader (leadership term {term.epoch} has ended)"
         released = json.dumps(json.loads(term.leader) | {"released": True}).encode()
         outcome = await self._client.txn(
             [put(keys.leader, released)], guards=[has_value(keys.leader, term.leader)], patience_s=0.0
