@@ -102,12 +102,12 @@ def _verdict_alerts(verdict: Verdict, state: HealthState, policy: Policy, now: N
         ends = (
             " at the earliest"
             if failing
-            else f"; `failover ack {verdict.subject.cluster}` ends this hold-down"
+            else f"; `failover ack {verdict.subject.cluster}` ends this waiting period early"
         )
         yield _AlertDraft(
             code="held-down",
             subject=subject,
-            sentence=f"{subject} {why} and gets no replicas until {until}{ends}",
+            sentence=f"{subject} {why}, so failover places no new replicas in the cluster until {until}{ends}",
         )
 
 
@@ -153,14 +153,14 @@ def _no_spare_vantage(verdict: Verdict, policy: Policy) -> Iterator[_AlertDraft]
         yield _AlertDraft(
             code="no-dissent",
             subject=str(verdict.subject),
-            sentence=f"{who} no vote on {verdict.subject}, so confirming an outage there takes "
-            f"{duration(verdict.confirm_needed_s)}",
+            sentence=f"{who} no vote on the health of {verdict.subject}. No spare vantage is left to cross-check the "
+            f"others, so confirming an outage takes {duration(verdict.confirm_needed_s)}",
         )
 
 
 def _vantage_alerts(state: HealthState, judgement: Judgement, now: Now) -> Iterator[_AlertDraft]:
     for name in judgement.suspect_vantages:
-        sentence = f"vantage {name} failed its self-check and does not vote: {state.suspects[name]}"
+        sentence = f"vantage {name} failed its own network check and does not vote: {state.suspects[name]}"
         yield _AlertDraft(code="self-suspect", subject=name, sentence=sentence)
     if state.warm_cause is not None:
         return
@@ -169,5 +169,5 @@ def _vantage_alerts(state: HealthState, judgement: Judgement, now: Now) -> Itera
         lasting = (
             "has never reported" if last is None else f"has not reported for {duration(now.mono - last)}"
         )
-        sentence = f"vantage {name} {lasting}; it does not vote, and the quorum stays the same"
+        sentence = f"vantage {name} {lasting}, so it does not vote; a health verdict still needs the same number of votes"
         yield _AlertDraft(code="vantage-silent", subject=name, sentence=sentence)

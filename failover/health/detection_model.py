@@ -219,8 +219,9 @@ def describe_detection_quality(policy: Policy) -> tuple[str, ...]:
     if outside < fleet.quorum:
         return (
             (
-                f"{len(fleet.vantages)} vantages, quorum {fleet.quorum}, but only {outside} outside {region}: an outage of "
-                "that region cannot be confirmed, so automation never moves anything away from it"
+                f"an outage of region {region} cannot be confirmed, so automation never fails that region "
+                f"over: confirmation needs {fleet.quorum} vantages outside the region, and the fleet has "
+                f"only {outside} outside it ({len(fleet.vantages)} in total)"
             ),
         )
     kinds = ", ".join(_describe_detection(fleet, outside, silent=silent) for silent in (False, True))
@@ -230,14 +231,15 @@ def describe_detection_quality(policy: Policy) -> tuple[str, ...]:
     ]
     if outside == fleet.quorum:
         sentences.append(
-            f"there are just enough vantages outside {region} for a quorum, and none to spare: `confirm` "
-            f"takes {confirm_s(timing, outside=outside, quorum=fleet.quorum):g} s there, and automatic "
-            "failover of that region is blocked if one of them stops reporting"
+            f"there are just enough vantages outside region {region} for a quorum. If one of them stops reporting, "
+            "automatic failover of that region is blocked. With no spare vantage, confirming an outage (`confirm`) "
+            f"takes {confirm_s(timing, outside=outside, quorum=fleet.quorum):g} s"
         )
     else:
         without = false_evacuations(timing, outside=outside - 1, quorum=fleet.quorum)
         sentences.append(
-            f"if one of these vantages stops reporting: {_format_rate(without)} false evacuations per 1,000 region-years"
+            f"if one vantage outside region {region} stops reporting, expect "
+            f"{_format_rate(without)} false evacuations per region in 1,000 years"
         )
     return tuple(sentences)
 
@@ -257,16 +259,16 @@ def _describe_detection(fleet: Fleet, outside: int, *, silent: bool) -> str:
         for share in (0.5, 0.99)
     )
     how = "if probes time out" if silent else "if connections are refused"
-    return f"{usual:.1f} s ({nearly_all:.1f} s in 99 of 100 cases) {how}"
+    return f"typically {usual:.1f} s (within {nearly_all:.1f} s in 99 of 100 cases) {how}"
 
 
 def _describe_false_alarms(fleet: Fleet, region: RegionName, outside: int) -> str:
     rate = false_evacuations(fleet.timing, outside=outside, quorum=fleet.quorum)
     return (
-        f"{len(fleet.vantages)} vantages, quorum {fleet.quorum}, at least {outside} outside each region "
-        f"({region} has the fewest): expect {_format_rate(rate)} false evacuations per 1,000 region-years, assuming "
-        f"that each vantage's network path fails independently once a day for {BLIP_MEAN_S:g} s on average; "
-        "vantages that share a network or a provider count as one"
+        f"expect {_format_rate(rate)} false evacuations per region in 1,000 years. The fleet has {len(fleet.vantages)} "
+        f"vantages and a quorum of {fleet.quorum}; region {region} has the fewest vantages outside it ({outside}). The "
+        f"estimate assumes that each vantage's network path fails independently once a day, for {BLIP_MEAN_S:g} s on "
+        "average. Count vantages that share a network or a provider as one"
     )
 
 

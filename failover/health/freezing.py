@@ -53,7 +53,7 @@ def failing_regions(
     for verdict in judgement.verdicts if suspects else ():
         region = region_of.get(verdict.subject.cluster)
         if region in suspects and verdict.subject.application is None and _seen_to_fail(verdict):
-            reason = f"no successful probe since {suspects[region]} failed"
+            reason = f"no probe of this region has succeeded since {suspects[region]} failed"
             found[region] = _add_failing_cluster(found.get(region), verdict, reason)
     return found
 
@@ -129,7 +129,8 @@ def _recovering_regions(
         undecided = verdict.kind is VerdictKind.UNKNOWN and verdict.subject.application is None
         if region is not None and region in frozen and answers and undecided and not up_votes.get(cluster):
             found[region] = WrongRegion(
-                reason=f"{cluster} has only just begun to answer probes again", began=()
+                reason=f"cluster {cluster} answers probes again, but not yet for long enough to count as up",
+                began=(),
             )
     return found
 

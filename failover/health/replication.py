@@ -134,9 +134,7 @@ def _add_writer_sample(
         member = seen.member(earlier.cluster)
         copy = earlier.look.role is member.look.role is MemberRole.COPY and not member.error
         if copy and min(earlier.look.position or 0, member.look.position or 0) > position:
-            sentence = (
-                f"the standby database has replayed further than the writer in {writer.cluster} has written"
-            )
+            sentence = f"the standby database has replayed more of the log than the primary in cluster {writer.cluster} has written"
             seen = _with_member(
                 seen, replace(member, diverged=sentence, follows=False, baseline=member.furthest)
             )
@@ -182,8 +180,8 @@ def _assess_standby(member: MemberState, seen: Replication, deposed: Collection[
         return member
     if look.system and seen.system and look.system != seen.system:
         sentence = (
-            f"it is a different database from the writer in {seen.writer}: its system "
-            f"identifier is {look.system}, not {seen.system}"
+            f"this standby database is not a replica of the primary in cluster {seen.writer}: "
+            f"its system identifier is {look.system}, not {seen.system}"
         )
         return replace(member, diverged=sentence, follows=False, safe=None)
     if look.position is None:

@@ -6,7 +6,7 @@ from failover.health.votes import HIDDEN
 from failover.model.ids import Subject
 from failover.model.verdict import SignalState, SignalView, VerdictKind, Vote
 
-TRAFFIC_STAYS_NOTE = "traffic stays, and no replicas are moved to or from this cluster"
+TRAFFIC_STAYS_NOTE = "the cluster keeps its traffic, and no replicas are moved to or from it"
 
 
 def describe_verdict(
@@ -18,7 +18,7 @@ def describe_verdict(
         return (
             f"{ups} and {_describe_controller_read(control.view)}"
             if control.read
-            else f"{ups} and its control plane is up"
+            else f"{ups} and the cluster's control plane is up"
         )
     if kind.no_longer_serves:
         return _describe_outage(subject, kind, data, proof, now_mono)
@@ -28,25 +28,28 @@ def describe_verdict(
         return _describe_unknown(subject, data.view)
     if kind is VerdictKind.CONTROL_PLANE_DOWN:
         downs = f"{_count(control.view, Vote.DOWN)} of {control.view.configured} vantages"
-        return f"{ups}, but its control plane is down (seen by {downs}): {TRAFFIC_STAYS_NOTE}"
+        return f"{ups}, but the cluster's control plane is down (seen by {downs}): {TRAFFIC_STAYS_NOTE}"
     if kind is VerdictKind.CONTROL_PLANE_UNKNOWN:
         if control.view.state is SignalState.SPLIT:
-            return f"{ups}, but vantages disagree about its control plane: {TRAFFIC_STAYS_NOTE}"
+            return f"{ups}, but vantages disagree about whether the cluster's control plane is up: {TRAFFIC_STAYS_NOTE}"
         if _count_hidden(control.view) and not control.read:
             unread = (
-                f"{_count_hidden(control.view)} of {control.view.configured} cannot probe its "
-                "API server (no network access or permission)"
+                f"{_count_hidden(control.view)} of {control.view.configured} vantages cannot probe "
+                "the cluster's API server (no network access or permission)"
             )
-            return f"{ups}, but {unread}, and the controller has not read that API server recently: {TRAFFIC_STAYS_NOTE}"
-        return f"{ups}, but too few vantages can check its control plane: {TRAFFIC_STAYS_NOTE}"
+            return (
+                f"{ups}, but {unread}. The controller has not read the cluster's API "
+                f"server recently either, so {TRAFFIC_STAYS_NOTE}"
+            )
+        return f"{ups}, but too few vantages can check the cluster's control plane: {TRAFFIC_STAYS_NOTE}"
     missed = f"{round(data.lingering_percent, 1):g} %"
-    return f"{ups}, but {missed} of recent probes failed or were too slow: traffic stays"
+    return f"{ups}, but {missed} of recent probes failed or were too slow: the cluster keeps its traffic"
 
 
 def _describe_controller_read(control: SignalView) -> str:
     return (
-        f"the controller reads its API server, which {_count_hidden(control)} of "
-        f"{control.configured} vantages cannot probe (no network access or permission)"
+        f"the cluster's API server answers the controller, although {_count_hidden(control)} of "
+        f"{control.configured} vantages have no network access or permission to probe it"
     )
 
 
@@ -71,7 +74,7 @@ def _describe_confirmation(proof: Confirmation) -> str:
     if proof.confirmed:
         return "confirmed"
     if proof.confirming_s is None:
-        return "not confirmed: a probe succeeded recently"
+        return "the outage is not confirmed: a probe succeeded recently"
     left = duration(max(0.0, proof.needed_s - proof.confirming_s))
     extra = (
         ""
@@ -95,8 +98,8 @@ def _describe_unknown(subject: Subject, data: SignalView) -> str:
     why = [item.reason for item in data.votes if item.reason and item.vote is Vote.UNKNOWN]
     reasons = ", ".join([f"{why.count(reason)}x {reason}" for reason in sorted(set(why))])
     return (
-        f"too few vantages have fresh results for {subject}: {ups} up, {downs} down, "
-        f"{data.quorum} of {data.configured} needed{f' ({reasons})' if reasons else ''}; "
+        f"too few vantages have fresh results for {subject}: {ups} voted up and {downs} down, but "
+        f"{data.quorum} of {data.configured} must agree{f' ({reasons})' if reasons else ''}; "
         "automation moves no traffic without enough probe results"
     )
 

@@ -10,7 +10,9 @@ from failover.model.policy import Fleet
 from failover.model.timing import Timing
 from failover.model.verdict import Vote, VoteView
 
-SAME_REGION_REASON = "the vantage is in the same region, so its data-plane probes do not count"
+SAME_REGION_REASON = (
+    "the vantage is in the same region as the cluster, so its probes of the cluster's endpoint do not count"
+)
 CORDONED = "the vantage is cordoned"
 HIDDEN = "the vantage has no access to this API server"
 
@@ -52,7 +54,7 @@ def _abstention_reason(
 ) -> str:
     if name in cordoned:
         return CORDONED
-    return f"the vantage failed its self-check: {suspects[name]}" if name in suspects else ""
+    return f"the vantage failed its own network check: {suspects[name]}" if name in suspects else ""
 
 
 def vote_of(
@@ -91,5 +93,5 @@ def _why_undecided(series: Series, now_mono: float, timing: Timing) -> str:
             return "all recent probes failed on the vantage's own side"
         return "the latest probe result is too old"
     if series.failures:
-        return f"{series.failures} of {timing.fall} failures needed to vote down"
-    return f"{series.successes} of {timing.rise} successes needed to vote up"
+        return f"the vantage has seen {series.failures} of the {timing.fall} probe failures that it needs to vote down"
+    return f"the vantage has seen {series.successes} of the {timing.rise} probe successes that it needs to vote up"

@@ -399,13 +399,14 @@ class KubeCluster:
         epoch = epoch_of(current)
         if epoch is None:
             raise Rejected(
-                f"{self.name}: the ConfigMap {FENCE_NAMESPACE}/{FENCE_NAME} holds no valid epoch",
+                f"{self.name}: the ConfigMap {FENCE_NAMESPACE}/{FENCE_NAME} holds no valid "
+                "epoch (the number that identifies the current leader)",
                 target=self.name,
             )
         if epoch > change.epoch:
             raise FencedOff(
-                f"{self.name}: the fence has epoch {epoch}, but this controller has epoch "
-                f"{change.epoch}: a newer leader has taken over",
+                f"{self.name}: a newer leader has taken over the cluster (epoch {epoch}), so this "
+                f"controller (epoch {change.epoch}) may no longer change it",
                 target=self.name,
             )
         if epoch == change.epoch:
@@ -437,7 +438,8 @@ class KubeCluster:
             await self._send(permit, "POST", f"{path}?fieldManager={permit.field_manager}", body)
         except NotFound:
             raise Rejected(
-                f"{self.name}: namespace {FENCE_NAMESPACE} does not exist; apply `failover rbac --fence` there",
+                f"{self.name}: namespace {FENCE_NAMESPACE} does not exist; apply the "
+                "output of `failover rbac --fence` in this cluster",
                 target=self.name,
             ) from None
 

@@ -79,7 +79,10 @@ class DirectRequests:
     async def missing(self, permissions: Iterable[RbacPermission]) -> list[PermissionProblem]:
         """Reports which of these permissions are missing, with the remedy. Raises TargetError."""
         name = ClusterName(self._transport.target)
-        remedy = f"run `failover join` for this cluster again, or apply the output of `failover rbac --cluster {name}` there"
+        remedy = (
+            "run `failover join` for this cluster again, or apply the output of "
+            f"`failover rbac --cluster {name}` in the cluster"
+        )
         return missing_permission_problems(
             name, await GrantedPermissions(self._transport).lacking(permissions), remedy
         )
@@ -110,5 +113,8 @@ class DirectRequests:
     def _check_permit(self, permit: Permit) -> None:
         if not permit.is_valid_at(self._clock.now().mono):
             name = self._transport.target
-            sentence = f"{name}: the controller's short-lived write permit expired before the request was sent; nothing was changed"
+            sentence = (
+                f"{name}: the controller's time limit for sending this change expired "
+                "before the request was sent; nothing was changed"
+            )
             raise Conflict(sentence, target=name)

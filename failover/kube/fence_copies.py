@@ -23,7 +23,8 @@ async def write_copy(
     fence, name = await requests.get(FENCE_PATH), permit.target
     if key.fenced and (epoch := epoch_of(fence) or 0) > permit.epoch:
         raise FencedOff(
-            f"{name}: the fence has epoch {epoch}, but this controller has epoch {permit.epoch}: a newer leader has taken over",
+            f"{name}: a newer leader has taken over the cluster (epoch {epoch}), so this "
+            f"controller (epoch {permit.epoch}) may no longer change it",
             target=name,
         )
     metadata = fence.get("metadata")

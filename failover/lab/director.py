@@ -133,7 +133,7 @@ class Director:
         elif kind == "drill-ended":
             self.say(f"drill {event['id']} {event['outcome']}: {event['sentence']}")
         elif kind == "leader-changed":
-            self.say(f"the controller is active with epoch {event['epoch']}")
+            self.say(f"the controller is now the leader (epoch {event['epoch']})")
 
     # -- steps ---------------------------------------------------------------------------------------------------------
 
@@ -314,14 +314,16 @@ class Director:
                 )
             self._read_status()
             time.sleep(POLL_S)
-        self.say("the controller is frozen (SIGSTOP) between its last permit check and its DNS changes")
+        self.say(
+            "the lab has frozen the controller (SIGSTOP) after its last safety check, just before it sends its DNS changes"
+        )
 
     def _thaw_controller(self, _: Any) -> None:
-        self.say("the first controller continues with its old plan")
+        self.say("the lab unfreezes the first controller, which continues with its old plan")
         self.lab.send_signal("controller", signal.SIGCONT)
 
     def _start_standby(self, _: Any) -> None:
-        self.say("a second controller starts; it takes over when the lease expires")
+        self.say("a second controller starts; it takes over when the first controller's leader lease expires")
         self.lab.start_controller("standby")
 
     def _command(self, argument: list[str]) -> None:
@@ -338,7 +340,9 @@ class Director:
                 return "older-vantage:" not in str(error) and "unmeasured:" not in str(error)
             return True
 
-        self._poll_until(are_done, HEALTHY_WITHIN_S, "a request by DNS name from every vantage")
+        self._poll_until(
+            are_done, HEALTHY_WITHIN_S, "every vantage to send a test request to the application's DNS name"
+        )
 
     def _start_command(self, argument: list[str]) -> None:
         if argument[:2] == ["drill", "run"]:
@@ -349,7 +353,7 @@ class Director:
     def _wait_command(self, argument: dict[str, Any] | None) -> str:
         """Waits for the command that started last, and returns its output. `exit`: the expected exit code, by default 0."""
         if not self._commands:
-            raise LabError("wait-command needs a start-command before it")
+            raise LabError("the scenario step `wait-command` needs a `start-command` step before it")
         output = self._commands[-1].finish(self._read_status, int((argument or {}).get("exit", 0)))
         self._commands.pop()
         return output
@@ -427,8 +431,8 @@ class Director:
                 found = fence_epoch(self.lab, application.name, server)
                 if found is not None and found < max(epochs):
                     wrong.append(
-                        f"name server {server} has {application.name}'s fence at epoch {found}, "
-                        f"but the latest leader's epoch is {max(epochs)}"
+                        f"on name server {server}, the fence TXT record of application {application.name} names a former "
+                        f"leader (epoch {found}) instead of the latest leader (epoch {max(epochs)})"
                     )
         if self.scenario.sleeps:
             wrong += check_fenced_off(self.lab)
@@ -487,12 +491,16 @@ def _wrong_traffic_shares(run: Run, wanted: list[int]) -> list[str]:
         if isinstance(step, ChangeRecordsStep) and run.steps[step.id].verification is not None:
             shares.setdefault(f"{step.application} at {step.zone}", []).append(step.traffic_percent)
     wrong = [
-        f"{name} failed back in stages of {found} %, expected {wanted} %"
+        f"the failback of application {name} returned traffic in stages of {found} %, but the scenario expects {wanted} %"
         for name, found in shares.items()
         if found != wanted
     ]
     return wrong or (
-        [] if shares else ["the run verified no DNS change, so its traffic shares cannot be checked"]
+        []
+        if shares
+        else [
+            "the failback's traffic percentages cannot be checked, because the run has no verified DNS change"
+        ]
     )
 
 

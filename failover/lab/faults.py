@@ -85,7 +85,9 @@ def store_path(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]
     """The controller of a region gets no answer from any member of etcd."""
     _check_options(options, {})
     if f"path-{target}" not in lab.running:
-        raise LabError(f"this lab has no controller on etcd in a region {target!r}")
+        raise LabError(
+            f"this fault needs a controller that uses etcd, and the lab has no such controller in region {target!r}"
+        )
     lab.send_signal(f"path-{target}", signal.SIGSTOP if on else signal.SIGCONT)
 
 
@@ -124,7 +126,7 @@ def flapping(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) 
         dark, light = ({part: {"down": down} for part in ("endpoint", "api")} for down in (True, False))
     pace = {name: float(options.get(name, value)) for name, value in FLAPPING.items()}
     if min(pace.values()) <= 0:
-        raise LabError("down_s and up_s must be more than 0")
+        raise LabError("the fault options down_s and up_s must be more than 0")
     _send_to_clusters(lab, domain, {"flapping": target, "on": on, "dark": dark, "light": light, **pace})
 
 

@@ -77,9 +77,9 @@ def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) ->
     words = {
         "detect_s": "failure to confirmed verdict",
         "decide_s": "verdict to decision",
-        "capacity_s": "decision to lost replicas ready elsewhere",
+        "capacity_s": "decision until replacement replicas are ready",
         "dns_change_s": "decision to DNS change acknowledged",
-        "dns_effective_s": "decision to DNS read back at every name server",
+        "dns_effective_s": "decision until all name servers serve the change",
     }
     for key, text in words.items():
         value = found["phases"][key]
@@ -159,10 +159,11 @@ def up(
         talk(
             "the lab runs; copy the two lines above into another terminal, then try `failover status`. Ctrl-C ends it."
         )
-        talk(f"its live page is at {page}")
+        talk(f"the lab's live page is at {page}")
         for site in lab.lab.sites:
             talk(
-                f"the controller of {site.region} has --state {lab.state_of(site.region)} --store {site.store()}"
+                f"the controller of region {site.region} runs with the options --state "
+                f"{lab.state_of(site.region)} --store {site.store()}"
             )
         if not etcd:
             talk(
@@ -192,11 +193,13 @@ def dns_lab_options(dns: Sequence[str], *, weights: bool, steer: bool = False) -
             )
         if steer and not CAPABILITIES[name].weights:
             raise ScenarioError(
-                f"{name} has no routing records to steer; use --dns route53 or --dns clouddns"
+                f"--steer needs weighted routing records, which DNS provider {name} does "
+                "not have; use --dns route53 or --dns clouddns"
             )
     if steer and weights:
         raise ScenarioError(
-            "with --steer, the tool that owns the routing records sets their weights; leave out --weights or --steer"
+            "--weights cannot be combined with --steer, because with --steer another tool owns the DNS "
+            "records and sets their weights; leave out --weights or --steer"
         )
     if len(set(chosen)) != len(chosen):
         raise ScenarioError("list each DNS provider only once; all listed providers serve the same zone")

@@ -63,7 +63,9 @@ def make_lab(preset: str = "three-regions", **changes: Any) -> Lab:
     )
     count = changes.pop("vantages", 5)
     if count != 5 and (count != 3 or not sites):
-        raise ScenarioError("a lab has 5 vantages, or 3 with `--controllers 3 --store etcd`")
+        raise ScenarioError(
+            "unsupported number of vantages: a lab has 5 vantages, or 3 with `--controllers 3 --store etcd`"
+        )
     vantages = (
         *(outside if count == 5 else ()),
         *(

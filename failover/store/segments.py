@@ -93,7 +93,9 @@ def parse_segment(text: str) -> SealedSegment:
         first, last, previous_hash, digest, data = json.loads(text)
         return SealedSegment(int(first), int(last), str(previous_hash), str(digest), base64.b64decode(data))
     except (ValueError, TypeError):
-        raise StoreDoubt("a segment of the journal was not written by this release of failover") from None
+        raise StoreDoubt(
+            "a segment of the journal cannot be read: it is not in the format that this release of failover writes"
+        ) from None
 
 
 # -- reading -----------------------------------------------------------------------------------------------------------

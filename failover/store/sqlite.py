@@ -150,7 +150,10 @@ class SQLiteStore:
                 row = database.execute("SELECT version FROM documents WHERE key = ?", (key,)).fetchone()
                 current = int(row[0]) if row else 0
                 if current != expected_version:
-                    raise Conflict(f"{key} is at version {current}, not {expected_version}", target="store")
+                    raise Conflict(
+                        f"write conflict in the store: document {key} is at version {current}, not the expected version {expected_version}",
+                        target="store",
+                    )
                 database.execute(
                     "INSERT INTO documents VALUES (?, ?, ?) ON CONFLICT (key) DO UPDATE SET version = excluded.version, "
                     "value = excluded.value",
@@ -412,6 +415,7 @@ def _refuse_if_held(row: dict[str, Any], now_wall: float, now_mono: float, boot_
     left = row["expires_mono"] - now_mono if same_boot else row["expires_wall"] - now_wall
     if left > 0:
         raise NotLeader(
-            f"{row['holder']} (process {row['process']}, epoch {row['epoch']}) is the leader; its lease ends in {left:.0f} s",
+            f"controller {row['holder']} (process {row['process']}, epoch {row['epoch']}) is the "
+            f"leader; its leadership ends in {left:.0f} s unless it is renewed",
             holder=row["holder"],
         )

@@ -28,7 +28,10 @@ def explain_status_errors() -> Iterator[None]:
         yield
     except (KeyError, TypeError, AttributeError, IndexError, ValueError) as error:
         sentence = f"the status was written by another version of failover, or is damaged ({error!r})"
-        raise NoStore(f"{sentence}: use that version, or start a controller of this version") from None
+        raise NoStore(
+            f"{sentence}: use the version of failover that wrote the status, or start a "
+            "controller of the same version as this command"
+        ) from None
 
 
 def status_in(reader: "StoreReader", now: float) -> Status:
@@ -36,10 +39,14 @@ def status_in(reader: "StoreReader", now: float) -> Status:
     try:
         document, leader = reader.document("status"), reader.leader()
     except ValueError as error:
-        sentence = f"the status is damaged ({error}); a running controller writes a new one"
-        raise NoStore(f"{sentence}; `failover history` and `failover report last` read the journal") from None
+        sentence = f"the stored status is damaged ({error}); a running controller will replace it"
+        raise NoStore(
+            f"{sentence}; meanwhile use `failover history` or `failover report last`, which read the journal instead"
+        ) from None
     if document is None:
-        raise NoStore("no controller has written a status yet; it may be warming up or standing by")
+        raise NoStore(
+            "no controller has written a status yet; the controller may still be starting, or may be a standby controller"
+        )
     with explain_status_errors():
         if document["schema"] != SCHEMA:
             raise ValueError(f"found schema {document['schema']}, expected schema {SCHEMA}")

@@ -26,8 +26,8 @@ async def _open_etcd(directory: Path, clock: "Clock") -> "Store":
         return await _open_sqlite(directory, clock)
     if (address := saved_address(directory)) is None:
         raise StoreUnavailable(
-            f"{directory} has a local copy of a store on etcd, but the etcd address "
-            "is unknown: start `failover run` with --store"
+            f"the store is on etcd, but the etcd address is unknown, and directory {directory} "
+            "holds only a local copy: start `failover run` with --store"
         )
     return await EtcdStore.open(address, directory, clock)
 

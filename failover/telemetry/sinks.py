@@ -112,24 +112,25 @@ class MetricsSink:
         )
         self._unknown = Gauge(
             "failover_survives_unknown",
-            "1 if surviving the loss of the domain is unknown: one of its clusters has "
-            "no recent inventory, and no other problem was found",
+            "1 if it is unknown whether the fleet would survive the loss of the failure domain, "
+            "solely because a cluster in the domain has not been read recently",
             ["domain"],
             registry=self.registry,
         )
         self._broken = LazyGauge(
             "failover_promises_broken",
-            "Number of survives objectives that would be missed after the loss of some domain",
+            "Number of `survives` objectives in the policy that would be missed if "
+            "a failure domain, such as a region, were lost",
             self.registry,
         )
         self._unshown = LazyGauge(
             "failover_promises_unshown",
-            "Number of survives objectives for which it is unknown whether they would be met after the loss of some domain",
+            "Number of `survives` objectives in the policy whose survivability check was inconclusive",
             self.registry,
         )
         self._headroom = LazyGauge(
             "failover_survivability_headroom_percent",
-            "Lowest headroom of the scarcest resource after the loss of any one domain, in percent",
+            "Spare capacity of the scarcest resource after the worst-case loss of one failure domain, in percent",
             self.registry,
         )
         self._asked = LazyGauge(
@@ -145,7 +146,7 @@ class MetricsSink:
         )
         self._blind = Gauge(
             "failover_blind",
-            "1 for each current monitoring gap; its subject is not protected as usual",
+            "1 for each current monitoring gap; failover cannot fully protect the resource named in the subject label",
             ["code", "subject"],
             registry=self.registry,
         )

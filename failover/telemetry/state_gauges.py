@@ -7,16 +7,26 @@ from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 DRILL_GAUGES = {
     "drill_success": (
         "drill_last_success_timestamp_seconds",
-        "Unix time when the drill last passed; 0 if not within a year",
+        "Unix time when the drill last passed; 0 if it has not passed in the last year",
         "drill",
     ),
-    "drill_outcome": ("drill_last_outcome", "1 for the latest outcome of each drill", "drill", "outcome"),
+    "drill_outcome": (
+        "drill_last_outcome",
+        "Latest outcome of each drill, given in the outcome label; the value is 1",
+        "drill",
+        "outcome",
+    ),
     "rto_promised": (
         "rto_promised_seconds",
         "The application's recovery time objective (rto)",
         "application",
     ),
-    "rto_measured": ("rto_measured_seconds", "The last measured time of recovery", "application", "source"),
+    "rto_measured": (
+        "rto_measured_seconds",
+        "The application's last measured recovery time, in seconds",
+        "application",
+        "source",
+    ),
     "rto_predicted": (
         "rto_predicted_seconds",
         "Predicted time to detect an outage, which the measured recovery time does not include",
@@ -52,41 +62,48 @@ class StateGauges:
 
         self._condition = gauge("condition", "1 for each active condition", "code", "subject", "severity")
         self._flags = {
-            "acting": gauge("acting", "1 while this controller holds the lease and is the leader"),
+            "acting": gauge("acting", "1 while this controller is the leader"),
             "leader_known": gauge(
                 "leader_known", "1 while this controller is the leader, or knows of a leader"
             ),
         }
         self._verdict = gauge(
-            "cluster_verdict", "1 for the present verdict of each cluster", "cluster", "verdict"
+            "cluster_verdict",
+            "Current health verdict of each cluster, given in the verdict label; the value is 1",
+            "cluster",
+            "verdict",
         )
         self._labelled = {
             "ready": gauge(
                 "application_ready_replicas", "Ready replicas in clusters that serve clients", "application"
             ),
             "volume": gauge(
-                "store_volume_used_ratio", "The used share of a controller's volume", "controller"
+                "store_volume_used_ratio",
+                "Fraction of the controller's storage volume that is in use",
+                "controller",
             ),
             "quota": gauge(
-                "store_quota_used_ratio", "The used share of the quota of a member of etcd", "member"
+                "store_quota_used_ratio",
+                "Fraction of the etcd member's storage quota that is in use",
+                "member",
             ),
             "wanted": gauge("application_wanted_replicas", "Replicas that clients need", "application"),
             "service": gauge(
                 "application_service",
-                "1 for the present service state of each application",
+                "Whether each application serves its clients, given in the state label; the value is 1",
                 "application",
                 "state",
             ),
             "cluster_service": gauge(
                 "application_cluster_service",
-                "1 for the present service state of each application in each of its clusters",
+                "Whether each application serves its clients in each cluster, given in the state label; the value is 1",
                 "application",
                 "cluster",
                 "state",
             ),
             "writer": gauge(
                 "database_writer",
-                "1 for a database member that reports that it is a writer",
+                "1 if the database member reports that it is the primary (writer)",
                 "database",
                 "member",
             ),

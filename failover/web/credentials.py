@@ -51,7 +51,7 @@ class CredentialFiles(VantageCredentials):
         try:
             token, tls = read_token(self._token_file), load_tls_context(self._ca_file)
         except LocalFault as error:
-            self._tell(f"the old token stays in use: {error}")
+            self._tell(f"the changed credentials cannot be loaded, so the old token stays in use: {error}")
             return
         if token != self.token:
             self._tell(f"{self._token_file} has a new token, which is used from now on")

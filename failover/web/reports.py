@@ -61,7 +61,9 @@ def _validate_observation(item: Observation) -> Observation:
     if not (math.isfinite(item.latency_ms) and math.isfinite(item.started_age_s)):
         raise DecodeError("latency_ms or started_age_s is not a finite number")
     if item.kept and not all(0 <= one <= NUMBER_MAX for one in (item.kept.succeeded, item.kept.failed)):
-        raise DecodeError("a request count of a keep-alive connection (`kept`) is out of range")
+        raise DecodeError(
+            "the field `kept` in the vantage's report has a request count that is negative or too large"
+        )
     detail = readable_detail(item.outcome, one_line(item.detail, DETAIL_MAX))
     return item if detail is item.detail else replace(item, detail=detail)
 

@@ -107,7 +107,7 @@ class Seeding:
 
     async def _receive_store(self, request: web.Request) -> None:
         if (self._state / FILE_NAME).exists():
-            raise StoreError("this controller has a store already")
+            raise StoreError("the initial store was refused: this controller has a store already")
         with tempfile.TemporaryDirectory(dir=self._state, prefix=".seed-") as name:
             (file := Path(name) / FILE_NAME).touch(mode=0o600)
             with file.open("wb") as out:

@@ -50,7 +50,8 @@ class ServedCertificate:
         ends = f"{served.ends:%Y-%m-%d %H:%M} UTC"
         if self._refusal and time.monotonic() - self._refused_since >= MISMATCH_GRACE_S:
             return (
-                f"the renewed certificate is not served, and the old one expires on {ends}: {self._refusal}"
+                "the renewed certificate cannot be used, so the controller still serves the "
+                f"old one, which expires on {ends}: {self._refusal}"
             )
         if served.ends <= now:
             return f"the certificate {self._files[0]} expired on {ends}, so vantages cannot connect"
@@ -123,7 +124,7 @@ def _load(certificate: Path, key: Path) -> _LoadedCertificate:
         context.load_cert_chain(certificate, key, password=lambda: b"")  # never ask at a terminal
         found = load_pem_x509_certificate(certificate.read_bytes())
     except (ssl.SSLError, OSError, ValueError) as error:
-        raise LocalFault(f"{certificate} and {key} cannot be used: {error}") from None
+        raise LocalFault(f"the certificate {certificate} and the key {key} cannot be used: {error}") from None
     return _LoadedCertificate(
         context=context, begins=found.not_valid_before_utc, ends=found.not_valid_after_utc
     )

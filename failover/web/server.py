@@ -309,9 +309,9 @@ class Listeners:
                 yield Cause(
                     code="vantage-clock",
                     subject=name,
-                    sentence=f"the clock of vantage {name} is {format_offset(ahead)} the controller's, and valid certificates may look "
-                    "expired there",
-                    remedy="Check both clocks, and correct the wrong one.",
+                    sentence=f"the clock of vantage {name} is {format_offset(ahead)} the controller's clock, "
+                    "so valid certificates may look expired to the vantage",
+                    remedy="Check the clocks of the vantage and the controller, and correct the wrong one.",
                 )
         crowd = self._vantages.flooded_by if self._vantages is not None else ""
         if crowd:
@@ -320,7 +320,8 @@ class Listeners:
                 subject=crowd,
                 sentence=f"many connections without a valid token come from {crowd}, and occupy "
                 "connection slots that vantages need to reconnect",
-                remedy="Find out what connects from that address, or let only vantages and clusters reach the port.",
+                remedy="Find out what opens the connections without a valid token, or let only "
+                "vantages and clusters reach the controller's port.",
             )
         warning = self._certificate.warning(now) if self._certificate is not None else ""
         if warning:
@@ -328,7 +329,7 @@ class Listeners:
                 code="certificate",
                 subject="",
                 sentence=warning,
-                remedy="Write a new certificate and its key to the same files; they are served without a restart.",
+                remedy="Replace the controller's certificate and key files; the controller loads them without a restart.",
                 page=self._certificate is not None and self._certificate.pages(now),
             )
 

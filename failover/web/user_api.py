@@ -152,7 +152,8 @@ class UserApi:
         request_id = request.headers.get(api.REQUEST_HEADER, "")
         if route.changes and not _REQUEST_ID.fullmatch(request_id):
             raise UsageError(
-                f"a change needs the header {api.REQUEST_HEADER}: 8 to 64 letters, digits, - and _"
+                f"a request that makes a change needs the header {api.REQUEST_HEADER}, with an "
+                "ID of 8 to 64 letters, digits, hyphens or underscores"
             )
         if self._under_way[user.name] >= COMMANDS_PER_USER:
             raise Rejection(

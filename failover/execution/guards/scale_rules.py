@@ -36,7 +36,7 @@ def scale_refusals(
         if change.after >= change.before:
             yield refuse(
                 "shed",
-                f"{step_name(step)} is meant to remove replicas, but would go from {change.before} to {change.after}",
+                f"step {step_name(step)} is meant to remove replicas, but would go from {change.before} to {change.after} replicas",
             )
     elif isinstance(step, ScaleStep) and change.after < change.before:
         yield from _early_removal_refusals(step, run)
@@ -60,10 +60,10 @@ def control_plane_refusals(cluster: str, run: Run, situation: GuardContext) -> I
         if not (cluster in run.plan.sources and kind is VerdictKind.DATA_PLANE_DOWN):
             yield refuse(
                 "control-plane",
-                f"{cluster} is {kind}: automation makes no changes in a cluster in this state",
+                f"cluster {cluster} is {kind}: automation makes no changes in a cluster in this state",
             )
     elif kind in (VerdictKind.DOWN, VerdictKind.CONTROL_PLANE_DOWN):
-        yield refuse("control-plane", f"{cluster} is {kind}: its control plane does not answer")
+        yield refuse("control-plane", f"cluster {cluster} is {kind}: its control plane does not answer")
 
 
 def _share_per_step_refusals(change: ScaleChange, run: Run, situation: GuardContext) -> Iterator[Refusal]:
@@ -101,7 +101,12 @@ def _single_writer_refusals(change: ScaleChange, run: Run, situation: GuardConte
         and run.steps[step.id].state is not StepState.DONE
     ]
     if unproven:
-        yield refuse("order", f"the old writer of {change.workload} may still be running", *unproven)
+        yield refuse(
+            "order",
+            f"workload {change.workload} must never run in two places, and its old "
+            "pods may still be running in another cluster",
+            *unproven,
+        )
 
 
 def _is_single_writer(workload: WorkloadRef, situation: GuardContext) -> bool:
@@ -118,7 +123,7 @@ def _early_removal_refusals(step: ScaleStep, run: Run) -> Iterator[Refusal]:
         if not is_single_writer_stop(step, run):
             yield refuse(
                 "add-before-remove",
-                f"{step_name(step)} would remove replicas too early, before the run's release phase",
+                f"step {step_name(step)} would remove replicas too early: a run must add replicas and move traffic first",
             )
         return
     waits = [

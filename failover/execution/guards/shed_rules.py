@@ -31,7 +31,10 @@ def shed_refusals(
     asking, owner = _find_application(situation, step.application), _find_application(situation, step.owner)
     mine = next((item for item in owner.workloads if item.ref == step.workload), None) if owner else None
     if mine is not None and situation.has_single_writer(mine):
-        sentence = f"{step.workload} in {step.cluster} is a single writer, so it cannot be scaled down to free capacity"
+        sentence = (
+            f"workload {step.workload} in cluster {step.cluster} cannot be scaled down to free "
+            "capacity, because it is a single writer (it may run in only one place)"
+        )
         yield refuse("shed", sentence, application=step.application)
     reasons = _reasons_against_shed(step, plan, asking, owner, automatic)
     for sentence in reasons:
@@ -46,24 +49,30 @@ def _reasons_against_shed(
     step: ScaleStep, plan: Plan, asking: Application | None, owner: Application | None, automatic: bool
 ) -> Iterator[str]:
     if asking is None or owner is None:
-        yield f"{step.application if asking is None else step.owner} is not in the policy"
+        yield f"application {step.application if asking is None else step.owner} is not in the policy"
         return
     if not plan.run_kind.answers_loss:
-        yield f"a {plan.run_kind} is a planned run; other applications are scaled down to free capacity only after an outage"
+        yield (
+            "other applications are scaled down to free capacity only after an "
+            f"outage, but this {plan.run_kind} is a planned run"
+        )
     if asking.on_shortage is not OnShortage.SHED:
         yield (
-            f"{asking.name} has `onShortage: {asking.on_shortage}`; scaling down "
-            "other applications requires `onShortage: shed`"
+            f"application {asking.name} has `onShortage: {asking.on_shortage}`; scaling "
+            "down other applications requires `onShortage: shed`"
         )
     if owner.tier <= asking.tier:
         yield (
-            f"{owner.name} is in tier {owner.tier}; {asking.name} may take capacity only from "
-            f"lower-priority applications (tier numbers above {asking.tier})"
+            f"application {owner.name} is in tier {owner.tier}, but application {asking.name} may take capacity "
+            f"only from lower-priority applications (tier numbers above {asking.tier})"
         )
     if automatic and owner.mode is not Mode.AUTO:
-        yield f"{owner.name} has `mode: {owner.mode}`; automation frees capacity only from applications in mode `auto`"
+        yield (
+            f"application {owner.name} has `mode: {owner.mode}`; automation frees "
+            "capacity only from applications in mode `auto`"
+        )
     if all(item.ref != step.workload for item in owner.workloads):
-        yield f"{step.workload} does not belong to {owner.name}"
+        yield f"workload {step.workload} does not belong to application {owner.name}"
     if not 0 <= step.after < step.before:
         yield f"a step that frees capacity must reduce the replicas, but this step goes from {step.before} to {step.after}"
     if not any(_uses_freed_capacity(item, step, plan) for item in plan.steps):

@@ -139,9 +139,12 @@ def recovery_entry(
         written_at=copy.written_at,
         workloads=tuple(taken),
         at_baseline=tuple(at_baseline),
-        sentence=f"the baseline replicas of {join_abbreviated(str(one.workload) for one in taken)} are recovered from {source}"
+        sentence="the baseline (normal) replica counts of "
+        f"{join_abbreviated((str(one.workload) for one in taken))} were recovered "
+        f"from {source}"
         if taken
-        else f"{join_abbreviated(map(str, at_baseline))} ran at the baseline replicas, according to {source}",
+        else f"the replica counts of {join_abbreviated(map(str, at_baseline))} were at "
+        f"their normal baseline, according to {source}",
     )
 
 

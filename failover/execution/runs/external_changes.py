@@ -43,8 +43,8 @@ class OverwrittenScale:
 
     def __str__(self) -> str:
         return (
-            f"{self.manager} set {self.what} in {self.cluster} back to {self.wanted} after run {self.run} had set "
-            f"{self.set_to}; failover does not change it again"
+            f"{self.manager} reverted a change of run {self.run}: it set {self.what} in cluster {self.cluster} "
+            f"from {self.set_to} back to {self.wanted}; failover does not repeat the change"
         )
 
 

@@ -97,7 +97,8 @@ def verify(
     for line in lines:
         if line.sequence != expected:
             return ChainFault(
-                sequence=expected, sentence=f"entry {expected} is missing (found {line.sequence})"
+                sequence=expected,
+                sentence=f"entry {expected} is missing from the journal: entry {line.sequence} is in its place",
             )
         if line.previous_hash != previous:
             return ChainFault(

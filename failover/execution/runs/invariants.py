@@ -39,7 +39,10 @@ class _RunInvariantChecker:
     def check(self, entry: JournalEntry) -> Iterator[str]:
         event, run = entry.entry, self._run
         if entry.epoch < self._epoch:
-            yield f"I22: the leader epoch went backwards: journal entry {entry.sequence} has epoch {entry.epoch} after {self._epoch}"
+            yield (
+                f"I22: a former leader wrote after a newer leader: journal entry {entry.sequence} has leader "
+                f"epoch {entry.epoch}, but an earlier entry has epoch {self._epoch}"
+            )
         self._epoch = max(self._epoch, int(entry.epoch))
         if isinstance(event, IntentRecorded):
             yield from self._check_intent(event.intent, entry, run)
@@ -56,9 +59,12 @@ class _RunInvariantChecker:
             yield f"I30: change {intent.id} was written twice to the journal"
         self._intents[intent.id] = intent
         if intent.epoch != entry.epoch:
-            yield f"I22: change {intent.id} carries epoch {intent.epoch}, but its journal entry has epoch {entry.epoch}"
+            yield (
+                f"I22: change {intent.id} and its journal entry name different leaders: the change has "
+                f"epoch {intent.epoch}, but the entry has epoch {entry.epoch}"
+            )
         if not intent.evidence:
-            yield f"I2: change {intent.id} cites neither a probe result nor an operator's request"
+            yield f"I2: change {intent.id} has no recorded justification: it cites neither a probe result nor an operator's request"
         if self._closed:
             yield f"I16: change {intent.id} was journaled after the run was closed"
         change = intent.change
@@ -98,7 +104,10 @@ def _check_order(intent: Intent, run: Run | None) -> Iterator[str]:
         yield f"I16: change {intent.id} belongs to no run"
         return
     if run.state is not RunState.RUNNING:
-        yield f"I23: change {intent.id} was journaled while the run was {run.state}"
+        yield (
+            f"I23: change {intent.id} was journaled while the run was {run.state}, but "
+            "a run may make changes only while it is running"
+        )
     step = next((item for item in run.plan.steps if item.id == intent.step), None)
     if step is not None and run.steps[step.id].state is StepState.INTENDED:
         yield f"I19: change {intent.id} was journaled while the outcome of the previous attempt was still unknown"

@@ -55,9 +55,9 @@ REMEDIES = {
     "target-rejects": "correct the manifests or the cluster",
     "conflict": "confirm that the manifests should overwrite the conflicting fields",
     "not-ours": "confirm that failover should adopt the existing object",
-    "single-writer": "make sure that the old writer has stopped",
+    "single-writer": "make sure that the workload's old pods have stopped",
     STARTS_EMPTY: "copy the workload's data to the target cluster",
-    "workload-deleted": "create the workload again in that cluster",
+    "workload-deleted": "create the workload again in the cluster where it was deleted",
     "no-writer": "",
     "manual": "",
     "missing-rights": "",
@@ -241,9 +241,7 @@ def _move_shortfalls(part: ApplicationPlan) -> Iterator[Shortfall]:
         else:
             yield _refusal_shortfall(refusal, part, "is held back")
     if part.unplaced:
-        sentence = (
-            f"{part.application}: no cluster can take {part.unplaced} of {counted(part.lost, 'replica')}"
-        )
+        sentence = f"{part.application}: {part.unplaced} of {counted(part.lost, 'replica')} cannot be placed in any cluster"
         yield _shortfall(part.application, UNPLACED, sentence)
 
 
@@ -302,7 +300,7 @@ def _pending_shortfalls(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall
     if clusters := sorted({row.cluster for row in part.objects if row.standing is ObjectSyncStatus.OWED}):
         what = "the removal" if plan.run_kind.removes_objects else f"version {part.release}"
         verb = "is unreachable" if len(clusters) == 1 else "are unreachable"
-        sentence = f"{join_abbreviated(clusters)} {verb}, so {what} of {part.application} is pending there"
+        sentence = f"{what} of application {part.application} is still pending in {join_abbreviated(clusters)}, which {verb}"
         yield _shortfall(part.application, PENDING_CODE, sentence)
 
 
@@ -329,7 +327,10 @@ def _kept_object_warnings(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfa
         ]
         if any(before != after for before, after in counts) and not plan.run_kind.removes_objects:
             before, after = map(sum, zip(*counts, strict=True))
-            sentence = f"{row.object} is scaled from {before} to {after} replicas over all clusters, and otherwise {verb} {join_abbreviated(clusters, 3)}"
+            sentence = (
+                f"{row.object} is scaled from {before} to {after} replicas over all clusters. Apart from its "
+                f"replica count, the object {verb} {join_abbreviated(clusters, 3)}"
+            )
         yield _shortfall(part.application, "stays", f"{sentence}{detail}")
 
 
@@ -372,7 +373,7 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     if (
         plan.run_kind is RunKind.FAILBACK and first.code == "single-writer"
     ):  # its refusal says where the writer has to stop
-        remedy, named = "decide in which cluster the single writer should run", []
+        remedy, named = "choose the one cluster in which the single-writer workload should run", []
     concerned = [one.application for one in missing if not named or one.code == first.code]
     names = dict.fromkeys(concerned if all(concerned) else (part.application for part in plan.applications))
     rules = dict.fromkeys((*(rule for rule in plan.overrides if rule not in ONE_TIME_OVERRIDES), *named))

@@ -290,12 +290,15 @@ def _describe_event(run: Run, event: object) -> str:
         case StepDone() if event.verification is not None:
             answered = sum(server.answered for server in event.verification.servers)
             lags = [server.lag_s for server in event.verification.servers if server.lag_s is not None]
-            last = f", the last {max(lags):.1f} s after the change" if lags else ""
+            last = f", the slowest of them {max(lags):.1f} s after the change" if lags else ""
             if len(servers := event.verification.servers) == 1 and servers[0].server.endswith(" API"):
-                return f"{_step_label(run, event.step)} verified only through the {servers[0].server}"
+                return f"the change to {_step_label(run, event.step)} was verified only through the {servers[0].server}"
             if any(server.server == PROXIED for server in event.verification.servers):
                 last += "; proxied DNS names were verified only through Cloudflare's API"
-            return f"{_step_label(run, event.step)} served by {answered} of {len(event.verification.servers)} servers{last}"
+            return (
+                f"the change to {_step_label(run, event.step)} is served by {answered} of "
+                f"{len(event.verification.servers)} name servers{last}"
+            )
         case ResolversAsked():
             giving = sum(answer.matches for answer in event.answers)
             return f"{_step_label(run, event.step)}: {giving} of {len(event.answers)} resolvers return the new records"

@@ -156,7 +156,9 @@ def _answer_from_journal(
     """The answer as far as the journal tells: waits that have an end, too many attempts, targets that do not answer."""
     if isinstance(step, ClusterStep) and step.cluster in lost_clusters(run):
         code = "outcome-unknown" if progress.state is StepState.INTENDED else "target-lost"
-        return _fail(code, f"{step.cluster} no longer answers, and this run is being replaced by another run")
+        return _fail(
+            code, f"cluster {step.cluster} no longer answers, and this run is being replaced by another run"
+        )
     if isinstance(step, WaitStep):
         until = wait_began(run, step) + timedelta(seconds=step.seconds)
         return GO if now >= until else _wait("wait", step.reason, until)

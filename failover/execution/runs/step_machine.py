@@ -135,7 +135,7 @@ def _close(run: Run, *, stopping: bool) -> CloseRun | None:
         return None
     if not failed:
         left = outcome_of(run.plan, run).summary
-        made = f"all {len(changing)} changes done and read back" if changing else "no change was needed"
+        made = f"all {len(changing)} changes were made and verified" if changing else "no change was needed"
         sentence = f"{made}; still missing: {left}" if left else made
         return CloseRun(state=RunState.DONE, sentence=sentence)
     causes = "; ".join(describe_failed_steps(run))
@@ -146,7 +146,7 @@ def _close(run: Run, *, stopping: bool) -> CloseRun | None:
 def _describe_abort(run: Run, abort: AbortRequested, done: int, planned: int) -> str:
     """Why the run has stopped, and what it has changed."""
     if run.plan.run_kind is RunKind.PREPARATION and abort.actor == AUTOMATION:
-        return f"pre-scaling run no longer needed: {abort.reason}; {done} of {planned} changes were done"
+        return f"adding replicas ahead of a failover is no longer needed: {abort.reason}; {done} of {planned} changes were done"
     by = f"{abort.actor}: {abort.reason}" if abort.reason else abort.actor
     dns = "including the DNS changes" if run.dns_landed else "DNS was not changed"
     return f"aborted by {by}; {done} of {planned} changes were done and are kept, {dns}"

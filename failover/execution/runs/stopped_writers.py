@@ -73,7 +73,7 @@ def _restart_steps(run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
             before=0,
             after=count,
             needs=(),
-            reason="restart the single writer in the cluster where it ran, because it cannot start in the planned cluster",
+            reason="restart the stopped workload in its original cluster, because it cannot start in the planned cluster",
         )
         for cluster, count in found.items()
     ]

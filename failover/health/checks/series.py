@@ -81,7 +81,7 @@ class CheckSeries:
         if self.failing:
             partial = any(one.passed and one.at_mono < failed[-1].at_mono for one in self._samples)
             vantages = join_abbreviated(sorted({one.vantage for one in failed}), 3)
-            sentence = f"{self._failure} ({len(failed)} of {len(self._samples)} requests, from {vantages})"
+            sentence = f"{self._failure} ({len(failed)} of {len(self._samples)} requests failed, seen from {vantages})"
             return CheckFinding(
                 state=ServiceState.FAILING,
                 sentence=sentence,

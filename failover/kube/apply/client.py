@@ -56,8 +56,10 @@ __all__ = ["APPLY", "ATTEMPTS_MAX", "MERGE", "ObjectClient", "SendObject"]
 
 AUTOSCALERS = ("HorizontalPodAutoscaler", "ScaledObject")
 RUNS_AGAIN = "the Job's manifest has changed, so it runs again"
-NO_DRY_RUN_NOTE = "unknown fields (an admission webhook does not support dry runs)"
-HELD_MINIMUM_NOTE = "the autoscaler's limits (the minimum raised for a failover is kept until the failback)"
+NO_DRY_RUN_NOTE = "fields that cannot be determined, because an admission webhook does not support dry runs"
+HELD_MINIMUM_NOTE = (
+    "the autoscaler's replica limits (a failover raised the minimum, which stays raised until the failback)"
+)
 UNTYPED = "failed to create typed patch object"
 """The error for a field that the kind does not have. Only server-side apply reports it."""
 ReadNamed = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]]]

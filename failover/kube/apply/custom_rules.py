@@ -77,8 +77,8 @@ def _rollout(item: Item) -> Readiness:
         return GENERATION_NOT_OBSERVED
     if not wanted and status.get("pauseConditions") and not status.get("abort"):
         detail = (
-            f"the Rollout has no replicas, and is paused {_describe_pause(item)}: promote or abort "
-            "it in this cluster too, before a failover scales it up"
+            f"the Rollout has no replicas in this cluster, and is paused {_describe_pause(item)}: "
+            "promote or abort the Rollout before a failover needs to scale it up"
         )
         return waiting(detail)
     if not wanted:

@@ -58,7 +58,9 @@ def _defer_validation(state: ObjectState, wanted: WantedObject, cause: ObjectSta
     return replace(
         state,
         refused="",
-        differs=(f"{what}; it can be validated only after {cause.ref} is applied",) if state.exists else None,
+        differs=(f"{what}; this object can be validated only after {cause.ref} is applied",)
+        if state.exists
+        else None,
         refused_until_changed=state.refused if cause.exists else "",
     )
 

@@ -131,7 +131,7 @@ class ObjectRemover:
         """
         resource = await self._discovery.preferred(change.object.group, change.object.kind)
         if resource is None:
-            return "is gone: the cluster no longer serves this kind"
+            return "is already gone: the cluster's API server no longer serves this resource kind"
         path, version = resource.path(change.object), change.resource_version
         for attempt in range(ATTEMPTS_MAX):
             try:

@@ -63,7 +63,7 @@ async def find_growth(cluster: OwnedCluster) -> Growth | None:
 def describe_overestimate(assumed: Mapping[str, int], growth: Growth | None) -> str:
     """A sentence if `assumedFree` exceeds what the autoscaler's limits leave now, or if they give ordinary pods no nodes."""
     if growth is not None and not growth.certain:
-        return f"its `assumedFree` cannot be confirmed: {growth.why}"
+        return f"the capacity that the policy expects from new nodes (`assumedFree`) cannot be confirmed: {growth.why}"
     if (
         growth is None
         or growth.guess
@@ -72,8 +72,8 @@ def describe_overestimate(assumed: Mapping[str, int], growth: Growth | None) -> 
         return ""
     left = ", ".join(f"{name}: {amount}" for name, amount in as_quantities(growth.free).items())
     return (
-        f"plans assume more new nodes than the cluster can add. {growth.why}, "
-        f"which leaves {{{left}}}: lower its `assumedFree`"
+        f"plans assume more new nodes than the cluster can add. {growth.why}, so the cluster can "
+        f"grow by only {{{left}}}: lower its `assumedFree` in the policy"
     )
 
 
@@ -111,7 +111,9 @@ def growth_of_node_pools(pools: Sequence[Item]) -> Growth | None:
     free = _sum(ASSUMED_GROWTH if one is None else one for one in left)
     if None in left:
         return Growth(
-            free=free, why="Karpenter adds nodes, and a NodePool limits neither CPU nor memory", guess=True
+            free=free,
+            why="Karpenter adds nodes, and at least one NodePool has no CPU or memory limit",
+            guess=True,
         )
     return Growth(free=free, why="Karpenter adds nodes up to the limits of its NodePools")
 

@@ -38,7 +38,7 @@ def parse_ca_bundle(data: bytes) -> str:
     except ssl.SSLError as error:
         blocks = [one for one in blocks if _is_usable(one)]
         if not blocks:
-            raise LocalFault(f"it holds no certificate that can be used: {error}") from None
+            raise LocalFault(f"the CA bundle holds no certificate that can be used: {error}") from None
     return "\n".join(blocks) + "\n"
 
 

@@ -93,7 +93,7 @@ class Kubeconfig:
             return self.entries[kind, name]
         there = ", ".join(name for one, name in self.entries if one == kind) or "none"
         files = " and ".join(map(str, self.files))
-        raise LocalFault(f"{files} has no {kind} {name!r} (there are: {there})")
+        raise LocalFault(f"the kubeconfig {files} has no {kind} {name!r} (available: {there})")
 
 
 _latest: dict[Path, tuple[tuple[int, ...], Kubeconfig | str]] = {}
@@ -119,7 +119,7 @@ def load(names: Sequence[str]) -> Kubeconfig:
 def read_bytes(path: Path) -> bytes:
     """The content of a file. Raises OSError also for a path that is not a regular file: reading a pipe could take for ever."""
     if path.exists() and not path.is_file():
-        raise OSError(errno.EINVAL, "it is not a regular file")
+        raise OSError(errno.EINVAL, "the path is not a regular file")
     return path.read_bytes()
 
 

@@ -157,7 +157,7 @@ def _describe_failure(error: BaseException | None) -> str:
     if isinstance(first, OSError):
         return f"the issuer cannot be reached: {first.strerror or first}"
     if getattr(error, "error", None) == "insecure_transport":
-        return "its token endpoint is not an https address"
+        return "the issuer's token endpoint is not an https address"
     if status := getattr(error, "status", None):
         return f"the issuer answers {status} for /.well-known/openid-configuration; check idp-issuer-url"
     if isinstance(error, KeyError):

@@ -78,8 +78,8 @@ def _allowed_command(command: str, user: ConfigEntry, allowed: Sequence[str]) ->
         here = (path if "/" in command else shutil.which(command)) if command else ""
         here = here if here != command else ""
         raise LocalFault(
-            f"{user.file} wants to run {command!r}{f' ({here})' if here else ''}; add its absolute path to the "
-            f"cluster's access.execAllowed to allow that"
+            f"the kubeconfig {user.file} wants to run the credential plugin {command!r}{f' ({here})' if here else ''}; "
+            "to allow the plugin, add its absolute path to the cluster's access.execAllowed"
         )
     return found
 

@@ -135,7 +135,7 @@ def _parse_credential(output: bytes, plugin: ExecPlugin, now: float) -> Credenti
         expires = status.get("expirationTimestamp")
         ends = datetime.fromisoformat(expires).timestamp() if expires else NEVER
         if not all(isinstance(one, str) for one in (token, certificate, key)):
-            raise ValueError("its token or certificate is not a string")
+            raise ValueError("the plugin's token or certificate is not a string")
         token = bearer_token(token, "status.token") if token else ""
     except (LocalFault, ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise LocalFault(f"printed no ExecCredential: {plain_line(str(error))}") from None

@@ -227,7 +227,9 @@ def error_of_exception(target: str, error: BaseException, *, write: bool) -> Tar
     ):
         return LocalFault(f"{sentence} (the API server's name cannot be resolved)", target=target)
     if isinstance(error, aiohttp.ClientConnectorCertificateError | ssl.SSLCertVerificationError):
-        return Unavailable(f"{sentence} (the kubeconfig does not trust its certificate)", target=target)
+        return Unavailable(
+            f"{sentence} (the kubeconfig does not trust the API server's certificate)", target=target
+        )
     if isinstance(error, aiohttp.ConnectionTimeoutError):
         return NoAnswer(sentence, target=target)
     if isinstance(error, aiohttp.ClientConnectorError):

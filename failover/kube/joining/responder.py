@@ -92,8 +92,9 @@ async def wait_until_ready(transport: Transport, clock: Clock) -> None:
                 or f"timed out after {READY_WITHIN_S:g} s"
             )
             raise LocalFault(
-                f"the responder pods did not become ready: {one_line(why, 400)}. Look at `kubectl --namespace {FENCE_NAMESPACE} "
-                f"describe deployment {NAME}`, then join again; the cluster's probe target is unchanged"
+                f"the responder pods, which answer health probes, did not become ready: {one_line(why, 400)}. "
+                f"Look at `kubectl --namespace {FENCE_NAMESPACE} describe deployment {NAME}`, then run "
+                "`failover join` again. The cluster's probe target is unchanged"
             )
         await asyncio.sleep(0.5)
 

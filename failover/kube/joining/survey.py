@@ -134,7 +134,7 @@ def infrastructure_reason(workload: Item, controllers: frozenset[tuple[str, str]
     if any(one.get("controller") for one in metadata.get("ownerReferences") or ()):
         return "an operator sets its replicas"
     if (metadata["namespace"], pod.get("serviceAccountName")) in controllers:
-        return "it has cluster-wide permissions typical of a Kubernetes controller"
+        return "the workload has cluster-wide permissions typical of a Kubernetes controller"
     return ""
 
 

@@ -53,7 +53,8 @@ async def check_permissions(
     problems: list[PermissionProblem] = []
     access, remedy = (
         GrantedPermissions(transport),
-        f"run `failover join` for this cluster again, or apply the output of `failover rbac --cluster {name}` there",
+        "run `failover join` for this cluster again, or apply the output of "
+        f"`failover rbac --cluster {name}` in the cluster",
     )
     try:
         problems += missing_permission_problems(
@@ -89,14 +90,14 @@ async def _dry_runs(
     problems = await _template_holders(transport, name, states)
     for state in states:
         if not state.exists:
-            sentence = f"{state.ref} does not exist there, so this cluster cannot take its replicas; create it with 0 replicas"
+            sentence = f"workload {state.ref} does not exist in this cluster, so its replicas cannot move here; create it with 0 replicas"
             problems.append(PermissionProblem(target=name, sentence=sentence, warning=True))
             continue
         if state.autoscaler is not None and state.autoscaler.owner:
             sentence = (
-                f"{state.autoscaler.owner} manages the autoscaler {state.autoscaler.name} of {state.ref} "
-                "and may reset its minimum: a failover then gets only as many replicas there as the "
-                "current load "
+                f"{state.autoscaler.owner} manages the autoscaler {state.autoscaler.name} of {state.ref} and may "
+                "reset the minimum that a failover raises. This cluster would then run only as many replicas as "
+                "its current load "
                 f"requires{'. Join the cluster again to grant permission to change ScaledObjects' * state.autoscaler.owner.startswith(KIND)}"
             )
             problems.append(PermissionProblem(target=name, sentence=sentence, warning=True))
@@ -127,7 +128,10 @@ async def _template_holders(
         holder = workload_ref_of(await transport.get(object_path(rollout)))
         for ref in (one.ref for one in states if one.ref.namespace == rollout.namespace):
             if (ref.object_kind, ref.name) == holder:
-                sentence = f"{ref} only holds the template of {rollout}: take it out of `workloads`"
+                sentence = (
+                    f"workload {ref} only holds the pod template of the Argo Rollout "
+                    f"{rollout}: remove {ref} from `workloads` in the policy"
+                )
                 problems.append(PermissionProblem(target=name, sentence=sentence))
     return problems
 
@@ -146,7 +150,10 @@ async def _dry_run(transport: Transport, state: WorkloadState) -> None:
 async def _fence_problems(
     transport: Transport, reader: Reader, clock: Clock, name: ClusterName, states: Sequence[WorkloadState]
 ) -> list[PermissionProblem]:
-    remedy = f"apply `failover rbac --fence --cluster {name}` there, or set `fence: best-effort`"
+    remedy = (
+        f"apply the output of `failover rbac --fence --cluster {name}` in the "
+        "cluster, or set `fence: best-effort` in the policy"
+    )
     if await reader.fence_epoch() is None:
         return [
             PermissionProblem(target=name, sentence=f"has no valid {FENCE_NAME} ConfigMap: {remedy}"),
@@ -154,10 +161,10 @@ async def _fence_problems(
     existing = next((state.ref for state in states if state.exists), None)
     proof = await prove_fence(transport, reader, clock, existing) if existing is not None else None
     causes = {
-        FenceProof.MISSING: f"its admission policy {FENCE_NAME} is missing or out of date; {remedy}",
+        FenceProof.MISSING: f"the cluster's admission policy {FENCE_NAME} is missing or out of date; {remedy}",
         FenceProof.OUTDATED: (
-            f"its API server no longer reads the ConfigMap {FENCE_NAME}, as happens after the admission policy or its "
-            "binding was deleted; restart the API server, or set `fence: best-effort`"
+            f"the cluster's API server no longer reads the ConfigMap {FENCE_NAME}. This happens after the admission "
+            "policy or its binding was deleted; restart the API server, or set `fence: best-effort`"
         ),
     }
     if proof not in causes:

@@ -44,13 +44,13 @@ CLUSTER_WIDE = (
         "nodes pods",
         required="list",
         optional="watch",
-        otherwise="the controller has to list all of them again and again instead of watching for changes",
+        otherwise="the controller has to list these resources again and again instead of watching for changes",
     ),
     PermissionRow(
         "",
         "resourcequotas limitranges",
         optional="list",
-        otherwise="a plan may give this cluster replicas that a quota refuses",
+        otherwise="a plan may place more replicas in this cluster than a ResourceQuota allows",
     ),
     PermissionRow("metrics.k8s.io", "nodes", optional="list"),
     PermissionRow("", "namespaces", required="get", names=("kube-system",)),  # its UID identifies the cluster
@@ -66,7 +66,7 @@ def workload_permission_rows(refs: Sequence[WorkloadRef]) -> Iterator[Permission
         return
     for group in sorted({ref.api.group for ref in refs}):
         plurals = sorted({ref.api.plural for ref in refs if ref.api.group == group})
-        polls = "a run that waits for replicas there has to poll every second"
+        polls = "failover has to poll this cluster every second while it waits for replicas"
         yield PermissionRow(group, " ".join(plurals), required="get list", optional="watch", otherwise=polls)
         for plural in plurals:
             names = sorted(ref.name for ref in refs if (ref.api.group, ref.api.plural) == (group, plural))
@@ -80,7 +80,10 @@ def workload_permission_rows(refs: Sequence[WorkloadRef]) -> Iterator[Permission
     )
     yield PermissionRow("", "services", optional="list", otherwise=services)
     yield PermissionRow("", "events", required="create")
-    claims = "its workloads with volume claims count as single writers, which automation does not move"
+    claims = (
+        "automation does not move workloads with volume claims, because it "
+        "must assume that they may run in only one place"
+    )
     if all(ref.object_kind == "StatefulSet" for ref in refs):
         claims = ""
     yield PermissionRow("", "persistentvolumeclaims", optional="get", otherwise=claims)

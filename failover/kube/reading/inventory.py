@@ -82,7 +82,11 @@ def assemble(
     }
     allocatable, no_quotas = total([node.whole for node in ready.values()]), answers.errors.get(QUOTAS_PATH)
     in_use = sum(amount for node, amount in (extras.cpu_m or {}).items() if node in ready)
-    uncounted = [f"quotas are not counted, because they cannot be read ({no_quotas})"] if no_quotas else []
+    uncounted = (
+        [f"the free capacity ignores ResourceQuotas, because they cannot be read ({no_quotas})"]
+        if no_quotas
+        else []
+    )
     seen = ClusterInventory(
         cluster=name,
         uid=uid,

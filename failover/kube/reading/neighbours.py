@@ -27,7 +27,7 @@ async def sibling_workloads(
             holders = filter(None, map(workload_ref_of, found.values()))
             names -= {name for kind, name in holders if kind == ref.object_kind}
     except (KeyError, TypeError, AttributeError, ValueError) as error:
-        sentence = f"{cluster}: {list_path(ref)} cannot be read ({type(error).__name__}: {error})"
+        sentence = f"{cluster}: the list of workloads at {list_path(ref)} cannot be read ({type(error).__name__}: {error})"
         raise Unavailable(sentence, target=cluster) from None
     return frozenset(names)
 

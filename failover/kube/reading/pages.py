@@ -83,7 +83,7 @@ class PageDecoder(Generic[T]):
         items, odd = [], []
         for one in page.found():
             if not bytes(one).startswith(b"{"):
-                raise ValueError("an item is not an object")
+                raise ValueError("an item in the API server's list is not a JSON object")
             try:
                 items.append(self._one.decode(one))
             except (ValueError, RecursionError) as error:

@@ -78,7 +78,7 @@ class NodeTable:
 
     def odd(self) -> list[str]:
         return [
-            f"node {name} cannot be read ({one}) and counts as no capacity"
+            f"node {name} cannot be read ({one}), so its capacity is not counted"
             for name, one in self._nodes.items()
             if isinstance(one, str)
         ]

@@ -124,10 +124,13 @@ def _as_rollout(state: WorkloadState, item: dict[str, Any]) -> WorkloadState:
     """Adjusts the state for a Rollout. Canary pods beyond the replica count add no capacity."""
     unseen = bool((item.get("status") or {}).get(argo.HOLDER_UNSEEN))
     pending = Readiness(
-        progress=Progress.PENDING, detail="the Argo Rollouts controller has not seen its new template yet"
+        progress=Progress.PENDING,
+        detail="the Argo Rollouts controller has not seen the Rollout's new pod template yet",
     )
     paused = (
-        "it has `spec.paused`, and Argo does not scale a paused Rollout" if item["spec"].get("paused") else ""
+        "the Rollout has `spec.paused`, and Argo does not scale a paused Rollout"
+        if item["spec"].get("paused")
+        else ""
     )
     return replace(
         state,

@@ -48,8 +48,8 @@ def describe_lost_writes(truth: dict[str, Any]) -> str:
     if not truth["lost"]:
         return f"{truth['latest_writer']} has every acknowledged write"
     return (
-        f"{truth['latest_writer']} lacks {truth['lost']} acknowledged writes, "
-        f"the first made at {clock(truth['first_lost'])}"
+        f"the database in {truth['latest_writer']} lacks {truth['lost']} acknowledged writes; "
+        f"the first lost write was made at {clock(truth['first_lost'])}"
     )
 
 

@@ -327,7 +327,10 @@ class InMemoryCluster:
     def _check_before_send(self, permit: Permit, uid: str) -> None:
         self._check_identity(uid)
         if not permit.is_valid_at(self._world.clock.now().mono):
-            raise Conflict(f"{self.name}: the permit expired before the request was sent", target=self.name)
+            raise Conflict(
+                f"{self.name}: the controller's time limit for sending this change expired before the request was sent",
+                target=self.name,
+            )
 
     def _apply_scale(self, permit: Permit, change: ScaleChange) -> WorkloadState:
         world = self._world
@@ -443,7 +446,7 @@ class InMemoryCluster:
         self._check_before_send(permit, uid)
         if key.fenced and (self._world.fence or 0) > permit.epoch:
             raise FencedOff(
-                f"the write was rejected: the cluster's fence has the newer epoch {self._world.fence}",
+                f"the write was rejected: a newer leader (epoch {self._world.fence}) has taken over the cluster",
                 target=self.name,
             )
         if self._world.copies[key] != before:
@@ -463,7 +466,7 @@ class InMemoryCluster:
         problems = [
             PermissionProblem(
                 target=self.name,
-                sentence=f"{ref} does not exist (creating it with 0 replicas is enough)",
+                sentence=f"workload {ref} does not exist in this cluster; create it with 0 replicas",
                 warning=True,
             )
             for ref in missing
@@ -502,6 +505,7 @@ class InMemoryCluster:
         fence = self._world.fence
         if self._world.fence_installed and fence is not None and epoch < fence:
             raise FencedOff(
-                f"the write was rejected: its epoch {epoch} is older than epoch {fence} in the cluster's fence",
+                f"the write was rejected: it comes from a former leader (epoch {epoch}), and a "
+                f"newer leader (epoch {fence}) has taken over the cluster",
                 target=self.name,
             )

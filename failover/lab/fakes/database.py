@@ -237,7 +237,7 @@ class DatabaseWorld:
             archive_timeout_s=self.archive_timeout_s,
             without_primary=role is MemberRole.UNKNOWN,
             synchronous=member.strict,
-            commit_obstacle="strict synchronous mode needs a second instance: start one"
+            commit_obstacle="strict synchronous replication needs a second database instance to commit writes: start a second instance"
             if member.is_blocked
             else "",
         )
@@ -247,15 +247,18 @@ class DatabaseWorld:
         member = self.members[change.cluster]
         if self.database.driver is Driver.CLOUDNATIVE_PG and epoch < member.epoch:
             raise FencedOff(
-                f"the change was rejected: its epoch {epoch} is older than the database member's epoch {member.epoch}",
+                f"the change was rejected: it comes from a former leader (epoch {epoch}), and a newer "
+                f"leader (epoch {member.epoch}) has taken over the database member",
                 target=change.cluster,
             )
         if change.version != str(member.version):
             raise Conflict("the database member has changed since it was read", target=change.cluster)
         if change.action is DatabaseAction.FENCE and not self.database.can_fence(change.cluster):
-            raise Rejected("this database member cannot be fenced", target=change.cluster)
+            raise Rejected(
+                "this database member cannot be fenced (stopped from accepting writes)", target=change.cluster
+            )
         if self._switches_over(change) and self.members[member.source or member.cluster].faults.dead:
-            raise Unavailable("the writer's region does not answer", target=change.cluster)
+            raise Unavailable("the region of the primary database does not answer", target=change.cluster)
         member.epoch = epoch
         if member.faults.ignores:
             return
@@ -307,7 +310,10 @@ class InMemoryDatabaseDriver:
     async def fence(self, permit: Permit, change: DatabaseChange) -> None:
         await self._reach(change.cluster)
         if not permit.is_valid_at(self._world.clock.now().mono):
-            raise Conflict("the permit expired before the request was sent", target=change.cluster)
+            raise Conflict(
+                "the controller's time limit for sending this change expired before the request was sent",
+                target=change.cluster,
+            )
         self._change(permit, change)
         faults = self._world.members[change.cluster].faults
         if faults.lose_answers:

@@ -143,7 +143,10 @@ class InMemoryStore:
             self._require_epoch(epoch)
         current = self._disk.documents.get(key, (0, ""))[0]
         if current != expected_version:
-            raise Conflict(f"{key} is at version {current}, not {expected_version}", target="store")
+            raise Conflict(
+                f"write conflict in the store: document {key} is at version {current}, not the expected version {expected_version}",
+                target="store",
+            )
         self._disk.take(max(0, len(value) - len(self._disk.documents.get(key, (0, ""))[1])))
         self._disk.about_to_write()
         self._disk.documents[key] = (current + 1, value)
@@ -207,7 +210,8 @@ class InMemoryStore:
         ):
             left = held.expires_mono - now
             raise NotLeader(
-                f"{held.holder} (epoch {held.epoch}) is the leader; its lease has {left:.0f} s left",
+                f"controller {held.holder} (epoch {held.epoch}) is the leader; its "
+                f"leadership ends in {left:.0f} s unless it is renewed",
                 holder=held.holder,
             )
         self._disk.about_to_write()

@@ -278,7 +278,8 @@ class InMemoryZone:
         async with self._applications[change.application]:
             if not permit.is_valid_at(self._clock.now().mono):
                 raise Unavailable(
-                    f"{where}: the permit for {permit.intent} has expired; nothing was sent", target=self.name
+                    f"{where}: the time limit for sending change {permit.intent} has expired; nothing was sent",
+                    target=self.name,
                 )
             await self._reach(sent_changes=True)
             faults = self._world.primary.faults
@@ -299,12 +300,13 @@ class InMemoryZone:
                 if fence is not None and (foreign := why_fenced_off(fence, change.fence_after)):
                     raise FencedOff(f"{where}: {foreign}", target=self.name)
                 raise Conflict(
-                    f"{where}: the zone differs from the last read in {different}; nothing was changed",
+                    f"{where}: the update was rejected, because {different} changed after failover read the zone; nothing was changed",
                     target=self.name,
                 )
             if fence_text(fence) != change.fence_after.text:
                 raise OutcomeUnknown(
-                    f"{where}: the update was accepted, but the zone's fence record is not the one that was sent",
+                    f"{where}: the update was accepted, but its outcome is unknown: the fence TXT record, "
+                    "which identifies the leader, differs from the record that was sent",
                     target=self.name,
                 )
             self._serial = self._world.current.serial
@@ -450,7 +452,7 @@ class InMemoryZone:
         ]
         detail = ""
         if differences:
-            detail = f"{len(differences)} of {len(wanted)} record sets differ: {differences[0]}"
+            detail = f"{len(differences)} of {len(wanted)} record sets differ from the expected records, for example {differences[0]}"
         return ServerAnswer(
             server=server.name, answered=True, matches=not differences, serial=version.serial, detail=detail
         )

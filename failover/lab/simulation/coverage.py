@@ -28,31 +28,32 @@ STEPS = {
 }
 """The steps that each kind of run must have completed."""
 ENFORCED_EARLIER = {
-    "lease": "a controller that has lost the lease stops before the guards run",
-    "epoch": "a controller that has lost the lease stops before the guards run",
+    "lease": "a controller that is no longer the leader stops before this safety rule is checked",
+    "epoch": "a controller that is no longer the leader stops before this safety rule is checked",
     "hypothetical": "a what-if plan never starts a run",
     "no-evidence": "every run records the health evidence that triggered it",
     "quorum": "the failure detector has already checked the quorum",
     "halted": "a halted run sends no changes",
     "aborted": "a run that is being aborted sends no changes",
     "off-plan": "every change is built from an unfinished step of the run's plan",
-    "velocity": "the code that sends changes enforces the same rate limit",
-    "share-per-step": "the planner already splits steps to stay within this limit",
-    "absolute": "every change is built with a precondition",
-    "shed": "the planner sheds only replicas that the policy allows it to shed, and uses the freed capacity",
-    "order": "the step machine starts only steps whose prerequisites are done",
-    "add-before-remove": "the step machine starts only steps whose prerequisites are done",
+    "velocity": "the code that sends changes already enforces this safety rule's rate limit",
+    "share-per-step": "the planner already splits scaling steps to stay within the `sharePerStep` limit",
+    "absolute": "every change already carries the precondition that this safety rule requires, such as a resourceVersion",
+    "shed": "the planner scales down other applications only if the policy allows it and the plan uses the freed capacity",
+    "order": "a run starts a step only after the steps that it depends on are done",
+    "add-before-remove": "a run starts a step only after the steps that it depends on are done",
     "control-plane": "the planner does not place replicas in a cluster whose control plane is unavailable",
     "never-empty": "the planner never plans a change that would leave a DNS name empty",
     "own-names": "the policy loader checks this",
     "unknown-endpoint": "the policy loader checks this",
     "dead-endpoint": "the planner adds only serving clusters to DNS",
     "serving-member": "the planner removes from DNS only the clusters that the run moves traffic away from",
-    "not-ours": "the step reads the object first, and fails before the guards run",
-    "conflict": "the step reads the object first, and fails before the guards run",
+    "not-ours": "a step on an object that failover does not manage fails before this safety rule is checked",
+    "conflict": "a step on an object with conflicting fields fails before this safety rule is checked",
     "one-writer": "the planner and the wait steps have already verified that the other database members stopped accepting writes",
-    "discard": "automation never plans a rejoin, or a new replication source for a database member that has diverged",
-    "due-elsewhere": "the plan first suspends the CronJob in the other cluster, and the step waits for that",
+    "discard": "automation never turns a former primary into a standby database, and never "
+    "changes the replication source of a diverged database member",
+    "due-elsewhere": "a plan resumes a CronJob only after the CronJob is suspended in the other cluster",
     "absence": "the planner scales down only workloads that are in the manifests",
     **dict.fromkeys(
         (
@@ -73,26 +74,29 @@ tests cover them.
 """
 NOT_SIMULATED = {
     "data": "no seed deletes an application",
-    "needed": "no seed has more than one application with manifests",
+    "needed": "no simulated fleet has more than one application with manifests",
     "published": "no seed deletes an application",
     "job-unknown": "simulated applications have no Jobs",
     "job-unproven": "simulated applications have no Jobs",
-    "failing-check": "few seeds break an application during a planned move; a saved scenario covers this case",
-    "moved-on": "this rule never refuses a change",
-    "version": "this rule requires a rejected object in a cluster that missed a deploy",
+    "failing-check": "random simulations rarely break an application during a planned move, so a saved scenario tests this safety rule",
+    "moved-on": "this safety rule never refuses a change, so the simulation has no refusals to count",
+    "version": "this safety rule triggers only if a cluster missed a deploy and also rejects an object",
     "soak": "this rule never refuses a change: it only delays a deploy",
 }
 """Rules that no seed reaches. Tests of the controller cover them."""
 RARE = {
-    "held-down": "requires a failback request after the cluster has been healthy long enough, but before its hold-down ends",
-    "journal": "needs a store failure within a second of a decision",
-    "still-answered": "requires a DNS provider that keeps serving a disabled routing record for as long as a run waits",
-    "stale-evidence": "requires a quorum of vantages to stop reporting between a verdict and the first resulting change",
+    "held-down": "this safety rule triggers only if a failback is requested to a cluster that is "
+    "stable again, but still barred from new replicas after flapping",
+    "journal": "this safety rule triggers only if the state store fails within a second of a controller's decision",
+    "still-answered": "this safety rule triggers only if a DNS provider still serves a "
+    "disabled routing record when the run stops waiting",
+    "stale-evidence": "this safety rule triggers only if a quorum of vantages stops reporting "
+    "between a verdict and the first resulting change",
 }
 """Rules that 1,000 seeds reach at least once, but not twenty times."""
 EXEMPT_ORACLES = {
-    "I4 OnlyAfterTenBadMinutes": "seeds simulate less than ten minutes; `make disasters` covers this oracle",
-    "I54 DrillsEndAtHome": "drills are simulated only in a separate range of seeds",
+    "I4 OnlyAfterTenBadMinutes": "ordinary simulations last less than the ten minutes that this check needs; `make disasters` tests it instead",
+    "I54 DrillsEndAtHome": "ordinary simulations include no drills; a separate range of random seeds tests them",
 }
 """Oracles that no ordinary seed exercises."""
 DATABASE_SEEDS_MIN, DATABASE_SEEDS_FOR_RULES = 30, 200
@@ -165,4 +169,4 @@ def database_coverage_gaps(
 def _missing(what: str, wanted: Iterable[str], met: Mapping[str, int], mark: int) -> Iterator[str]:
     for name in wanted:
         if met.get(name, 0) < mark:
-            yield f"{what} {name}: {met.get(name, 0)} of {mark} required occurrences"
+            yield f"{what} {name} occurred too rarely in the simulations: {met.get(name, 0)} of {mark} required occurrences"
