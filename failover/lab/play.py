@@ -77,9 +77,9 @@ def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) ->
     words = {
         "detect_s": "failure to confirmed verdict",
         "decide_s": "verdict to decision",
-        "capacity_s": "decision until replacement replicas are ready",
+        "capacity_s": "decision to readiness of the replacement replicas",
         "dns_change_s": "decision to DNS change acknowledged",
-        "dns_effective_s": "decision until all name servers serve the change",
+        "dns_effective_s": "decision to DNS change served by every name server",
     }
     for key, text in words.items():
         value = found["phases"][key]

@@ -4,7 +4,7 @@ PHASES = {
     "detect_s": "first failure to confirmed verdict",
     "decide_s": "verdict to decision",
     "approval_s": "decision to a person's approval",
-    "capacity_s": "decision until replacement replicas are ready",
+    "capacity_s": "decision to readiness of the replacement replicas",
     "dns_change_s": "decision to DNS change accepted",
-    "dns_effective_s": "decision until all name servers serve the change",
+    "dns_effective_s": "decision to DNS change served by every name server",
 }
