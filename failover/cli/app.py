@@ -30,12 +30,14 @@ audit_app = typer.Typer(help="Read the journal, and check that it is unaltered."
 lab_app = typer.Typer(help="Run simulated regions on this machine, and make them fail.", no_args_is_help=True)
 dns_app = typer.Typer(help="Look at DNS zones, and repair them.", no_args_is_help=True)
 notify_app = typer.Typer(help="Test the notifiers.", no_args_is_help=True)
-store_app = typer.Typer(help="Copy the store, detach it from etcd, or attach it again.", no_args_is_help=True)
+store_app = typer.Typer(
+    help="Copy the state store, detach it from etcd, or attach it again.", no_args_is_help=True
+)
 database_app = typer.Typer(help="Show databases, and change their primaries.", no_args_is_help=True)
 drill_app = typer.Typer(help="Run drills, and report on them.", no_args_is_help=True)
 user_app = typer.Typer(help="Add users, and replace their tokens.", no_args_is_help=True)
 policy_app = typer.Typer(
-    help="Compare, push and fetch the policy, and bring it up to date.", no_args_is_help=True
+    help="Compare, push and fetch the policy, and get suggested edits.", no_args_is_help=True
 )
 team_app = typer.Typer(help="Deploy one application from its team's own repository.", no_args_is_help=True)
 app.add_typer(team_app, name="app", rich_help_panel=MOVE_PANEL)
@@ -106,7 +108,8 @@ WithData = Annotated[
 TakeOver = Annotated[
     bool,
     typer.Option(
-        "--take-over", help="Take over the lease from a controller that holds it but does not answer."
+        "--take-over",
+        help="Take over leadership from a controller that is still the leader but does not answer.",
     ),
 ]
 WaitOption = Annotated[
@@ -128,8 +131,8 @@ ConnectionDrain = Annotated[
         "--connection-drain",
         metavar="DURATION",
         parser=_parse_seconds,
-        help="After the old TTL, wait this long for open connections to close before a cluster's last replicas stop, "
-        "e.g. 90s (default: `connectionDrain` of each application).",
+        help="Time for open connections to close, e.g. 90s. The wait starts when the old DNS answer expires, and a "
+        "cluster's last replicas stop afterwards. Default: `connectionDrain` of each application.",
         show_default=False,
     ),
 ]

@@ -86,7 +86,9 @@ async def await_stored_policy(
         await source.fetch()
         save_confinement(state, source.confinement if source.revision or not source.has_folder else None)
         if seed is not None and source.revision:
-            log(f"the store has revision {source.revision} of the policy, so {seed} is not read")
+            log(
+                f"the initial policy in {seed} is ignored, because the store already has revision {source.revision} of the policy"
+            )
         elif seed is not None:
             try:
                 await store_policy(store, seed, "--seed-policies", source.validate, number=1)
@@ -110,7 +112,8 @@ async def require_no_pushed_policy(store: Store, state: Path, log: Callable[[str
         if saved_confinement(state) is not None:
             raise Stop(
                 exit_codes.USAGE,
-                f"{sentence}: start with `--policies {STORE}`. To go back to a folder, stop all controllers and remove {state / CONFINEMENT_FILE}",
+                f"{sentence}: start with `--policies {STORE}` to use that policy. To use a policy folder "
+                f"again, stop all controllers and remove {state / CONFINEMENT_FILE}",
             )
         log(f"warning: {sentence}, but this controller uses a policy folder instead")
     save_confinement(state, None)
@@ -136,7 +139,7 @@ async def store_policy(
         raise PolicyError(
             Problem(
                 file=str(folder),
-                sentence=f"would undo the team's push of {name}, so use a newer folder: {reasons[0]}",
+                sentence=f"would undo the version of application {name} that its team pushed, so use a newer policy folder: {reasons[0]}",
             )
             for name, reasons in undone.items()
         )

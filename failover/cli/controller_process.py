@@ -101,8 +101,8 @@ def run_controller(
             except OSError as error:
                 raise Stop(
                     exit_codes.ERROR,
-                    "the controller cannot wait for its initial store (state directory "
-                    f"{state}, listen address {listen}): {os_error_text(error)}",
+                    "the controller failed while waiting for `failover install` to send its initial store (state "
+                    f"directory {state}, listen address {listen}): {os_error_text(error)}",
                 ) from None
         way_back: Attachment | None = None
         while True:  # a detach or an attach ends one controller, and begins the next on the new store
@@ -127,7 +127,7 @@ def run_controller(
             if way_back is not None and way_back.wanted:
                 await way_back.carry_out()
                 if way_back.failure:
-                    log_line(f"the store was not attached: {way_back.failure}")
+                    log_line(f"the store was not attached to etcd again: {way_back.failure}")
 
     run_until_signal(until_stopped())
 
@@ -230,7 +230,7 @@ class ControllerProcess:
             if one.code == "certificate" and around.installed:
                 # Other controllers learn the sentence alone, so it has the command.
                 option = "--new-ca" if one.subject == CA else "--renew"
-                sentence = f"{one.sentence}; `failover install {option}` replaces it"
+                sentence = f"{one.sentence}; `failover install {option}` replaces the certificate"
                 yield replace(one, sentence=sentence, remedy="The command restarts one controller at a time.")
             else:
                 yield one
@@ -284,7 +284,7 @@ def _expiring_certificates(around: ControllerHostSettings, now: datetime) -> Ite
         (
             CA,
             Path(store.ca) if store and store.ca else around.authority,
-            "Add a new CA to that file, then renew all certificates with it.",
+            "Add a new CA certificate to the CA file, then renew all certificates with the new CA.",
         ),
     )
     for subject, file, remedy in files:

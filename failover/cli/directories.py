@@ -61,8 +61,7 @@ def place_of(state: Path | None, policies: Path | None = None, take_over: bool =
     if remote is not None and take_over:
         raise Stop(
             exit_codes.USAGE,
-            "--take-over works only on a controller's machine, with --state: a "
-            "remote client cannot take over a controller's lease",
+            "--take-over works only on a controller's machine, with --state: a remote client cannot take over as leader",
         )
     return replace(local_place(state, policies), take_over=take_over, remote=remote)
 

@@ -97,7 +97,10 @@ def live_problems(context: ClientContext) -> list[Row]:
     ]
     for one in answers.unasked:
         if one["state"] != "silent":
-            sentence = "is not reachable at any address in the client file, so only the results of its own periodic checks are used"
+            sentence = (
+                "is not reachable at any address in the client file, so this report uses "
+                "the check results that it last sent to the leader"
+            )
             found.append(_controller_problem(name_of(one), sentence, warning=True))
     return [*found, *reported_problems(answers.unasked)]
 

@@ -40,5 +40,7 @@ class InventoryRetries:
             self.rounds += 1
             which = "a" if any(name in observed.read_at for name in late) else "the first"
             why = "this machine is busy" if stalled else "no cluster has answered in time"
-            self._tell(f"waiting for {which} cluster inventory of {join_abbreviated(late)}: {why}")
+            self._tell(
+                f"still waiting for {which} list of nodes and workloads from {join_abbreviated(late)}, because {why}"
+            )
             await observed.refresh(policy, late, ())

@@ -97,7 +97,8 @@ def load_local_policy(place: Place, *, with_teams: bool = True, **options: Any) 
     }
     if kept:
         render.print_message(
-            f"{join_abbreviated(kept)}: no local folder of manifests, so the pushed manifests are kept"
+            "this machine has no folder of manifests for application "
+            f"{join_abbreviated(kept)}, so the previously pushed manifests are kept"
         )
     if kept or pushes:
         result = load_rendered(
@@ -174,7 +175,8 @@ def secrets_for(
             else "the controller reads its policy from a folder on its own machine"
         )
         sentence = (
-            f"{place.policies} and the controller's policy differ for {join_abbreviated(changed)}: {remedy}"
+            f"the local policy in {place.policies} and the controller's policy differ for "
+            f"application {join_abbreviated(changed)}: {remedy}"
         )
         if not only_warn:
             raise Stop(exit_codes.REFUSED, f"refused, nothing was changed: {sentence}")

@@ -66,7 +66,7 @@ def run_dashboard(
             f"{host} is not a loopback address: others could read the page, so it "
             "needs --tls-cert, --tls-key and --password-file"
         )
-        raise Stop(exit_codes.USAGE, f"{sentence}, or users in the policy instead of the password")
+        raise Stop(exit_codes.USAGE, f"{sentence}. You can omit --password-file if the policy defines users")
     served = ServedCertificate(certificate, key) if certificate and key else None
     app = dashboard_app(state, admission if login else None)
 

@@ -49,8 +49,8 @@ def _require_folders(absent: Collection[str], held: Bundle, bundle: Bundle) -> N
         ]:
             raise Stop(
                 exit_codes.ERROR,
-                f"{name}: a change of `{changed[0]}` needs its folder of manifests, but "
-                f"{new[name]['spec']['manifests']} was not found on this machine",
+                f"application {name}: changing `{changed[0]}` requires rendering the manifests again, but their "
+                f"folder {new[name]['spec']['manifests']} was not found on this machine",
             )
 
 
@@ -153,7 +153,9 @@ def _replace_policy(
         request = replace(request, undoes=undoes)
     for last in command(place, api.POLICY_HISTORY, api.Nothing(), read_only=True)["results"][-1:]:
         said = f"{last['by']} at {last['at'][:19].replace('T', ' ')} UTC: {last['reason']}".rstrip(": ")
-        render.print_message(f"this replaces all of revision {last['number']}, pushed by {said}")
+        render.print_message(
+            f"this replaces the whole current policy, revision {last['number']}, pushed by {said}"
+        )
     checked = command(place, api.POLICY_CHECK, request, read_only=True)
     foreseen = checked.get("consequences", [])
     show_changes(with_consequences(changes_between(held.bundle, bundle), foreseen, held.bundle), output)
@@ -162,7 +164,9 @@ def _replace_policy(
     for warning in checked["warnings"]:
         render.print_message(warning)
     if kept := [push.application for push in held.teams if push.application not in undoes]:
-        render.print_message(f"the versions of {join_abbreviated(kept)} that teams pushed stay in force")
+        render.print_message(
+            f"these applications keep the versions that their teams pushed: {join_abbreviated(kept)}"
+        )
     if dry_run or (bundle == held.bundle and held.revision and not undoes):
         return
     confirm(place, next(iter(documents_by_name(bundle, "Fleet"))), yes=yes, what="push this policy")
@@ -210,11 +214,11 @@ def get(place: Place, revision: int, output: render.Format) -> None:
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{error.filename} cannot be written: {error.strerror}") from None
     origin = f"revision {held.revision}" if held.revision else "the controller's folder"
-    render.print_message(f"{counted(len(held.bundle.files), 'file')} of {origin} are in {folder}")
+    render.print_message(f"wrote {counted(len(held.bundle.files), 'policy file')} from {origin} to {folder}")
     if held.bundle.manifests:
         render.print_message(
-            "manifests were not written, because only their rendered form is stored. A push "
-            "from this folder leaves the stored manifests unchanged"
+            "the applications' manifests were not downloaded, because the store has only their rendered "
+            "form. Pushing the downloaded policy leaves the stored manifests unchanged"
         )
 
 
@@ -229,7 +233,9 @@ def history(place: Place, output: render.Format) -> None:
     if render.data(found, output):
         return
     if not found:
-        render.line("no policy was pushed: the controller reads its policy from a folder")
+        render.line(
+            "there is no policy history, because no policy was pushed: the controller reads its policy from a folder"
+        )
         return
     rows = [
         [one["number"], one["at"][:19].replace("T", " "), one["by"], one["generation"], one["reason"]]

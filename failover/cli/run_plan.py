@@ -103,7 +103,8 @@ def move(
             if dry_run:
                 render.data(answer, output)
                 render.print_message(
-                    "nothing was granted; the changes of the deploy can be shown only after these permissions are granted"
+                    "nothing was granted, because this is a dry run. The deploy's changes can "
+                    "be shown only after these permissions are granted"
                 )
                 return exit_codes.DONE
             confirm(place, confirmed_name(answer["plan"]), yes=yes, what="grant these permissions")
@@ -202,7 +203,7 @@ def finish(
     if not run:
         if answer.get("owes_more"):
             render.print_message(
-                "no cluster changes now; the change is saved, and applied to an unreachable cluster when it returns"
+                "no cluster is changed now. The change is saved, and will be applied to each unreachable cluster when it returns"
             )
         elif planned is None or not planned["missing"]:
             render.print_message("nothing to do")

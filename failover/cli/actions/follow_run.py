@@ -150,7 +150,7 @@ def _describe_lost_leader(run: str, leader: dict[str, Any] | None) -> str:
     if leader is None:
         return f"no controller is active: {orphaned_run_advice(run)}"
     word = "is dead" if leader["gone"] else "has stopped renewing its lease"
-    return f"controller {leader['holder']} (process {leader['process']}) {word}: {orphaned_run_advice(run)}"
+    return f"the leader, controller {leader['holder']} (process {leader['process']}), {word}: {orphaned_run_advice(run)}"
 
 
 def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:

@@ -172,22 +172,24 @@ def verify_chain(place: Place, anchors: list[str]) -> None:
     if gone := [sequence for sequence in wanted if sequence <= chain.deleted and chain.deleted]:
         raise Stop(
             exit_codes.ERROR,
-            f"the anchor at entry {gone[0]} cannot be checked: journal retention has deleted that entry",
+            f"the --anchor hash for journal entry {gone[0]} cannot be checked: journal retention has deleted that entry",
         )
     if (fault := verify_anchors(anchored, noted)) is not None:
         raise Stop(exit_codes.ERROR, fault.sentence)
     head, digest = chain.head, chain.hash
     render.line(
-        f"{head - chain.deleted} entries, the hash chain is intact"
+        f"the journal has {head - chain.deleted} entries, the hash chain is intact"
         + (f" and {len(noted)} anchors match" if noted else "")
     )
     if chain.deleted:
-        render.line(f"the journal records that retention has deleted the {chain.deleted} earlier entries")
+        render.line(
+            f"the {chain.deleted} earlier entries were not checked: the journal records that retention has deleted them"
+        )
     if head:
         render.line(f"head {head}:{digest}")
         render.print_message(
-            "save the head value elsewhere: pass it to `--anchor` later to prove "
-            "that the journal was not truncated or rewritten"
+            "save the `head` value above (the last entry's number and hash) elsewhere. Pass it to "
+            "`--anchor` later to prove that the journal was not truncated or rewritten"
         )
 
 

@@ -28,14 +28,14 @@ def _send_from_controllers(context: ClientContext, request: api.Trial) -> tuple[
     """The results, and whether every controller that was asked has sent its test."""
     answers = ask_all(context, api.NOTIFY_TEST, request, at_standby=api.NOTIFY_TEST_HERE)
     for name, stop in answers.failures.items():
-        render.print_message(f"controller {name} was not tested: {stop.sentence}")
+        render.print_message(f"notifications from controller {name} were not tested: {stop.sentence}")
     for row in answers.unasked:
         why = (
             "it has stopped reporting"
             if row["state"] == "silent"
             else "it is not reachable at any address in the client file"
         )
-        render.print_message(f"controller {name_of(row)} was not tested: {why}")
+        render.print_message(f"notifications from controller {name_of(row)} were not tested: {why}")
     results = [
         {**row, "controller": name} if answers.several else row
         for name, rows in answers.results.items()
@@ -56,7 +56,8 @@ def _send_from_this_machine(place: Place, request: api.Trial) -> list[Any]:
         return _send_directly(place, request.name, request.hold_s)
     if shared:
         render.print_message(
-            "only this machine's controller was tested; use a client file to test all controllers"
+            "only this machine's controller was tested; to test all controllers, set "
+            "$FAILOVER_CONFIG to a client file with their addresses"
         )
     return list(answer["results"])
 

@@ -36,7 +36,9 @@ def watch_member(place: Place, name: str, cluster: str) -> int:
                 database = database_named(status, name)
                 member = _member(database, cluster)
                 if is_current(status) and member["follows"] and not member["deposed"]:
-                    render.line(f"{cluster} replicates from the writer of {name} at {database['writer']}")
+                    render.line(
+                        f"database {name}: the member in cluster {cluster} replicates from the primary in cluster {database['writer']}"
+                    )
                     return exit_codes.DONE
                 seen = ": ".join(
                     filter(None, (f"{cluster} is {role_text(database, member)}", member["detail"]))
@@ -55,10 +57,14 @@ def _old_writer(database: DatabaseRow, cluster: str) -> str:
     if not cluster and len(deposed) != 1:
         raise Stop(
             exit_codes.USAGE,
-            f"{database['name']} has {len(deposed)} old writers: choose a database member with --member",
+            f"database {database['name']} has {len(deposed)} old primaries, so choose "
+            "the database member to watch with --member CLUSTER",
         )
     if cluster == database["writer"]:
-        raise Stop(exit_codes.USAGE, f"{cluster} is the writer of {database['name']}, not a standby database")
+        raise Stop(
+            exit_codes.USAGE,
+            f"cluster {cluster} runs the current primary of database {database['name']}, not a standby database",
+        )
     return cluster or deposed[0]
 
 

@@ -25,14 +25,15 @@ def run_selftest(place: Place, zone: str, *, yes: bool, output: render.Format) -
     restates = switch and vendor_of(entry).restates
     if restates:
         render.print_message(
-            f"{zone}: the selftest writes {vendor_of(entry).touched} again. That would undo a manual "
-            "change made at the same "
+            f"zone {zone}: to test write access, the selftest writes {vendor_of(entry).touched}. That write "
+            "would undo a manual change made at the same "
             f"moment{', and an ARC safety rule may refuse other changes during its wait period' * (entry.provider == 'arc')}."
         )
     elif not switch:
         render.print_message(
-            f"{zone}: the selftest creates, changes and deletes records below {scratch_root(entry.apex)} at {entry.provider}, "
-            "and no others. It waits three times for the name servers, which may take minutes."
+            f"zone {zone}: the selftest creates, changes and deletes test records below "
+            f"{scratch_root(entry.apex)} at {entry.provider}. It changes no other records. It waits "
+            "three times for the name servers, which may take minutes."
         )
     if restates or not switch:
         confirm(place, zone, yes=yes, what="begin the selftest")

@@ -75,7 +75,7 @@ def simulate(
             render.print_message(f"FAILED seed {one.seed}: {format_violation(one.violations[0])}")
         told = len(so_far.failed)
         if so_far.seeds % max(1, total // 20) == 0 or so_far.seeds == total:
-            render.print_message(f"{so_far.seeds} of {total} seeds, {told} failed")
+            render.print_message(f"simulated {so_far.seeds} of {total} seeds, {told} failed")
 
     found = sweep(
         wanted, only=faults, least_s=_min_duration_s(hours), processes=processes or None, progress=progress
@@ -117,8 +117,8 @@ def _describe_unusable_fault(name: str, faults: Iterable[str]) -> str:
 
     if name in SCRIPTED:
         return (
-            f"fault {name} can be used only in a scenario, which sets its timing: "
-            "random seeds never include it (see --scenario)"
+            f"fault {name} can be used only in a scenario (see --scenario): it needs "
+            "scripted timing, so random simulations never include it"
         )
     return f"{no_such('fault', name, faults)}; `failover simulate --list-faults` shows all"
 
@@ -167,7 +167,9 @@ def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about
     from failover.lab.simulation.sweep import shrink as fewest
 
     if shrink and not result.violations:
-        render.print_message(f"seed {result.seed} passed: there is nothing to shrink")
+        render.print_message(
+            f"the simulation with seed {result.seed} passed, so --shrink has no failure to minimize"
+        )
     elif shrink:
         shape = SHAPES[result.shape]
         schedule = fewest(result.seed, result.schedule, result.violations[0], shape)

@@ -67,7 +67,9 @@ def _live_problems(place: Place, result: "LoadResult") -> list[dict[str, Any]]:
     from failover.controller.diagnostics.live_check import check_etcd_members, check_live
 
     if place.remote is not None:
-        render.print_message("each controller checks clusters and zones against the active policy")
+        render.print_message(
+            "asking each controller to check the clusters and DNS zones against the active policy"
+        )
         return live_problems(place.remote)
     result = policy_of(place) if place.is_pushed else result
     seen = _running_status(place, result.policy)
@@ -111,11 +113,13 @@ def print_rbac(place: Place, *, fence: bool, user: str, cluster: str, namespaces
     )
     for application, problems in result.manifest_problems.items():
         render.print_message(
-            f"the output has no permissions for the manifests of {application}, which are broken: {problems[0]}"
+            "the printed RBAC rules do not cover the manifests of application "
+            f"{application}, because those manifests are broken: {problems[0]}"
         )
     for name, clusters in ({} if only else cluster_specific_namespaces(policy)).items():
         render.print_message(
-            f"only {', '.join(clusters)} needs the namespace {name}: `--cluster NAME` leaves out what a cluster does not need"
+            f"the printed RBAC rules cover namespace {name}, which is needed only in {', '.join(clusters)}. "
+            "Add `--cluster NAME` to print only the rules that one cluster needs"
         )
 
 
@@ -131,7 +135,9 @@ def make_token(file: Path) -> None:
     with os.fdopen(descriptor, "w") as out:
         out.write(token + "\n")
     render.line(token_digest(token))
-    render.print_message(f"the token is in {file}; the line above goes into the policy as tokenSHA256")
+    render.print_message(
+        f"the token was written to {file}. Copy its digest, printed above, into the policy as tokenSHA256"
+    )
 
 
 def _running_status(place: Place, policy: "Policy") -> "Status | None":

@@ -44,7 +44,8 @@ def _read_dns_decisions(place: Place) -> JournaledRuns:
             return JournaledRuns(runs=tuple(journal_state(reader).runs.values()))
     except NoStore as error:
         return JournaledRuns(
-            unknown=f"cannot read the runs' DNS changes from the journal, so only the primary's current records are known: {error}"
+            unknown="only the primary name server's current records are known, because failover's "
+            f"past DNS changes cannot be read from the journal: {error}"
         )
 
 

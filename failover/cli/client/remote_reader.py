@@ -35,7 +35,9 @@ class RemoteReader:
         if key == "checkpoint":
             return self._get(api.CHECKPOINT, api.Nothing())["checkpoint"]
         if key != "status":
-            raise NoStore(f"the document {key} can be read only on a controller's machine")
+            raise NoStore(
+                f"the stored document {key} is not available remotely: it can be read only on a controller's machine"
+            )
         return self._get(api.STATUS, api.Nothing())
 
     def leader(self) -> dict[str, Any] | None:

@@ -217,25 +217,34 @@ def _refuse_if_lease_held(leader: dict[str, Any] | None, trouble: str, *, beside
     if leader is not None and left > 0:
         raise Stop(
             exit_codes.REFUSED,
-            f"controller {_describe_leader(leader)} holds the lease for {left:.0f} s more and does not answer"
-            f"{f' ({trouble})' if trouble else ''}.\n  Stop it or cut it off from the network, then add --take-over.",
+            f"controller {_describe_leader(leader)} does not answer{f' ({trouble})' if trouble else ''}, "
+            f"but remains the leader for {left:.0f} s more.\n"
+            "  Stop that controller or cut it off from the network, then repeat this command with "
+            "--take-over.",
         )
 
 
 def _why_without_controller(leader: dict[str, Any] | None, *, read_only: bool, beside: bool) -> str:
     """Why this process does the work of a controller, as one sentence."""
     if beside:
-        word = "this command is read-only" if read_only else "this command takes over from it (--take-over)"
+        word = (
+            "this command is read-only"
+            if read_only
+            else "this command takes over from the other command (--take-over)"
+        )
         return f"no controller is running, and another command is in progress: {word}"
     if leader is None or leader["released"]:
         return "no controller is running: this command does the work itself"
     if leader["gone"]:
         return f"controller {_describe_leader(leader)} is dead: this command does the work itself"
     if _lease_left(leader) <= 0:
-        return f"controller {_describe_leader(leader)} does not answer and its lease has expired: this command does the work itself"
+        return (
+            f"controller {_describe_leader(leader)} does not answer and its leader "
+            "lease has expired: this command does the work itself"
+        )
     word = (
-        "this command works without it and changes nothing"
+        "this command is read-only, so it continues without the controller"
         if read_only
-        else "this command takes over the lease (--take-over)"
+        else "this command takes over as leader (--take-over)"
     )
-    return f"controller {_describe_leader(leader)} holds the lease and does not answer: {word}"
+    return f"controller {_describe_leader(leader)} is still the leader but does not answer: {word}"

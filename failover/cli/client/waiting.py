@@ -10,4 +10,6 @@ from failover.model.text import counted
 def print_inventory_wait(clusters: int) -> None:
     """Print how many clusters are left, once for each count."""
     if clusters:
-        print_message(f"waiting for the controller's first inventory of {counted(clusters, 'cluster')}")
+        print_message(
+            f"waiting for the controller to read the nodes and workloads of {counted(clusters, 'cluster')} for the first time"
+        )

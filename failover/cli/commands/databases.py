@@ -74,14 +74,25 @@ def database_rejoin(
     move: MoveCommand,
     name: DatabaseArgument,
     member: Annotated[
-        str, typer.Option("--member", metavar="CLUSTER", help="The old primary, if there are several.")
+        str,
+        typer.Option(
+            "--member",
+            metavar="CLUSTER",
+            help="Cluster of the old primary to rejoin, if there are several old primaries.",
+        ),
     ] = "",
     discard: Annotated[
-        bool, typer.Option("--discard", help="Erase the writes that the current primary does not have.")
+        bool,
+        typer.Option(
+            "--discard", help="Erase the old primary's writes that the current primary does not have."
+        ),
     ] = False,
     print_commands: Annotated[
         bool,
-        typer.Option("--print-commands", help="Only print the commands that clone the old primary again."),
+        typer.Option(
+            "--print-commands",
+            help="Only print the commands that rebuild the old primary as a standby database.",
+        ),
     ] = False,
     watch: Annotated[
         bool,

@@ -36,7 +36,7 @@ Replace = Annotated[
     typer.Option(
         "--replace",
         metavar="KIND/NAME",
-        help="Delete and recreate this object, one cluster at a time, where an immutable field has changed.",
+        help="If an immutable field of this object has changed, delete and recreate the object, one cluster at a time.",
     ),
 ]
 AllAtOnce = Annotated[
@@ -48,7 +48,9 @@ AllAtOnce = Annotated[
 ]
 Strict = Annotated[
     bool,
-    typer.Option("--strict", help="Also fail if a cluster does not answer, so its change stays pending."),
+    typer.Option(
+        "--strict", help="Exit with an error if a change stays pending because a cluster does not answer."
+    ),
 ]
 
 
@@ -151,7 +153,7 @@ def prune(
         typer.Option(
             "--cluster",
             metavar="NAME",
-            help="Delete the applications' objects from this cluster, which is no longer in their placement.",
+            help="Delete the applications' objects from this cluster, after you have removed it from their `placement`.",
         ),
     ] = "",
     reason: Reason = "",

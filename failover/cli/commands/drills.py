@@ -25,7 +25,7 @@ def drill_run(
         typer.Option(
             "--domain",
             metavar="DOMAIN",
-            help="One of the drill's domains. Default: the next in the rotation.",
+            help="Which of the drill's failure domains to test. Default: the next in the rotation.",
         ),
     ] = "",
     dry_run: DryRun = False,

@@ -69,7 +69,8 @@ app.command(
 app.command(
     "resume",
     rich_help_panel=CONTROL_PANEL,
-    help="Resume automation after a pause, a freeze, or an unverified journal.",
+    help="Resume automation after a pause, or after it stopped itself because too many "
+    "regions failed at once or the journal is unverified.",
 )(_without_target(api.RESUME))
 
 

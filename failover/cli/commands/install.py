@@ -20,19 +20,22 @@ ControllerContexts = Annotated[
     list[str] | None,
     typer.Argument(
         metavar="CONTEXT",
-        help="Contexts of your kubeconfig; by default those of the last installation.",
+        help="Kubeconfig contexts of the clusters. Default: the contexts of the last installation.",
         show_default=False,
     ),
 ]
 Restore = Annotated[
     str, _option("--restore", "BACKUP", "Replace the store by a backup: a directory, or CLUSTER:latest.")
 ]
-NoBackup = Annotated[bool, typer.Option("--no-backup", help="Upgrade or restore without a backup.")]
+NoBackup = Annotated[
+    bool,
+    typer.Option("--no-backup", help="Upgrade or restore without first backing up the current state store."),
+]
 AdoptInstallation = Annotated[
     bool,
     typer.Option(
         "--adopt",
-        help="When reinstalling: unblock changes and adopt the earlier installation's DNS records, without asking.",
+        help="When reinstalling: take over the earlier installation's DNS records and allow failovers again, without asking.",
     ),
 ]
 OlderFiles = Annotated[
@@ -40,7 +43,8 @@ OlderFiles = Annotated[
     _option(
         "--older-file",
         "NAME",
-        "Send this key or kubeconfig to the controllers even though a newer version has replaced it.",
+        "Send your local version of this key file or kubeconfig to the "
+        "controllers, even though they have a newer version.",
     ),
 ]
 RestoreOverrides = Annotated[
@@ -66,7 +70,11 @@ def install(
     ] = None,
     address: Annotated[
         list[str] | None,
-        _option("--address", "CLUSTER=HOST", "A node address, for a cluster without load balancers."),
+        _option(
+            "--address",
+            "CLUSTER=HOST",
+            "Node address at which the controller is reached, in a cluster without load balancers.",
+        ),
     ] = None,
     values: Annotated[
         list[str] | None,
@@ -82,12 +90,20 @@ def install(
     ] = None,
     reference: Annotated[
         list[str] | None,
-        _option("--reference", "ADDRESS[:PORT]", "Address for vantages to test their network; give two."),
+        _option(
+            "--reference",
+            "ADDRESS[:PORT]",
+            "An address outside your regions that vantages probe to check their own network. Pass two such addresses.",
+        ),
     ] = None,
     admin: Annotated[str, _option("--admin", "NAME", "Name of the first admin user.")] = "admin",
     renew: Annotated[bool, typer.Option("--renew", help="Replace the certificates.")] = False,
     new_ca: Annotated[
-        bool, typer.Option("--new-ca", help="Renew with a new CA, if the old CA's key is lost.")
+        bool,
+        typer.Option(
+            "--new-ca",
+            help="Create a new CA and renew the certificates with it. Use this if the old CA's key is lost.",
+        ),
     ] = False,
     replace: Annotated[
         str, _option("--replace", "CLUSTER", "Replace a permanently lost controller and etcd member.")
@@ -105,7 +121,8 @@ def install(
         bool,
         typer.Option(
             "--gitops",
-            help="Let a GitOps tool apply the output of --print, and perform only the remaining steps.",
+            help="Use this if your GitOps tool applies the output of --print. The command "
+            "then performs only the other installation steps.",
         ),
     ] = False,
     timeout: Annotated[

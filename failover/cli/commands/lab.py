@@ -63,7 +63,8 @@ def lab_up(
         bool,
         typer.Option(
             "--steer",
-            help="Create routing records that another tool owns, weighted 50/30/20, for `steer`: aliases at route53, addresses at clouddns.",
+            help="Create DNS records, weighted 50/30/20, as if another tool owned them, to try `steer: "
+            "true`. They are aliases at route53, and addresses at clouddns.",
         ),
     ] = False,
     controllers: Annotated[
@@ -84,7 +85,8 @@ def lab_up(
         int,
         typer.Option(
             "--vantages",
-            help="Number of vantages: 5, or 3 with `--store etcd` (only the controllers probe, as after `install`).",
+            help="Number of vantages: 5 or 3. Choosing 3 requires `--store etcd`; only the "
+            "controllers then probe, as after `failover install`.",
         ),
     ] = 5,
     distance: Annotated[
@@ -238,7 +240,9 @@ Digests = Annotated[
 Marks = Annotated[
     bool,
     typer.Option(
-        "--marks", help="Also fail if a situation occurs too rarely in a thousand seeds to be well tested."
+        "--marks",
+        help="Also fail on low coverage: when a situation that the simulation "
+        "should test occurs too rarely per thousand seeds.",
     ),
 ]
 Hours = Annotated[
@@ -247,7 +251,7 @@ Hours = Annotated[
         "--hours",
         min=0,
         max=48,
-        help="Simulated hours of repeated faults per seed; 0 means a few minutes.",
+        help="Hours of repeated faults to simulate for each seed. With 0, each simulation covers only a few minutes.",
     ),
 ]
 

@@ -8,13 +8,15 @@ from failover.cli.app import SETUP_PANEL, KubeconfigOption, Overrides, Policies,
 from failover.cli.directories import local_place, own_kubeconfig, place_of
 
 Contexts = Annotated[
-    list[str], typer.Argument(metavar="CONTEXT", help="Contexts of your kubeconfig, in any cloud.")
+    list[str],
+    typer.Argument(metavar="CONTEXT", help="Kubeconfig contexts of the clusters, which may be in any cloud."),
 ]
 Namespaces = Annotated[
     bool,
     typer.Option(
         "--namespaces",
-        help="Let failover list all objects, including Secrets, so that it can delete its own empty namespaces.",
+        help="Let failover list all objects, including Secrets. It needs this to check that "
+        "a namespace it created is empty before deleting it.",
     ),
 ]
 
@@ -31,7 +33,9 @@ def init(
     fleet: Annotated[
         str, typer.Option("--fleet", help="Name of the fleet. Default: this machine's name.")
     ] = "",
-    region: Annotated[str, typer.Option("--region", help="Default: read from the cluster's nodes.")] = "",
+    region: Annotated[
+        str, typer.Option("--region", help="The cluster's region. Default: read from the cluster's nodes.")
+    ] = "",
     namespaces: Namespaces = False,
     kubeconfig: KubeconfigOption = "",
     state: State = None,
@@ -61,16 +65,25 @@ def join(
     name: Annotated[
         str, typer.Option("--name", help="The cluster's name in the fleet. Default: the context's name.")
     ] = "",
-    provider: Annotated[str, typer.Option("--provider", help="Default: read from the cluster's nodes.")] = "",
-    region: Annotated[str, typer.Option("--region", help="Default: read from the cluster's nodes.")] = "",
+    provider: Annotated[
+        str,
+        typer.Option("--provider", help="The cluster's provider. Default: read from the cluster's nodes."),
+    ] = "",
+    region: Annotated[
+        str, typer.Option("--region", help="The cluster's region. Default: read from the cluster's nodes.")
+    ] = "",
     datacenter: Annotated[
-        str, typer.Option("--datacenter", help="Default: read from the cluster's nodes.")
+        str,
+        typer.Option(
+            "--datacenter", help="The cluster's datacenter. Default: read from the cluster's nodes."
+        ),
     ] = "",
     responder: Annotated[
         bool,
         typer.Option(
             "--responder",
-            help="Start small pods that answer probes. Use this if the endpoint does not answer without application replicas.",
+            help="Start small pods that answer probes. Use this if the cluster's endpoint "
+            "answers only while application replicas run.",
         ),
     ] = False,
     witness: Annotated[
@@ -121,7 +134,9 @@ def rotate_tokens(
     context: Annotated[
         list[str] | None,
         typer.Argument(
-            metavar="CONTEXT", help="Default: the contexts of all joined clusters.", show_default=False
+            metavar="CONTEXT",
+            help="Kubeconfig contexts of the clusters whose tokens to replace. Default: all joined clusters.",
+            show_default=False,
         ),
     ] = None,
     override: Annotated[

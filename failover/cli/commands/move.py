@@ -37,7 +37,7 @@ MovesOption = Annotated[
         "--moves",
         min=0,
         max=100_000,
-        help="Move at most this many replicas (default: `rebalanceMoves` of the guards).",
+        help="Move at most this many replicas (default: `rebalanceMoves` in the policy's `guards`).",
     ),
 ]
 

@@ -61,7 +61,8 @@ def explain(
 @app.command(rich_help_panel=LOOK_PANEL)
 def survivability(
     domain: Annotated[
-        list[str] | None, typer.Argument(metavar="DOMAIN", help="Only these domains; all by default.")
+        list[str] | None,
+        typer.Argument(metavar="DOMAIN", help="Check only the loss of these failure domains. Default: all."),
     ] = None,
     pairs: Annotated[
         bool, typer.Option("--pairs", help="Also check the loss of two domains at once.")
@@ -117,7 +118,7 @@ def audit_verify(
         typer.Option(
             "--anchor",
             metavar="SEQUENCE:HASH",
-            help="A journal head that this command printed earlier (repeatable).",
+            help="Check that the journal still contains this entry: a `head` value that this command printed earlier (repeatable).",
         ),
     ] = None,
 ) -> None:

@@ -64,8 +64,8 @@ SecretsByName = Annotated[
     bool,
     typer.Option(
         "--secrets-by-name",
-        help="Look up the files that a pushed policy refers to in --secrets by file name "
-        "only, without directories, as in a mounted Secret.",
+        help="Ignore the directories in a pushed policy's file paths, and find each file by name "
+        "in the --secrets folder. Use this with a mounted Secret.",
     ),
 ]
 Controllers = Annotated[
@@ -86,7 +86,7 @@ UntilPushed = Annotated[
     bool,
     typer.Option(
         "--until-pushed",
-        help="Use the policy folder until the first push, then the stored policy.",
+        help="Use the policy folder until the first `failover policy push`, and the pushed policy afterwards.",
     ),
 ]
 
@@ -111,7 +111,12 @@ def run(
     state: State = None,
     policies: Policies = None,
     listen: Annotated[
-        str, typer.Option("--listen", metavar="HOST:PORT", help="Accept vantages and users here (TLS).")
+        str,
+        typer.Option(
+            "--listen",
+            metavar="HOST:PORT",
+            help="Address on which to accept TLS connections from vantages and users.",
+        ),
     ] = "",
     tls_cert: Annotated[Path | None, typer.Option("--tls-cert", help="PEM certificate for --listen.")] = None,
     tls_key: Annotated[
@@ -252,9 +257,15 @@ def validate(
 def rbac(
     policies: Policies = None,
     fence: Annotated[
-        bool, typer.Option("--fence", help="Add the admission policy that rejects former leaders.")
+        bool,
+        typer.Option(
+            "--fence",
+            help="Add the admission policy that rejects changes from a controller that is no longer the leader.",
+        ),
     ] = False,
-    user: Annotated[str, typer.Option("--user", help="Bind this user instead of a service account.")] = "",
+    user: Annotated[
+        str, typer.Option("--user", help="Bind the RBAC roles to this user instead of a service account.")
+    ] = "",
     cluster: Annotated[
         str, typer.Option("--cluster", help="Only the permissions for this cluster. Default: all clusters.")
     ] = "",
@@ -262,7 +273,8 @@ def rbac(
         bool,
         typer.Option(
             "--namespaces",
-            help="Let failover list all objects, including Secrets, so that it deletes its own namespaces only when empty.",
+            help="Let failover list all objects, including Secrets. It needs this to check that "
+            "a namespace it created is empty before deleting it.",
         ),
     ] = False,
 ) -> None:

@@ -24,7 +24,7 @@ UndoTeamPush = Annotated[
     typer.Option(
         "--undo-team-push",
         metavar="APPLICATION",
-        help="Undo the team's push of this application (repeatable).",
+        help="Discard the version of this application that its team pushed with `failover app deploy` (repeatable).",
     ),
 ]
 

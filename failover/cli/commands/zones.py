@@ -135,7 +135,7 @@ dns_app.command("adopt", help="Adopt existing records that failover did not writ
 
 @dns_app.command("release")
 def dns_release(
-    name: Annotated[str, typer.Argument(metavar="NAME", help="A DNS name that has left the policy.")],
+    name: Annotated[str, typer.Argument(metavar="NAME", help="A DNS name that was removed from the policy.")],
     reason: Reason = "",
     take_over: TakeOver = False,
     state: State = None,
@@ -186,8 +186,8 @@ def dns_prepare(
         render.data(found, output)
         raise Stop(exit_codes.DONE)
     render.print_message(
-        "Next, the health checks are attached to the weighted records. Addresses and weights stay "
-        "the same, so a plan shows these DNS names as adopted unchanged."
+        "Next, the health checks will be attached to the weighted records. The plan lists these DNS names "
+        "as adopted unchanged, because their addresses and weights stay the same."
     )
     code = move(
         place_of(state, policies, take_over),

@@ -80,10 +80,9 @@ def needs_admin(policy: Policy, client: ClientFile, name: str, *, has_store: boo
     if any(one.name == name for one in policy.users):
         raise Stop(
             exit_codes.USAGE,
-            f"{client.path} has no token of a user in the policy, and the user name {name!r} is "
-            "taken. Nothing was changed.\n"
-            "  Set $FAILOVER_CONFIG to an admin's client file, or add yourself as a new admin "
-            "with `--admin NAME`.",
+            f"the client file {client.path} has no token of a user in the policy. A new admin {name!r} cannot be "
+            "created either, because that user name is taken. Nothing was changed.\n"
+            "  Set $FAILOVER_CONFIG to an admin's client file, or add yourself as a new admin with `--admin NAME`.",
         )
     if not re.fullmatch(NAME_PATTERN, name) or name == "automation":
         raise Stop(

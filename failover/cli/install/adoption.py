@@ -24,8 +24,9 @@ def offer_adoption(remote: Place, *, adopt: bool, yes: bool) -> int:
         return exit_codes.DONE
     if status["doubt"] and (status["runs"] or status["pause"] or status["freeze"]):
         render.paragraph(
-            "Changes are blocked because the journal is unverified. `install` adopts nothing, because this store already "
-            "has runs, a pause or a freeze. Review `failover status`, then type `failover resume`."
+            "Changes are blocked because the journal is unverified: it may not match the fleet. `install` "
+            "adopts no DNS records, because this installation already has runs, or its automation is paused or "
+            "frozen. Review `failover status`, then type `failover resume`."
         )
         return exit_codes.PARTIAL if adopt else exit_codes.DONE
     plans = {zone["name"]: plan_only(remote, _adoption_request(zone["name"])) for zone in status["zones"]}

@@ -56,7 +56,7 @@ def take_backup(sites: Sequence[Site], folder: Path, occasion: str) -> Path:
         except (TargetError, StoreError, NoStore) as error:
             problems.append(f"cannot get a backup from {site.name}: {error}")
         else:
-            render.line(f"{target} has a backup of the store, verified up to entry {head}")
+            render.line(f"saved a backup of the store in {target}, verified up to journal entry {head}")
             return target
     raise Stop(
         exit_codes.ERROR,

@@ -28,7 +28,9 @@ def read_authority(folder: Path) -> Authority | None:
             return Authority(key, x509.load_pem_x509_certificate(data))
     except (ValueError, TypeError):
         pass
-    raise LocalFault(f"{folder / FILE} is damaged: restore it, or remove it and add --new-ca")
+    raise LocalFault(
+        f"the CA's key file {folder / FILE} is damaged: restore it, or remove it and add --new-ca"
+    )
 
 
 def make_authority(folder: Path, fleet: str) -> Authority:

@@ -83,7 +83,8 @@ def component_problems(layout: Layout, remote: Place) -> Iterator[str]:
     for site in layout.sites:
         if (site.controller or site.vantage) and votes.get(site.name) != "ok":
             why = (
-                ": it reaches fewer than two of the reference addresses that test its own network; set others with --reference"
+                ": the vantage failed its own network check, because it reaches fewer than two "
+                "reference addresses; set other addresses with --reference"
                 if votes.get(site.name) == "suspects itself"
                 else ""
             )
@@ -104,7 +105,10 @@ def needed_for_auto(policy: Policy) -> Iterator[str]:
     fleet = policy.fleet
     short = [region for region in fleet.regions() if len(fleet.outside_vantages(region)) < fleet.quorum]
     if len(fleet.vantages) < VANTAGES_FOR_AUTO or short:
-        yield f"more vantages{f' outside {join_abbreviated(short)}' if short else ''}: --vantage NAME adds one on a machine elsewhere"
+        yield (
+            f"more vantages{f' outside {join_abbreviated(short)}' if short else ''}: `failover "
+            "install --vantage NAME` adds a vantage on an external machine"
+        )
     if any(
         sum(not one.region for one in vantage.references) < REFERENCES_NEEDED for vantage in fleet.vantages
     ):
@@ -115,7 +119,10 @@ def needed_for_auto(policy: Policy) -> Iterator[str]:
     if unfenced := [
         one.name for one in fleet.clusters if one.fence not in (FenceMode.POLICY, FenceMode.BEST_EFFORT)
     ]:
-        yield f"a `fence` setting in the policy's cluster entries for {join_abbreviated(unfenced)}"
+        yield (
+            "a `fence` setting (how a cluster rejects a former leader's changes) in the "
+            f"policy's cluster entries for {join_abbreviated(unfenced)}"
+        )
     if silent := [
         one.name for one in fleet.clusters if not is_reachable(one) and one.name not in fleet.witnesses
     ]:
@@ -125,4 +132,4 @@ def needed_for_auto(policy: Policy) -> Iterator[str]:
     if not policy.notifiers:
         yield "a Notifier, so that you receive alerts"
     if manual := [one.name for one in policy.applications if one.mode is not Mode.AUTO]:
-        yield f"`mode: auto` in {join_abbreviated(manual)}, then `failover policy push`"
+        yield f"`mode: auto` in the Application of {join_abbreviated(manual)}: set it, then run `failover policy push`"

@@ -144,11 +144,11 @@ def describe_new_ports(site: Site) -> Iterator[str]:
         yield f"{begin} open to {', '.join(ranges)}."
     elif cloud is None and any(_asks_for_internal(annotations, one) for one in CLOUDS):
         yield (
-            f"{begin} open at its load balancer, which is public unless its provider "
-            "supports your internal load balancer annotations."
+            f"{begin} open at the cluster's load balancer. Your annotations ask for an internal load "
+            "balancer, but it will be public if the provider does not support them."
         )
     elif cloud is not None and _is_internal(annotations, balancer_class, cloud):
-        yield f"{begin} open at an internal load balancer, which the other regions and this machine have to reach."
+        yield f"{begin} open at an internal load balancer. Make sure that the other regions and this machine can reach it."
     else:
         yield (
             f"{begin} public at its load balancer, behind TLS and a token or a client certificate. To "
@@ -178,7 +178,10 @@ def describe_proposed_values(site: Site) -> Iterator[str]:
             else f"the StorageClass {name}"
         )
     if found:
-        yield f"{site.name} is {cloud.name}, so it gets {'; and '.join(found)}. Your --values take precedence ({cloud.page})."
+        yield (
+            f"Cluster {site.name} runs on {cloud.name}, so the installation uses "
+            f"{'; and '.join(found)}. Your --values take precedence ({cloud.page})."
+        )
 
 
 def disks_without_driver(cloud: Cloud | None, drivers: Collection[str] | None) -> list[Disks]:

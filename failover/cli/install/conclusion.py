@@ -32,9 +32,9 @@ def show_findings(
     """
     render.line(
         "\n"
-        f"failover runs in {', '.join(one.name for one in layout.sites if one.parts)}, and "
-        "every path works between its components and to the API "
-        f"servers{', except to ' + ', '.join(sorted(unchecked)) if unchecked else ''}."
+        f"failover runs in {', '.join((one.name for one in layout.sites if one.parts))}. Its "
+        "components can reach each other and the API "
+        f"servers{' (not tested: ' + ', '.join(sorted(unchecked)) + ')' if unchecked else ''}."
     )
     for name in sorted(unchecked):
         back = (
@@ -85,7 +85,7 @@ def show_next_steps(remote: Place, layout: Layout, wanted: InstallOptions, clien
         for one in layout.controllers
         if one.address and one.chart_values["dashboard"]["enabled"]
     ]:
-        linked = policy.fleet.dashboard_url or "the page of the controller that sends them"
+        linked = policy.fleet.dashboard_url or "the live page of the controller that sends the notification"
         render.paragraph(
             f"The live page is at {', '.join(pages)}, with your token as the password. Notifications link to {linked}."
         )
@@ -117,6 +117,6 @@ def client_update_notices(before: ClientContext | None, after: ClientContext | N
         return
     whose = "Other people's client files, and vantages outside the clusters,"
     if set(before.controllers) != set(after.controllers):
-        yield f"{whose} need the new addresses: `controllers: [{', '.join(after.controllers)}]`"
+        yield f"{whose} need the controllers' new addresses: `controllers: [{', '.join(after.controllers)}]`"
     if set(after.ca.split()) - set(before.ca.split()):
-        yield f"{whose} need the new `ca` from your client file."
+        yield f"{whose} need the new CA certificate: copy the `ca` field from your client file."

@@ -33,8 +33,9 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
     if inside := [one.name for one in policy.fleet.clusters if one.access.in_cluster]:
         raise Stop(
             exit_codes.USAGE,
-            f"{inside[0]} has `inCluster: true`, but the installed pods have no service account with "
-            "permissions: remove the cluster's `access`, and run `failover join` for it",
+            f"cluster {inside[0]} has `inCluster: true`, which cannot work because the installed "
+            "pods have no service account with permissions. Remove the cluster's `access` from the "
+            "policy, then run `failover join` for that cluster",
         )
     held = {name: data for site in controllers for name, data in site.secret("files").items()}
     kubeconfigs = {file for one in policy.fleet.clusters for file in split_path_list(one.access.kubeconfig)}

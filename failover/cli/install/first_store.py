@@ -43,8 +43,8 @@ def local_entries(place: Place, fleet: str) -> int | None:
     if lease and not lease["released"] and not lease["gone"] and lease["expires_wall"] > time.time():
         raise Stop(
             exit_codes.REFUSED,
-            f"controller {lease['holder']} is running as leader on the store in {place.state}, and "
-            "installing would create a second store with its own leader: stop it first",
+            f"controller {lease['holder']} is running as leader on the store in {place.state}. Stop that "
+            "controller first, or installing would create a second store with a second leader",
         )
     return head
 

@@ -13,8 +13,8 @@ from failover.cli.install.site import Data, Site, chart_defaults
 from failover.cli.install.survey import Layout, by_site
 
 MIRROR_ETCD = (
-    "If the nodes cannot reach its registry, copy the image to your own registry, and set "
-    "`etcd.image` in --values to the copy (docs/guides/installation.md)."
+    "If the nodes cannot reach the etcd image's registry, copy the image to your own registry, and "
+    "set `etcd.image` in --values to the copy (docs/guides/installation.md)."
 )
 _LABEL = r"[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?"
 _COMPONENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
@@ -59,8 +59,8 @@ def choose_images(layout: Layout, given: tuple[str, ...], record: Record | None)
     if common and common != usual and (behind := [site for site in left if own[site] != common]):
         raise Stop(
             exit_codes.USAGE,
-            f"{behind[0].name} has an image of its own, {own[behind[0]]}, and would not "
-            f"be upgraded: add `--image {behind[0].name}=IMAGE`",
+            f"cluster {behind[0].name} would not be upgraded, because it has its own image "
+            f"setting ({own[behind[0]]}): add `--image {behind[0].name}=IMAGE`",
         )
     own |= {site: images[-1] for site, images in named.items() if images}
     if not (common := common or usual) and (lacking := [one.name for one in layout.sites if one not in own]):

@@ -16,7 +16,7 @@ def check_overrides(names: Collection[str]) -> None:
     if unknown := [one for one in names if one not in (OUTAGE, OPEN_RUN)]:
         raise Stop(
             exit_codes.USAGE,
-            f"--override: this command has no rule {unknown[0]}, only {OUTAGE} and {OPEN_RUN}",
+            f"--override: this command has no rule {unknown[0]}; you can override only {OUTAGE} and {OPEN_RUN}",
         )
 
 
@@ -29,7 +29,8 @@ def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
         if any(one["name"] == replaced and one["serves"] for one in status["clusters"]):
             yield (
                 OUTAGE,
-                f"no controller has handled the loss of {replaced} yet: wait until one becomes the leader",
+                f"no controller has handled the loss of cluster {replaced} yet, because there is "
+                "no leader: wait until a controller becomes the leader",
             )
         return
     for one in outages(status):
@@ -38,7 +39,7 @@ def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
             remedy = (
                 "wait for the failover run to finish"
                 if moves
-                else f"`failover status` says how to move off {one.domain}"
+                else f"`failover status` shows how to move traffic away from {one.domain}"
             )
             yield OUTAGE, f"{one.name} is {one.verdict}, and that outage is not handled yet: {remedy}"
     for run in status["runs"]:
@@ -55,14 +56,14 @@ def unreachable_cluster_advice(status: Status | None, cluster: str) -> str:
     if (outage := next(iter(lost), None)) is None:
         return f"If that cluster had a controller and is {replace}"
     return (
-        f"This is an incident: {outage.name} is {outage.verdict}. `failover status` says what to "
-        "do about it.\n"
-        f"  `install` needs the cluster of every controller, so run it again once {cluster} is "
-        f"back. Only if that cluster is {replace}"
+        f"This is an incident: {outage.name} is {outage.verdict}. `failover status` says what to do about "
+        "it.\n"
+        "  `install` must reach every cluster that runs a controller, so repeat the command once cluster "
+        f"{cluster} is back. Only if that cluster is {replace}"
     )
 
 
 def refusal(found: Collection[tuple[str, str]], effect: str = "This would restart a controller") -> Stop:
     flags = " ".join(f"--override {rule}" for rule in dict.fromkeys(rule for rule, _ in found))
-    last = f"{effect}, which delays a failover. Nothing was changed. To proceed anyway, add `{flags}`."
+    last = f"{effect}, which could delay a failover. Nothing was changed. To proceed anyway, add `{flags}`."
     return Stop(exit_codes.REFUSED, "\n".join((*(f"{rule}: {sentence}" for rule, sentence in found), last)))

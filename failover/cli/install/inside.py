@@ -58,9 +58,11 @@ async def _check_api_server(name: str, access: dict[str, Any]) -> str:
         remedy = (
             "run `failover join` with that cluster's context to create a new token"
             if "401 Unauthorized" in str(error)
-            else "allow this cluster to reach that API server at the address in its kubeconfig"
+            else "allow connections from the controller's cluster to the API server address in the kubeconfig"
         )
-        return f"its controller cannot read the API server of {name} ({error}): {remedy}"
+        return (
+            f"the controller in this cluster cannot read the API server of cluster {name} ({error}): {remedy}"
+        )
     return ""
 
 

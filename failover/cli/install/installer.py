@@ -236,7 +236,8 @@ class Installer:
         )
         if ranges := policy_edits.ranges_to_allow(self._policy, self._wanted.references):
             more.append(
-                f"The Fleet's probes.allowCidrs gets {', '.join(ranges)}, so that vantages may probe these private references."
+                f"{', '.join(ranges)} will be added to the Fleet's probes.allowCidrs, so that "
+                "vantages may probe your private --reference addresses."
             )
         more += [
             f"{self._wanted.admin} becomes {'an' if self._policy.users else 'the first'} admin, with a token in {self._client.path}."
@@ -245,7 +246,7 @@ class Installer:
             more.append(
                 f"A backup of the present store goes into {self._backups} first."
                 if any(running_controller_pods(self._layout.controllers))
-                else f"No controller runs, so there is no backup before this {occasion}."
+                else f"No controller is running, so the store cannot be backed up before this {occasion}."
             )
         if self._restored is not None:
             more += restore.plan_sentences(self._restored, self._layout, self._place.policies, self._policy)
@@ -256,8 +257,8 @@ class Installer:
             )
         elif not self._has_leader():
             more.append(
-                "No leader answers. A new store is created only if no controller has one. In that case, if an earlier "
-                "installation has changed the fleet, this command offers to adopt its DNS records."
+                "No leader answers. If a controller already has a store, that store is kept. Otherwise this command "
+                "creates a new store, and offers to adopt the DNS records of any earlier installation."
             )
         for sentence in (*more, *self._warnings()):
             render.paragraph(sentence)
@@ -322,14 +323,14 @@ class Installer:
         if len(controllers := self._layout.controllers) == 1:
             only = controllers[0]
             yield (
-                f"One controller on SQLite does not survive the loss of {only.name}, or of region {only.region}: then nothing "
-                "fails over. For high availability, install into three contexts in three regions."
+                f"There is only one controller, on SQLite. If its cluster {only.name} or its region {only.region} is lost, "
+                "nothing fails over. For high availability, install into three contexts in three regions."
             )
         for one in self._policy.fleet.clusters:
             if not is_reachable(one) and one.name not in self._policy.fleet.witnesses:
                 yield (
-                    f"{one.name} has no endpoint, so its loss is not noticed and automation moves nothing to it. Add an "
-                    f"endpoint: `failover join {one.name} --endpoint service/NAMESPACE/NAME`"
+                    f"Cluster {one.name} has no endpoint to probe, so its loss would not be noticed, and automation moves no replicas "
+                    f"to it. Add an endpoint: `failover join {one.name} --endpoint service/NAMESPACE/NAME`"
                 )
         if self._wanted.overrides and self._restarts_a_controller():
             yield from (
@@ -339,7 +340,7 @@ class Installer:
         for site in controllers:
             yield from (*clouds.describe_proposed_values(site), *clouds.describe_new_ports(site))
             if site.name == self._wanted.replace and site.runs("etcd"):
-                yield f"{site.name} is not replaced: its etcd member is ready."
+                yield f"The etcd member in cluster {site.name} is ready, so it is not replaced despite --replace."
         yield from (*self._kept_files, *self._layout.skipped)
 
     # -- the controllers -----------------------------------------------------------------------------------------------

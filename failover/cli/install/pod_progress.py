@@ -68,7 +68,7 @@ def check_exit_codes(site: Site, pod: Data) -> None:
             raise ImageCannotRun(
                 site,
                 pod,
-                f"{site.name}: the image {_image(pod, one['name'])} does not run there: {_termination_message(end)}",
+                f"{site.name}: the image {_image(pod, one['name'])} does not run in this cluster: {_termination_message(end)}",
                 f"The image has to be {needs}, and built for that cluster's CPU architecture.",
             )
 
@@ -76,7 +76,7 @@ def check_exit_codes(site: Site, pod: Data) -> None:
 def _describe_failure(site: Site, pod: Data) -> str:
     """Describes the failure that the status of the pod shows, or returns "". Raises Unrunnable."""
     if has_lost_its_volume(pod):
-        return f"its etcd member has lost its volume: add `--replace {site.name}`"
+        return f"the cluster's etcd member has lost its volume: to recreate the member, add `--replace {site.name}`"
     for one in _containers(pod):
         waiting, image = one.get("state", {}).get("waiting") or {}, _image(pod, one["name"])
         why = one_line(waiting.get("message") or waiting.get("reason", ""), 300)

@@ -48,7 +48,8 @@ def edited_texts(
         if known is None:
             raise Stop(
                 exit_codes.USAGE,
-                f"heartbeats require a separate Cluster document for {site.name} in the policy, such as `failover join` writes",
+                f"cluster {site.name} can send heartbeats only if it has its own Cluster document "
+                "in the policy. `failover join` writes such a document",
             )
         if digest not in str(known["spec"].get("heartbeatSHA256")):
             set_field(texts, "Cluster", site.name, "heartbeatSHA256", digest)

@@ -28,7 +28,9 @@ UNFINISHED = (
     "The restore is incomplete, and the earlier store may already be deleted: do not "
     "count on a failover. Run the same command again to continue."
 )
-RESTORED = "The backup is in place. `failover install` without --restore finishes the checks."
+RESTORED = (
+    "The backup was restored. Run `failover install` without --restore to finish checking the installation."
+)
 """The last sentence of a command that stops before, or after, the controllers have the backup."""
 
 
@@ -51,7 +53,7 @@ def check_options(wanted: InstallOptions) -> None:
     if wanted.restore and wanted.adopt:
         raise Stop(
             exit_codes.USAGE,
-            "--adopt is for a new store: after --restore, review the fleet and type `failover resume`",
+            "--adopt cannot be combined with --restore. After the restore, review the fleet and type `failover resume`",
         )
 
 
@@ -86,7 +88,7 @@ def _advice(given: Path, layout: Layout) -> str:
     if given.name == FILE_NAME:
         return f"Name its directory, {given.parent}"
     if inside := backups_in(given):
-        return f"Name one of the backups in it, such as {inside[-1]}"
+        return f"Name one of the backups inside that directory, such as {inside[-1]}"
     scheduled = " or ".join(f"{one.name}:latest" for one in layout.controllers)
     return f"Name a directory that `failover store backup` has written, or {scheduled} for a scheduled backup"
 
@@ -123,9 +125,11 @@ def refuse_after_interruption(sites: Sequence[Site]) -> None:
     for about in filter(None, (one.secret(MARK).get("about") for one in sites)):
         raise Stop(
             exit_codes.REFUSED,
-            f"{one_line(about.decode(errors='replace'), 400)}, and that restore has not finished. The store's "
-            "volumes are deleted, or will be when their pods stop. Nothing was changed.\n"
-            "  Finish it: `failover install --restore BACKUP`, with that backup or another one.",
+            f"An earlier restore has not finished: {one_line(about.decode(errors='replace'), 400)}. That "
+            "restore has deleted the store's volumes, or they will be deleted when their pods stop. "
+            "Nothing was changed by this command.\n"
+            "  Finish the restore: `failover install --restore BACKUP`, with the same backup or another "
+            "one.",
         )
 
 

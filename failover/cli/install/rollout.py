@@ -125,7 +125,8 @@ class Rollout:
             until(
                 lambda: (
                     Wait(
-                        f"{site.name} is not restarted while another controller or etcd member is not ready. {away.sentence}",
+                        f"The controller in {site.name} is not restarted until the other "
+                        f"controllers and etcd members are ready. {away.sentence}",
                         away.details,
                     )
                     for one in others
@@ -135,7 +136,7 @@ class Rollout:
             )
         until(
             lambda: (
-                f"{site.name} is not restarted without `--override {rule}`: {sentence}"
+                f"the restart of the controller in {site.name} is on hold (`--override {rule}` forces it): {sentence}"
                 for rule, sentence in self._incidents()
             ),
             timeout_s,
@@ -206,7 +207,7 @@ class Rollout:
             "new": new.name,
             "peers": {name: peer_urls(one) for name, one in addresses.items()},
         }
-        render.line(f"{new.name}: taking the place of {lost} in etcd")
+        render.line(f"{new.name}: replacing the lost etcd member {lost} with a new member in this cluster")
         if problems := run_inside({survivors[0]: {"replace": [order]}}, timeout_s):
             raise Stop(exit_codes.ERROR, "\n".join(problems))
         self.empty(new)

@@ -99,15 +99,16 @@ def _resizing_obstacles(site: Site, part: str) -> Iterator[str]:
     if quantity(wanted) < quantity(_size(claim)):
         yield (
             f"{site.name}: the volume of failover-{part} has {_size(claim)}, and cannot shrink "
-            f"to {wanted}. Keep `{part}.storage` at the current size in --values, because new "
-            f"values files replace the earlier ones. {anew}."
+            f"to {wanted}. Set `{part}.storage` to the current size in --values, even if an "
+            f"earlier values file set it. Alternatively, {anew}."
         )
     elif quantity(wanted) > quantity(_size(claim)):
         classes = _classes(site)
         if classes is not None and not classes.get(name, {}).get("allowVolumeExpansion"):
             yield (
-                f"{site.name}: the volume of failover-{part} cannot grow, because its StorageClass {name or '(none)'} lacks "
-                f"`allowVolumeExpansion: true`. Set that if its driver can enlarge volumes. Otherwise {anew}."
+                f"{site.name}: the volume of failover-{part} cannot grow, because its StorageClass "
+                f"{name or '(none)'} lacks `allowVolumeExpansion: true`. Set that field if the "
+                f"storage driver can enlarge volumes. Otherwise {anew}."
             )
 
 
@@ -158,7 +159,11 @@ def pending_resizes(site: Site) -> Iterator[Wait]:
             yield Wait(
                 f"{site.name}: the volume of failover-{part} has {has}, and the storage "
                 f"driver has not yet expanded it to {_size(claim)}"
-                + (f". Some drivers need a restart of pod failover-{part}-0 for that" if restart else ""),
+                + (
+                    f". Some drivers expand the volume only after a restart of pod failover-{part}-0"
+                    if restart
+                    else ""
+                ),
                 partial(event_lines, site, "persistentvolumeclaim", claim),
             )
 
@@ -170,7 +175,10 @@ def _unusable_class(site: Site) -> Iterator[str]:
     absent = disks_without_driver(cloud, _drivers(site))
     lacking = {name: one.driver for name, item in classes.items() for one in absent if one.serves(item)}
     if names := [name for name in classes if name not in lacking]:
-        remedy = f"The cluster has {', '.join(names)}: give `--values {site.name}=FILE` with `storageClass: {names[0]}` in it"
+        remedy = (
+            f"Choose one of the cluster's StorageClasses ({', '.join(names)}): for example, put "
+            f"`storageClass: {names[0]}` in a file and pass `--values {site.name}=FILE`"
+        )
     else:
         remedy = f"Install a volume provisioner in that cluster{f' ({cloud.page})' if cloud else ''}"
     if not chosen:

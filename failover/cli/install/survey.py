@@ -218,12 +218,13 @@ def _choose_controllers(layout: Layout, wanted: InstallOptions, witnesses: Seque
     if wanted.replace and len(earlier) >= 3 > len(named):
         raise Stop(
             exit_codes.USAGE,
-            "--replace needs three contexts: the two that are left, and the one for the new controller",
+            "--replace needs three contexts: those of the two surviving controllers, and one for the new controller",
         )
     if wanted.replace in named and len(earlier) == 1:
         raise Stop(
             exit_codes.USAGE,
-            f"{wanted.replace} has the only store, so it cannot be replaced. To start over: `failover uninstall --with-data`",
+            f"the controller in {wanted.replace} cannot be replaced, because it has the only copy of "
+            "the state store. To start over: `failover uninstall --with-data`",
         )
     by_region: dict[str, Site] = {}
     for site in sorted(
@@ -260,7 +261,7 @@ def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: Insta
             ).vantage = True
         except TargetError as error:
             layout.skipped.append(
-                f"The vantage of region {entry.region} was skipped: cannot access {entry.name} ({error})."
+                f"Skipped installing the vantage of region {entry.region}: cannot access cluster {entry.name} ({error})."
             )
 
 

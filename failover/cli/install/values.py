@@ -74,7 +74,8 @@ def choose_values(
     given = [one.values.get("service", {}).get("address") for one in layout.controllers]
     if same := [one for one in given if one and given.count(one) > 1]:
         raise Stop(
-            exit_codes.USAGE, f"{same[0]} would be the address of two clusters: write --address CLUSTER=HOST"
+            exit_codes.USAGE,
+            f"two clusters would have the same address {same[0]}: give each cluster its own with --address CLUSTER=HOST",
         )
     read_addresses(layout)
     for site in layout.sites:
@@ -83,7 +84,7 @@ def choose_values(
         except LocalFault as error:
             raise Stop(
                 exit_codes.USAGE,
-                f"{site.name}: {error}\n  Nothing was changed. `failover unpack chart DIR` shows every value.",
+                f"{site.name}: {error}\n  Nothing was changed. To see all supported Helm values, run `failover unpack chart DIR`.",
             ) from None
 
 

@@ -27,7 +27,7 @@ FAILURES = {
     Outcome.REFUSED: "the connection was refused",
     Outcome.RESET: "the connection was closed without an answer",
     Outcome.TLS: "the TLS handshake failed",
-    Outcome.LOCAL: "this machine cannot send a probe there",
+    Outcome.LOCAL: "this machine cannot send a probe to that address",
 }
 CERTIFICATE_FAILURES = {
     "mismatch": "the certificate is for another host name",
@@ -68,7 +68,9 @@ async def propose_probe(workloads: RunningByCluster, routes: Routes) -> Proposed
     """The first probe that passes in every cluster with replicas. Otherwise the one that passes in most of them."""
     if idle := sorted({one.ref.name for found in workloads.values() for one in found if one.scales_to_zero}):
         return ProposedProbe(
-            findings=(f"{join_abbreviated(idle)} can scale to zero, and probes would keep it running",)
+            findings=(
+                f"workload {join_abbreviated(idle)} can scale to zero, and probe requests would prevent that",
+            )
         )
     serving = {
         cluster: _routes_to(found, routes.get(cluster, ()))
@@ -154,7 +156,7 @@ async def _try_request(
     if (route := routes.get(request)) is None:
         return False, "no Ingress or HTTPRoute routes this request to the application"
     if not route.addresses:
-        return False, f"no address is reported for {route.source}"
+        return False, f"Kubernetes reports no address to probe for {route.source}"
     addresses = [one for one in route.addresses if is_address(one)] or route.addresses[:1]
     if is_address(addresses[0]):
         way_in = endpoint_from_addresses(addresses, "", request.port)

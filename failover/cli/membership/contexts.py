@@ -36,7 +36,7 @@ async def find_contexts(place: Place, kubeconfig: str, uids: Mapping[str, str]) 
     ]
     if sought and (others := [one for one in contexts if one not in reached]):
         render.print_message(
-            f"looking for {join_abbreviated(sought)} in the contexts {join_abbreviated(others)}"
+            f"searching the kubeconfig contexts {join_abbreviated(others)} for cluster {join_abbreviated(sought)}"
         )
         reached |= await _identities(kubeconfig, others)
     by_uid = {uid: context for context, uid in reversed(reached.items())}

@@ -62,7 +62,7 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
     kubeconfig.unlink(missing_ok=True)
     rest = "" if wanted.cascade or wanted.gone else " Its workloads keep running."
     left = (
-        "was removed from the policy folder, and leaves the fleet with `failover policy push`"
+        "was removed from the policy folder, and leaves the fleet when you run `failover policy push`"
         if place.is_pushed
         else "has left the fleet"
     )
@@ -98,4 +98,7 @@ def _delete_all(place: Place, name: str, wanted: UnjoinOptions) -> None:
         kind="prune", domain=f"cluster/{name}", reason=f"{name} leaves the fleet", overrides=wanted.overrides
     )
     if (code := move(place, request, yes=wanted.yes)) != exit_codes.DONE:
-        raise Stop(code, f"{name} is still a member of the fleet")
+        raise Stop(
+            code,
+            f"cluster {name} is still a member of the fleet, because the deletion of its objects did not complete",
+        )

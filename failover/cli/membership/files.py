@@ -45,7 +45,7 @@ def document_text(before: str, document: Mapping[str, Any], growth: Growth | Non
     spec.pop(ASSUMED, None)
     line = f"{ASSUMED}: {yaml.safe_dump(amounts, sort_keys=False, default_flow_style=True, width=1000)}"
     remark = (
-        "A guess: set it to what you can count on."
+        "The capacity below is a guess: set it to what new nodes can reliably add."
         if growth.guess
         else "This much capacity was available when the cluster joined."
     )

@@ -177,7 +177,10 @@ def _survey(contexts: list[str], wanted: JoinOptions) -> tuple[RunningWorkloads,
             for one in running:
                 places[one.ref][cluster_name_of(context)] = one
         except TargetError as error:
-            sentence = f"the clusters have joined, but no application was written: {error}; see docs/reference/policy.md"
+            sentence = (
+                f"the clusters have joined, but no Application file was generated: {error}; "
+                "to write one by hand, see docs/reference/policy.md"
+            )
             raise Stop(exit_codes.ERROR, sentence) from None
     return {ref: places[ref] for ref in sorted(places, key=str) if len(places[ref]) > 1}, routes
 
@@ -269,7 +272,9 @@ def _print_probe_summary(proposals: Mapping[str, ProposedProbe]) -> None:
             f"These applications got a `probe`, which passed in every cluster that runs them: {', '.join(passing)}."
         )
     if len(passing) < len(proposals):
-        render.paragraph("These applications got no `probe`. A comment in each file has the details:")
+        render.paragraph(
+            "No `probe` was enabled for these applications. A comment in each application's file says why:"
+        )
     for name, one in proposals.items():
         if not one.passes:
             render.paragraph(f"{name}: {one_line(one.findings[0])}", indent="  ")

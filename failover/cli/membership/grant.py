@@ -95,7 +95,8 @@ async def _plan_cluster_grant(cluster: OwnedCluster, target: GrantTarget) -> Mis
             else "may point to a different cluster (failover has never read this cluster's identity)"
         )
         raise LocalFault(
-            f"your context {why}. To grant the permissions, run `failover join CONTEXT --name {target.name}` instead"
+            f"your kubeconfig context {why}. To grant the permissions, run "
+            f"`failover join CONTEXT --name {target.name}` instead"
         )
     objects = [objects_at(one, target.name) for one in target.applications]
     plurals = await served_plurals(cluster.discovery, (item for each in objects for item in each))
@@ -133,8 +134,9 @@ def show_grants(grants: Grants, warnings: Iterable[str], output: render.Format) 
             )
             lines += [("    ", f"+ {one}") for one in words]
     limits = (
-        f"If the namespace {join_abbreviated(one.unrestorable)} is deleted in {target.name}, a failover cannot create its objects again. "
-        f"`failover join {target.context} --name {target.name}` adds the admission policy that allows this."
+        f"If the namespace {join_abbreviated(one.unrestorable)} is deleted in cluster {target.name}, "
+        f"failover cannot recreate the objects in it. To allow that, run `failover join {target.context} "
+        f"--name {target.name}`, which adds the required admission policy."
         for target, one in grants.items()
         if one.unrestorable
     )

@@ -195,13 +195,15 @@ def _as_witness(member: JoiningCluster) -> AbstractContextManager[None]:
     name = ClusterName(member.name)
     if held := [one.application for one in member.fleet.deployed.held(name)]:
         raise LocalFault(
-            f"a witness cannot run applications, but {name} holds objects of {join_abbreviated(held)}. Remove "
-            "the cluster from their placements, then run `failover prune`"
+            f"a witness cluster runs a controller and no applications, but cluster {name} holds "
+            f"objects of {join_abbreviated(held)}. Remove the cluster from the `placement` of "
+            "those applications, then run `failover prune`"
         )
     before = load(member.place.policies, elsewhere=True, vantages_follow=True)
     if placed := [one.name for one in before.policy.applications if name in one.clusters]:
         member.news.append(
-            f"The cluster leaves the placement of {join_abbreviated(placed)}. Workloads there keep running, but are no longer monitored."
+            "A witness cluster hosts no applications, so this cluster leaves the placement of "
+            f"{join_abbreviated(placed)}. Their workloads in this cluster keep running, but are no longer monitored."
         )
     return witnesses_set(before, (*before.policy.fleet.witnesses, name))
 
@@ -210,7 +212,8 @@ def _check_identity(context: str, name: str, found: NodeLocation, known: Mapping
     """Reject a second name for a known cluster, and a different cluster under a known name."""
     if same := [other for other, uid in known.items() if uid == found.uid and other != name]:
         raise LocalFault(
-            f"{context} reaches the same cluster as {same[0]}; to join that one again, add `--name {same[0]}`"
+            f"context {context} points to a cluster that has already joined as {same[0]}; "
+            f"to join that cluster again, add `--name {same[0]}`"
         )
     if name in known and known[name] != found.uid:
         raise LocalFault(
@@ -234,9 +237,9 @@ def _document(
     region = wanted.region or said.get("region") or _as_name(found.region)
     if not region:
         why = (
-            "you may not read its nodes, whose labels might show"
+            "you may not read the cluster's nodes, whose labels might show"
             if found.nodes is None
-            else "its nodes have no label that shows"
+            else "the cluster's nodes have no label that shows"
         )
         raise LocalFault(f"{why} its region; add --region NAME")
     spec: dict[str, Any] = {
@@ -344,7 +347,9 @@ def _print_join_result(member: JoiningCluster, joined: Joined) -> None:
     """Print the result of the join, with warnings and next steps."""
     spec, context = joined.spec, member.context
     nodes = f", {counted(joined.found.nodes, 'node')}" if joined.found.nodes is not None else ""
-    render.line(f"{member.name} is a member: {spec['provider']}, region {spec['region']}{nodes}")
+    render.line(
+        f"{member.name} is a member of the fleet: provider {spec['provider']}, region {spec['region']}{nodes}"
+    )
     if member.name in joined.result.policy.fleet.witnesses:
         render.paragraph(
             "The cluster is a witness: no application runs there. To run a controller "
@@ -353,14 +358,18 @@ def _print_join_result(member: JoiningCluster, joined: Joined) -> None:
         )
     elif not spec.get("endpoint"):
         render.paragraph(
-            "The cluster has no endpoint yet, so only `failover deploy` places replicas there. Once clients can reach it: "
-            f"`failover join {context} --endpoint service/{joined.ingress or 'NAMESPACE/NAME'}`",
+            "The cluster has no endpoint yet, so it receives replicas only from `failover deploy`, "
+            f"not in a failover. Once clients can reach the cluster, run `failover join {context} "
+            f"--endpoint service/{joined.ingress or 'NAMESPACE/NAME'}`",
             indent="  ",
         )
     if joined.probed is not None and joined.probed.outcome.is_success:
         probe = joined.result.policy.fleet.cluster(ClusterName(member.name)).data_probe
         but = f", but {joined.probed.detail}" if joined.probed.partly else ""
-        render.paragraph(f"Its probe passes from here: {probe.probe}, port {probe.port}{but}.", indent="  ")
+        render.paragraph(
+            f"The cluster's probe passes from this machine: {probe.probe}, port {probe.port}{but}.",
+            indent="  ",
+        )
     _warn_about_probe(
         context, spec, _endpoint_application(joined.result, member.wanted.endpoint), joined.probed
     )
@@ -373,17 +382,22 @@ def _warn_about_probe(
 ) -> None:
     """Warn of a probe that does not pass, or that will not without replicas. `behind`: the application at the endpoint, "" for none."""
     responder = (
-        f"If no ingress controller answers there, `failover join {context} "
+        f"If no ingress controller answers at the cluster's endpoint, `failover join {context} "
         "--responder` starts small pods that always answer probes."
     )
     outcome, detail = (probed.outcome, probed.detail) if probed is not None else (Outcome.OK, "")
     looks_down = "Until the probe passes, the cluster looks down, and automation places no replicas there."
     if behind and "address" not in spec["probe"]:
         text = (
-            f"This endpoint belongs to an application ({behind}). While that application has no replicas there, the "
-            f"cluster would look down, and automation would place no replicas there. {responder}"
+            f"This endpoint belongs to an application ({behind}). Whenever that application "
+            "has no replicas in the cluster, the whole cluster would look down, and "
+            f"automation would place no replicas in it. {responder}"
         )
-        text = text if outcome is Outcome.OK else f"Its probe does not pass ({outcome}: {detail}). {text}"
+        text = (
+            text
+            if outcome is Outcome.OK
+            else f"The cluster's probe does not pass ({outcome}: {detail}). {text}"
+        )
     elif outcome is Outcome.OK:
         return
     elif outcome is Outcome.LOCAL:
@@ -394,12 +408,12 @@ def _warn_about_probe(
         )
     elif outcome in (Outcome.TLS, Outcome.WRONG_ANSWER):
         text = (
-            f"Its probe fails from here: {detail}. {looks_down} Fix the cluster's `probe` "
-            "field, or delete the field and join again with --endpoint."
+            f"The cluster's probe fails from this machine: {detail}. {looks_down} Fix the cluster's "
+            "`probe` field, or delete the field and join again with --endpoint."
         )
     else:
         more = "" if "address" in (spec.get("probe") or {}) else f" {responder}"
-        text = f"Nothing answers its probe yet ({outcome}: {detail}). {looks_down}{more}"
+        text = f"Nothing answers the cluster's probe yet ({outcome}: {detail}). {looks_down}{more}"
     render.paragraph(text, indent="  ")
 
 
@@ -409,10 +423,13 @@ def _autoscaling_notices(growth: Growth | None, entry: ClusterEntry, file: Path)
         return
     counted_on = entry.assumed_free.by_name() if entry.assumed_free is not None else {}
     if not growth.guess and any(amount > growth.free.get(name, 0) for name, amount in counted_on.items()):
-        yield f"{growth.why}. New nodes can currently add only {_format_resources(growth.free)}: lower {ASSUMED} in {file}."
+        yield (
+            f"{growth.why}. New nodes can currently add only {_format_resources(growth.free)}, which "
+            f"is less than the policy assumes: lower {ASSUMED} in {file}."
+        )
     elif counted_on:
         guess = (
-            f" That is a guess: set {ASSUMED} in {file}."
+            f" That capacity is a guess: set {ASSUMED} in {file} to the real amount."
             if growth.guess and counted_on == growth.free
             else ""
         )
@@ -420,7 +437,7 @@ def _autoscaling_notices(growth: Growth | None, entry: ClusterEntry, file: Path)
     elif not growth.free.get("cpu"):
         yield f"{growth.why}. The cluster cannot currently add capacity."
     else:
-        yield f"{growth.why}. Plans assume no new nodes: to include them, set {ASSUMED} in {file}."
+        yield f"{growth.why}. Plans assume no new nodes: to count on the capacity of new nodes, set {ASSUMED} in {file}."
 
 
 def _format_resources(free: Mapping[str, int]) -> str:
@@ -467,4 +484,7 @@ def _replacement_advice(name: str, context: str, record: Record, joined: Sequenc
     left = [one for one in record.controllers if one != context]
     new = next((one for one in joined if one not in left), "CONTEXT")
     command = shlex.join(("failover", "install", *left, new, "--replace", name))
-    return f"That command is refused while {name} is unreachable. If {name} is lost for good: `{command}`."
+    return (
+        f"`failover install` is refused while cluster {name} is unreachable. If {name} "
+        f"is lost for good, replace its controller: `{command}`."
+    )

@@ -122,7 +122,8 @@ async def grant_permissions(
     if found.fleet and _may_miss_applications(member, result):
         documents = await with_present_rules(cluster, documents)
         member.news.append(
-            "No permission was taken away, because only the controllers know what deployed objects need, and none has answered (docs/guides/remote.md)."
+            "All existing permissions were kept, because no controller answered. Only the controllers know "
+            "which permissions the deployed objects still need (docs/guides/remote.md)."
         )
     try:
         member.news += _grant_notices(await grant(cluster, documents))
@@ -189,8 +190,8 @@ def _manifest_notices(result: LoadResult) -> Iterator[str]:
 def _grant_notices(granted: GrantResult) -> Iterator[str]:
     for namespace in granted.missing:
         yield (
-            f"The namespace {namespace} does not exist there. Create it, then join "
-            "again to grant the permissions in that namespace."
+            f"The namespace {namespace} does not exist in this cluster. Create it, then "
+            "join again to grant the permissions in that namespace."
         )
     for words in describe_permissions(granted.removed):
         yield f"Revoked permissions that are no longer needed: {words}."
@@ -204,8 +205,8 @@ async def provide_token(member: JoiningCluster, found: NodeLocation, policy: Pol
     if member.joined_elsewhere(policy):
         if found.fleet and member.wanted.token_for_s is None:
             member.news.append(
-                "This cluster was joined from another machine, so the controllers keep "
-                "their token. `failover rotate-tokens` replaces it."
+                "This cluster was joined from another machine, so the controllers keep their existing token "
+                "for the cluster. To replace the token, run `failover rotate-tokens`."
             )
             return
         member.news.append(
@@ -265,7 +266,7 @@ def _needs_an_administrator(
     `unknown`: the user lacks permission to check whether the cluster belongs to another fleet.
     """
     ask = (
-        "  Ask first whether this cluster belongs to another fleet: you lack the permission to check.\n"
+        "  First ask an administrator whether this cluster belongs to another fleet: you lack the permission to check.\n"
         if unknown
         else ""
     )

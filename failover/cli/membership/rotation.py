@@ -66,7 +66,8 @@ def rotate_tokens(
         holders = list(_cluster_tokens(chosen or [*map(sites.of_cluster, clusters)], controllers, policy))
         if not holders:
             raise Stop(
-                exit_codes.ERROR, "no cluster has a token that `failover join` made, and nothing was changed"
+                exit_codes.ERROR,
+                "there is no token to rotate: no cluster has a token that `failover join` made, so nothing was changed",
             )
         _refuse_in_an_incident(remote, overrides)
         _show_plan(holders, controllers)
@@ -117,7 +118,9 @@ def _cluster_tokens(
         if token_claims(token := _token_in(held)).get("sub") == SUBJECT:
             yield ClusterToken(site=site, file=file, held=held, token=token)
         else:
-            render.paragraph(f"{site.name} is left out: {file} has no token that `failover join` made.")
+            render.paragraph(
+                f"The token of cluster {site.name} is not rotated: {file} has no token that `failover join` made."
+            )
 
 
 def _token_in(kubeconfig: bytes) -> str:
@@ -133,7 +136,7 @@ def _refuse_in_an_incident(place: Place, overrides: Sequence[str]) -> None:
         found = [one for one in incidents.incidents(read_status(place)) if one[0] not in overrides]
     if found:
         raise incidents.refusal(
-            found, "This would lock the controllers out of each cluster for a few seconds"
+            found, "Rotating the tokens would lock the controllers out of each cluster for a few seconds"
         )
 
 
@@ -164,11 +167,13 @@ def _rotate(holder: ClusterToken, controllers: Sequence[Site], remote: Place | N
     until(partial(_old_token_accepted, site, old), ROTATION_TIMEOUT_S)
     if remote is None or remote.remote is None:
         render.line(
-            f"{site.name}: the old token is refused, and {'the controllers were sent' if controllers else f'{holder.file} has'} the new one"
+            f"{site.name}: the old token is revoked, and "
+            f"{'the controllers were sent' if controllers else f'{holder.file} has'} the "
+            "new one"
         )
         return
     until(partial(_access_problems, remote, site.name), ROTATION_TIMEOUT_S)
-    render.line(f"{site.name}: the old token is refused, and the controllers use the new one")
+    render.line(f"{site.name}: the old token is revoked, and the controllers use the new one")
 
 
 def _old_token_accepted(site: Site, token: str) -> Iterator[str]:
