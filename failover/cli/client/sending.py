@@ -217,10 +217,9 @@ def _refuse_if_lease_held(leader: dict[str, Any] | None, trouble: str, *, beside
     if leader is not None and left > 0:
         raise Stop(
             exit_codes.REFUSED,
-            f"controller {_describe_leader(leader)} does not answer{f' ({trouble})' if trouble else ''}, "
-            f"but remains the leader for {left:.0f} s more.\n"
-            "  Stop that controller or cut it off from the network, then repeat this command with "
-            "--take-over.",
+            f"controller {_describe_leader(leader)} holds the lease for {left:.0f} s more, so it is still the "
+            f"leader, but it does not answer{f' ({trouble})' if trouble else ''}.\n"
+            "  Stop that controller or cut it off from the network, then repeat this command with --take-over.",
         )
 
 
@@ -247,4 +246,4 @@ def _why_without_controller(leader: dict[str, Any] | None, *, read_only: bool, b
         if read_only
         else "this command takes over as leader (--take-over)"
     )
-    return f"controller {_describe_leader(leader)} is still the leader but does not answer: {word}"
+    return f"controller {_describe_leader(leader)} holds the lease as leader but does not answer: {word}"
