@@ -68,7 +68,7 @@ def backup(place: Place, target: Path, keep: int | None) -> None:
         raise Stop(exit_codes.USAGE, f"nothing was copied: {error}") from None
     except NoStore as error:
         raise Stop(exit_codes.ERROR, str(error)) from None
-    render.line(f"{directory} has the backup: its journal is verified, and ends at entry {head}")
+    render.line(f"the backup was written to {directory}: its journal is verified, and ends at entry {head}")
     try:
         for older in keep_newest(target, keep) if keep else ():
             render.line(f"deleted the old backup {older}")
@@ -119,8 +119,8 @@ def mark_unverified(stored: str) -> str:
     """Mark a backup's journal as unverified, so that a controller started from it waits for `failover resume` (I28)."""
     people = OperatorState.from_json(stored) if stored else OperatorState()
     doubt = (
-        f"this store is a backup of {SystemClock().now().wall:%Y-%m-%d %H:%M} UTC, and lacks "
-        "all later changes; check what was lost, then `failover resume`"
+        f"this store is a backup taken at {SystemClock().now().wall:%Y-%m-%d %H:%M} UTC, and lacks "
+        "all later changes; check what was lost, then run `failover resume`"
     )
     return replace(people, doubt=people.doubt or doubt).to_json(stored)
 
@@ -155,14 +155,15 @@ def detach(place: Place, reason: str, *, yes: bool) -> None:
         )
     checked = _ask(place, api.STORE_DETACH, api.Detaching(reason=reason))
     lacks = (
-        f" Vantages know of {checked['lacks']} later entries, which this controller lacks."
+        f" Vantages know of {checked['lacks']} later journal entries, which this controller lacks."
         if checked["lacks"]
         else ""
     )
     render.paragraph(
-        f"Controller {checked['controller']} has the journal up to entry {checked['head']}.{lacks} It will become the "
-        f"leader without etcd, raise every fence to epoch {checked['epoch']}, and leave automation paused. It cannot "
-        "know whether the other controllers are dead or only cut off from it. If another controller is still the "
+        f"Controller {checked['controller']} has the journal up to entry {checked['head']}.{lacks} This "
+        "controller will become the leader without etcd, and leave automation paused. To lock out earlier "
+        f"leaders, it will raise every fence (leader marker) to epoch {checked['epoch']}. It cannot know "
+        "whether the other controllers are dead or only unreachable. If another controller is still the "
         "leader, both may change the fleet until the fences are raised."
     )
     confirm(place, "dead", yes=yes, what="confirm that all other controllers are dead")
@@ -171,23 +172,24 @@ def detach(place: Place, reason: str, *, yes: bool) -> None:
     while (fences := _fences(place, epoch)) is None or fences["raising"]:
         if time.monotonic() > until:
             lacking = (
-                f"the fences of {', '.join(fences['raising'])} are not raised"
+                f"earlier leaders are not locked out of {', '.join(fences['raising'])}"
                 if fences
                 else "its controller is not the leader"
             )
             raise Stop(
-                exit_codes.PARTIAL, f"the store is detached, but {lacking} yet: see the controller's log"
+                exit_codes.PARTIAL,
+                f"the store is detached from etcd, but {lacking} yet: see the controller's log",
             )
         time.sleep(0.3)
     later = (
-        f", except those of {', '.join(fences['unreached'])}, which will be raised once reachable"
+        f", except at {', '.join(fences['unreached'])}, which will be fenced once reachable"
         if fences["unreached"]
         else ""
     )
     render.paragraph(
-        f"The store is detached, and its controller is the leader. The fences are raised{later}. "
-        "Automation is paused; manual commands still work. Once etcd has a quorum again, run `failover "
-        "store attach` to return to etcd: runbooks/store-without-quorum.md"
+        "The store is detached, and its controller is the leader. The fences are raised to lock out earlier "
+        f"leaders{later}. Automation is paused; manual commands still work. Once etcd has a quorum again, run "
+        "`failover store attach` to return to etcd: runbooks/store-without-quorum.md"
     )
 
 
@@ -209,8 +211,8 @@ def attach(place: Place, reason: str, *, yes: bool) -> None:
     if (status := _await_status(place, epoch + 1, ATTACHED_WITHIN_S)) is None:
         raise Stop(
             exit_codes.PARTIAL,
-            f"the attach has begun, but there is no leader after {ATTACHED_WITHIN_S:g} "
-            "s: see `failover status`, and the controller's log",
+            "attaching the store to etcd has begun, but there is no leader after "
+            f"{ATTACHED_WITHIN_S:g} s: see `failover status`, and the controller's log",
         )
     if status.get("detached"):
         why = status.get("attach_failure", "its controller was stopped meanwhile")
@@ -265,8 +267,9 @@ def _ask(place: Place, route: api.Route[api.Q], request: api.Q) -> dict[str, Any
     except Unreachable:
         raise Stop(
             exit_codes.ERROR,
-            f"no controller runs with {place.state}. Start the controller as usual, with --store: it can start "
-            "without etcd, and learns from the vantages whether another controller is the leader",
+            f"no controller runs with the state directory {place.state}. Start the controller as "
+            "usual, with --store. The controller can start while etcd is down, and learns from the "
+            "vantages whether another controller is the leader",
         ) from None
 
 

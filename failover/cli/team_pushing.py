@@ -49,7 +49,10 @@ class TeamDeploy:
         """Push and deploy an earlier revision. `number` 0 means the revision before the latest."""
         earlier = [row["number"] for row in _revisions(self.place, application)[:-1] if not row["undone"]]
         if not number and not earlier:
-            raise Stop(exit_codes.USAGE, f"{application} has no earlier team push to go back to")
+            raise Stop(
+                exit_codes.USAGE,
+                f"cannot roll back application {application}: its team has pushed no earlier revision to go back to",
+            )
         number = number or earlier[-1]
         reason = f"back to revision {number}: {self.request.reason}".removesuffix(": ")[: api.REASON_MAX]
         render.print_message(f"{application} goes back to revision {number}")
@@ -79,7 +82,8 @@ class TeamDeploy:
         finally:
             if code != exit_codes.DONE:
                 render.print_message(
-                    f"{revision} remains the pushed revision; `failover get {name}` shows which clusters run it"
+                    f"the deploy was not completed, but {revision} remains the pushed revision; "
+                    f"`failover get {name}` shows which clusters run it"
                 )
         return code
 
@@ -123,7 +127,8 @@ class TeamDeploy:
         run = plan_of_run(self.place, busy[0])["run"]
         if (run["run_kind"], run["state"]) == ("deploy", "running"):
             render.print_message(
-                f"waiting for the earlier rollout {run['id']} of {run['actor']}; `--override busy` would supersede it"
+                f"waiting for the earlier rollout {run['id']}, started by {run['actor']}; to "
+                "replace that rollout instead, use `--override busy`"
             )
             if follow(self.place, run["id"]) == exit_codes.INTERRUPTED:
                 raise Stop(exit_codes.INTERRUPTED)
@@ -150,7 +155,8 @@ def diff(place: Place, path: Path, output: render.Format) -> int:
     for row in _revisions(place, push.application)[-1:]:
         if row["status"] != "deployed" and not row["undone"]:
             render.print_message(
-                f"warning: this compares with revision {row['number']} ({row['status']}), so the clusters may run another version"
+                f"warning: this diff compares with revision {row['number']}, whose status is "
+                f'"{row["status"]}" rather than "deployed", so the clusters may run another version'
             )
     return exit_codes.CHANGES_PENDING if changes else exit_codes.DONE
 

@@ -76,7 +76,9 @@ def add_user(
     render.line(
         f"{file}: {name}, {spec['role']}{'; remove its first digest once the new token is in use' if keeps_token else ''}"
     )
-    render.line(f"{out}: the user's client file, with the token. Give it to the user, and keep no copy")
+    render.line(
+        f"{out}: this client file contains the user's token. Give the file to the user, and keep no copy"
+    )
     if place.is_pushed:
         render.line("run `failover policy push` to apply the change")
 
@@ -102,8 +104,8 @@ def _usage_problem(
         known is None or not file.is_file() or file.read_text(errors="replace").count("apiVersion") != 1
     ):
         return (
-            f"--rotate requires the user to be the only document in {file}. For a user defined "
-            "elsewhere, add the digest that `failover vantage-token` prints"
+            f"--rotate requires the user to be the only document in {file}. For a user defined elsewhere, create a "
+            "token with `failover vantage-token`, and add its digest to the user's `tokenSHA256`"
         )
     if role is None and not rotate:
         return "--role is needed: viewer, responder or admin"

@@ -166,8 +166,9 @@ class StandaloneCommand:
         if self._verb not in POLICY_VERBS:
             return PolicySource(self._place.policies)
         raise UsageError(
-            f"the controller of {self._place.state} reads its policy from a folder. To keep the policy in the "
-            "store, start `failover run --policies store:` with that state directory first"
+            f"the controller with the state directory {self._place.state} reads its policy from a "
+            "folder, but this command needs the policy in the store. First start `failover run "
+            "--policies store:` with that state directory"
         )
 
     def _policy(self) -> tuple[Policy, LoadResult | None]:
@@ -226,9 +227,10 @@ class StandaloneCommand:
         while not await controller.election.lead_once(take_over=self._place.take_over):
             if context.now().mono >= until:
                 remedy = (
-                    "The leader runs on another machine: use a client file to send it the command"
+                    "The leader runs on another machine: send the command to the leader by "
+                    "using a client file (docs/guides/remote.md)"
                     if shared
-                    else "The lease was taken a moment ago: run the command again"
+                    else "Another process became the leader a moment ago: run the command again"
                 )
                 raise Stop(exit_codes.REFUSED, f"nothing was changed: {context.leadership.standby}. {remedy}")
             if not told:
@@ -282,13 +284,14 @@ class StandaloneCommand:
                         print_message(halted_run_advice(run_id, run.halted.sentence))
                         if is_automatic(run.actor):
                             print_message(
-                                "  (a run started by automation needs a running controller; a run that you start does not)"
+                                "  (automation started this run, so it needs a running controller; only "
+                                "runs that you start work without a controller)"
                             )
                     return run.state.value
                 if not context.leadership.acting(context.now()):
                     raise Stop(
                         exit_codes.PARTIAL,
-                        f"another controller took the lease; {orphaned_run_advice(run_id)}",
+                        f"another controller has become the leader; {orphaned_run_advice(run_id)}",
                     )
                 controller.runner.start_drivers()
                 context.journal_changed.clear()

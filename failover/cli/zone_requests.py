@@ -41,11 +41,13 @@ def _holds_lease(leader: ZoneAnswer) -> bool:
 async def local_document(place: Place, key: str) -> Any:
     """A document of the store on this machine, or None. Raises StoreError."""
     if not has_store(place.state):
-        raise StoreError(f"no controller has run with {place.state}")
+        raise StoreError(f"no controller has run with the state directory {place.state}")
     try:
         with place.reader() as reader:
             if (leader := reader.leader()) and "copy" in leader and not _holds_lease(leader):
-                raise StoreError(f"no controller keeps the copy of etcd in {place.state} up to date")
+                raise StoreError(
+                    f"the local copy of the etcd store in {place.state} may be stale, because no controller keeps it up to date"
+                )
             return reader.document(key)
     except NoStore as error:
         raise StoreError(str(error)) from None

@@ -42,7 +42,7 @@ async def apply_retention(context: Context, files: Deletable, at_most: int) -> N
         state is not None
         and (expired := await files.expired_until(before, min(at_most, state.head - 1))) > until
     ):
-        reason = f"entries up to {expired} are older than {days} days"
+        reason = f"journal entries up to number {expired} are older than the retention period of {days} days"
         await context.append(
             [("", PersonSaid(verb=RETENTION_VERB, target=str(expired), actor=AUTOMATION, reason=reason))]
         )

@@ -64,7 +64,7 @@ def _show_details(database: DatabaseRow) -> None:
     sentences = [f"{one['cluster']}: {one['detail']}" for one in database["members"] if one["detail"]]
     sentences += ["a run is moving the database's writer"] * database["moving"]
     if home := database["returns_to"]:
-        sentences.append(f"the failback of {home} brings the writer back there")
+        sentences.append(f"the failback of {home} will move the database's writer back to {home}")
     for sentence in sentences:
         render.paragraph(sentence, indent="  ")
     for one in database["findings"]:

@@ -32,7 +32,7 @@ def show_drill_plan(planned: dict[str, Any], output: render.Format) -> None:
         render.paragraph(f"the drill's report will say: {sentence}", indent="  ")
     for one in planned.get("not_proven", ()):  # a controller of an earlier release has none
         render.paragraph(
-            f"the drill will not prove that {one['application']} serves its clients: {one['reason']}",
+            f"the drill will not prove that application {one['application']} serves its clients: {one['reason']}",
             indent="  ",
         )
     render.line()
@@ -84,15 +84,14 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
     if made.requests is not None:
         render.line()
         render.paragraph(
-            f"failed requests by DNS name: {wording.failures(made.requests)} "
-            f"({wording.about_requests(made.requests)}); limit {made.stop_at:g} %; last time: "
+            f"failed requests to the DNS names: {wording.failures(made.requests)} "
+            f"({wording.about_requests(made.requests)}); limit {made.stop_at:g} %; previous drill: "
             f"{wording.failures(made.last_requests)}"
         )
     if (kept := made.kept_connections) is not None:
         render.paragraph(
-            f"failed requests on keep-alive connections: {wording.kept_failures(kept)} "
-            f"({wording.about_kept(kept)}); no limit; last time: "
-            f"{wording.kept_failures(made.last_kept_connections)}"
+            f"failed requests on keep-alive connections: {wording.kept_failures(kept)} ({wording.about_kept(kept)}); no "
+            f"limit applies; previous drill: {wording.kept_failures(made.last_kept_connections)}"
         )
     if made.remedy:
         render.paragraph(made.remedy, indent="  ")
@@ -116,4 +115,6 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
     if made.runs:
         render.paragraph(f"runs {', '.join(made.runs)}: {counted(made.changes, 'change')}")
     render.paragraph(f"policy {made.generation}, journal entries {made.first_entry} to {made.last_entry}")
-    render.line(f"to check: failover audit verify --anchor {made.last_entry}:{made.hash}")
+    render.line(
+        f"to check these journal entries: failover audit verify --anchor {made.last_entry}:{made.hash}"
+    )

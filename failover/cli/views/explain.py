@@ -141,10 +141,16 @@ def _survivability(status: Status, applications: set[str], clusters: list[Cluste
 def _describe_loss(item: Row, when: str) -> str:
     where, source = ", ".join(item["domains"]), f"({when}; `failover survivability`)"
     if item["survives"] is None:
-        return f"If {where} were lost: unknown, because there is no recent inventory of {', '.join(item['unseen'])} {source}."
+        return (
+            f"If {where} were lost: the effect is unknown, because cluster "
+            f"{', '.join(item['unseen'])} has not been read recently {source}."
+        )
     waiting = item.get("waiting", 0)
-    told = f"{item['unplaced']} replicas could not be placed, {item['shed']} would be shed"
-    told += f", {waiting} would wait for an operator" if waiting else ""
+    told = (
+        f"{item['unplaced']} replicas could not be placed, {item['shed']} "
+        "lower-priority replicas would be stopped to free capacity"
+    )
+    told += f", {waiting} replicas would wait for an operator" if waiting else ""
     return f"If {where} were lost: {told} {source}."
 
 
@@ -187,14 +193,14 @@ def _show_cluster(status: Status, item: ClusterRow) -> None:
         )
     for found in item["duplicates"]:
         render.paragraph(
-            f"{found['replicas']} replicas run here again, although run {found['run']} replaced them elsewhere; "
-            f"no replicas are removed until you run `failover failback {found['domain']}`",
+            f"{found['replicas']} replicas run in this cluster again, although run {found['run']} replaced them "
+            f"elsewhere; no replicas are removed until you run `failover failback {found['domain']}`",
             indent="  ",
         )
     for away in item.get("not_returned", []):
         render.paragraph(
-            f"DNS sends no clients of {', '.join(away['applications'])} here until "
-            f"you run `failover failback {away['domain']}`",
+            f"DNS sends no clients of {', '.join(away['applications'])} to this cluster "
+            f"until you run `failover failback {away['domain']}`",
             indent="  ",
         )
     for sentence in item.get("taken_back", []):
@@ -202,7 +208,9 @@ def _show_cluster(status: Status, item: ClusterRow) -> None:
     if item["hold_down_until"]:
         until = item["hold_down_until"][:19].replace("T", " ")
         render.paragraph(
-            f"held down until {until} UTC; `failover ack {item['name']}` ends the hold-down", indent="  "
+            f"this cluster was flapping, so it receives no replicas until {until} UTC; "
+            f"`failover ack {item['name']}` ends this hold-down early",
+            indent="  ",
         )
     for sentence in cordons_of(status, domains_of(item)):
         render.paragraph(f"{sentence}; `failover uncordon` removes the cordon", indent="  ")
@@ -237,16 +245,16 @@ def _what_would_change(item: ClusterRow) -> str:
     verdict = item["verdict"]
     if verdict == "HEALTHY":
         quorum = item["signals"][0]["quorum"] if item["signals"] else "a quorum of"
-        return f"{quorum} vantages outside its region see the data plane down, and none sees it up"
+        return f"{quorum} vantages outside the cluster's region see the data plane down, and none sees it up"
     if verdict in ("CONTROL_PLANE_DOWN", "CONTROL_PLANE_UNKNOWN"):
-        return "the data plane fails as well; a failed API server alone never moves anything"
+        return "the cluster's data plane fails as well; a failed API server alone never causes a failover"
     if verdict == "PATH_PROBLEM":
         return (
             "all vantages report the same result; to exclude a broken vantage: `failover cordon vantage/NAME`"
         )
     if verdict == "UNKNOWN":
         return "a quorum of vantages reports again; an unknown cluster is never treated as down"
-    return "one successful probe from outside its region"
+    return "one successful probe from outside the cluster's region"
 
 
 # -- one application ---------------------------------------------------------------------------------------------------
@@ -258,7 +266,9 @@ def _show_application(status: Status, item: ApplicationRow) -> None:
     render.paragraph(_service_text(status, item), indent="  ")
     if ServiceState.UNVERIFIED in (service_of(item), *map(service_of, item["clusters"])):
         render.paragraph(f"verification requires: {_what_would_verify(item)}", indent="  ")
-    render.line(f"  mode {item['mode']}, floor {item['floor']} %, on shortage {item['on_shortage']}")
+    render.line(
+        f"  mode {item['mode']}, floor {item['floor']} % of needed replicas, on capacity shortage: {item['on_shortage']}"
+    )
     desired = off_target(status, item)
     for cluster in item["clusters"]:
         _show_in_cluster(status, cluster, desired.get(cluster["cluster"]))
@@ -271,7 +281,8 @@ def _show_application(status: Status, item: ApplicationRow) -> None:
         render.paragraph(f"{record['name']} {record['type']} {record['ttl'] or ''} -> {held}", indent="  ")
     for fence in item["fences"]:
         text = (
-            f"fence in {fence['zone']}: owner {fence['owner']}, epoch {fence['epoch']}, plan {fence['plan']}"
+            f"fence (leader marker) in zone {fence['zone']}: owner {fence['owner']}, "
+            f"epoch {fence['epoch']}, plan {fence['plan']}"
         )
         render.paragraph(text, indent="  ")
 
@@ -284,12 +295,12 @@ def _service_text(status: Status, item: ApplicationRow | PlaceRow, told: str = "
 
 def _what_would_verify(item: ApplicationRow) -> str:
     if "service" not in item:
-        return "a controller of this release, which checks every application"
+        return "upgrading the controller to this release, which checks every application"
     if not item["records"]:
-        return "a DNS name under `dns` in its Application, which vantages can request"
+        return "a DNS name that vantages can request, listed under `dns` in the Application"
     return (
-        "successful requests to its DNS name in each of its clusters. Give the Application a `probe` with "
-        "a path that answers 200, and leave `check` on (docs/guides/checks.md)"
+        "successful requests to the application's DNS name in each of its clusters. Give the Application a `probe` "
+        "with a path that answers 200, and do not set `check: false` (docs/guides/checks.md)"
     )
 
 
@@ -317,10 +328,14 @@ def _show_placement(placement: Row) -> None:
         spread = "".join(
             f"; spread over {one['over']}s"
             + (f", at least {one['at_least']}" if one["at_least"] else "")
-            + (f", at most {one['at_most_percent']} % in one" if one["at_most_percent"] else "")
+            + (f", at most {one['at_most_percent']} % in one {one['over']}" if one["at_most_percent"] else "")
             for one in item["spread"]
         )
-        standby = f"; {item['standby']} kept warm in fallback clusters" if item["standby"] else ""
+        standby = (
+            f"; {item['standby']} kept running as standby replicas in fallback clusters"
+            if item["standby"]
+            else ""
+        )
         text = f"{workload(item['workload'])}: {item['strategy']} over {rules}{spread}{standby}"
         render.paragraph(text, indent="  ")
     if placement["why"]:

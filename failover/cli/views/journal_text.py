@@ -193,7 +193,7 @@ def _describe_step_done(row: Row, event: Row, step: Row) -> str:
         names = ", ".join(change["after"]["name"] for change in step.get("changes", ()))
         where = f"{agree} of {len(servers)} name servers"
         if any(item["server"] == PROXIED for item in servers):
-            where = f"{agree - 1} of {len(servers) - 1} name servers; proxied names at the {PROXIED} only"
+            where = f"{agree - 1} of {len(servers) - 1} name servers; proxied DNS names were checked at the {PROXIED} only"
         if len(servers) == 1 and servers[0]["server"].endswith(" API"):
             where = f"the {servers[0]['server']}"
         return "; ".join(
@@ -214,7 +214,10 @@ def _describe_resolvers(row: Row, event: Row, step: Row) -> str:
     del row
     giving = sum(1 for item in event["answers"] if item["matches"])
     names = ", ".join(change["after"]["name"] for change in step.get("changes", ()))
-    return f"{names or step_text(step)}: new answer given by {giving} of {len(event['answers'])} resolvers after the old TTL"
+    return (
+        f"{names or step_text(step)}: {giving} of {len(event['answers'])} resolvers "
+        "gave the new answer after the old TTL had expired"
+    )
 
 
 def _describe_user_command(row: Row, event: Row, step: Row) -> str:
@@ -239,7 +242,7 @@ def _recoveries(event: Row) -> str:
             else f"{one['application']} served elsewhere after {'at most ' * one['at_most']}{one['seconds']:g} s"
             for one in event["recoveries"]
         )
-        or "no application has a DNS name to measure"
+        or "recovery time was not measured, because no application has a DNS name"
     )
 
 

@@ -11,9 +11,15 @@ GROUP_WAIT_S = 30.0
 def write_notifier_tests(results: list[Any], hold_s: float, output: render.Format) -> None:
     if not render.data(results, output):
         for row in results:
-            word = "the test was sent, but not resolved" if row["sent"] else "the test was not accepted"
+            word = (
+                "the test alert was sent, but could not be marked as resolved"
+                if row["sent"]
+                else "the test was not accepted"
+            )
             said = (
-                "the test and its resolution were accepted" if row["resolved"] else f"{word}: {row['error']}"
+                "the test alert and its resolution were accepted"
+                if row["resolved"]
+                else f"{word}: {row['error']}"
             )
             sender = f" from controller {row['controller']}" if "controller" in row else ""
             render.paragraph(f"{row['notifier']} ({row['type']}){sender}: {said}")

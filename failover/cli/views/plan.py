@@ -139,7 +139,7 @@ def _shed_reason(item: Row) -> str:
     """Why replicas of another application change."""
     if item["after"] < item["before"]:
         return f"{item['owner']} frees capacity for {workload(item['made_room_for'])}"
-    return f"{item['owner']} gets back the replicas that were shed"
+    return f"{item['owner']} gets back the replicas that were stopped to free capacity"
 
 
 def _autoscaler_changes(application: str, steps: list[Row]) -> Iterator[str]:

@@ -26,7 +26,7 @@ def write_suggestions(found: Mapping[str, Any]) -> None:
         render.line(render.paint(line, COLOURS[line[0]]) if line[0] in COLOURS else line)
     if not found["applications"]:
         known = " in the clusters that could be read" if found["unknown"] else ""
-        render.line(f"# No workload is missing or unlisted{known}.")
+        render.line(f"# The policy's workloads match those found{known or ' in the clusters'}.")
 
 
 def suggestions(answer: Mapping[str, Any], files: Mapping[str, str]) -> dict[str, Any]:
@@ -79,12 +79,13 @@ def _sentence(update: PolicyUpdate, *, kept: bool) -> str:
     ref, where = update.workload, join_abbreviated(update.clusters)
     if kept:
         return (
-            f"{ref} exists in no cluster, but removing it would leave the application without "
-            "workloads: create it, or take the application out of the policy"
+            f"workload {ref} exists in no cluster, but removing it from the policy would leave the application "
+            "without workloads: create the workload, or take the application out of the policy"
         )
     return {
         UpdateKind.RENAME: f"likely renamed: {ref} exists in no cluster, and {update.new_name} exists in {where}",
         UpdateKind.ADD: f"add: {ref} exists in {where}, and no application lists it",
         UpdateKind.REMOVE: f"remove: {ref} exists in no cluster",
-        UpdateKind.DEPLOY: f"{ref} exists in no cluster, but is defined in the manifests: `failover deploy {update.application}`",
+        UpdateKind.DEPLOY: f"{ref} exists in no cluster, but is defined in the manifests: create it "
+        f"with `failover deploy {update.application}`",
     }[update.change]

@@ -16,8 +16,8 @@ def show_commands(answer: dict[str, Any], output: render.Format) -> None:
         return
     if steps is None:
         render.paragraph(
-            "No commands are needed: without --print-commands, failover turns this "
-            "member into a standby database automatically."
+            "No commands are needed: run this command without --print-commands, and failover turns "
+            "the database member into a standby database automatically."
         )
         return
     render.paragraph(steps["sentence"])

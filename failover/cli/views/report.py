@@ -58,7 +58,7 @@ def write_report(made: dict[str, Any], objectives: "Sequence[ObjectiveResult]" =
         for text in unexplained_overrides([made["next_command"]], " ".join(made["left_out"])):
             render.paragraph(text)
     for text in made["resolvers"]:
-        render.paragraph(f"resolvers after the old TTL: {text}")
+        render.paragraph(f"resolvers' answers after the old TTL expired: {text}")
     render.line("\ntimeline (UTC):")
     for at, text in made["timeline"]:
         render.paragraph(f"{at[11:23]}  {text}", indent="  ", hanging=" " * 14)

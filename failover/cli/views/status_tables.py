@@ -69,7 +69,7 @@ class Table:
         """Write the table. `wide`: keep all columns, however narrow the screen is."""
         render.table(self.headings, self.rows, optional=self.optional, wide=wide)
         if self.hidden:
-            render.line(f"… {self.hidden} more without problems: `failover status -o wide`")
+            render.line(f"… {self.hidden} more without problems: `failover status -o wide` shows all rows")
 
 
 def show(status: Status, output: render.Format, user: User | None = None) -> None:
@@ -186,7 +186,7 @@ def _summary(status: Status, user: User | None, *, wide: bool) -> None:
     for text in told if wide else told[:NOTES_SHOWN]:
         render.paragraph(f"! {text}")
     if not wide and len(told) > NOTES_SHOWN:
-        render.line(f"! {len(told) - NOTES_SHOWN} more: `failover status -o wide`")
+        render.line(f"! {len(told) - NOTES_SHOWN} more: `failover status -o wide` shows all notes")
 
 
 # -- clusters and applications -----------------------------------------------------------------------------------------
@@ -261,7 +261,9 @@ def _cluster_notes(status: Status, item: ClusterRow, moved: OutagePlace | None, 
     found = [describe_outage_end(moved, clock.now())] if moved else []
     found += cordons_of(status, domains_of(item))
     if item["hold_down_until"]:
-        found.append(f"held down until {item['hold_down_until'][11:19]} UTC (`failover ack {item['name']}`)")
+        found.append(
+            f"flapped: gets no replicas until {item['hold_down_until'][11:19]} UTC or `failover ack {item['name']}`"
+        )
     if wide and item["verdict"] != "HEALTHY":
         found.append(item["sentence"])
     elif not reachable(item):

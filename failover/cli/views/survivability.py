@@ -56,7 +56,9 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
             f"! these clusters could not be read recently, so the figures may be too low: {', '.join(unseen)}"
         )
     if waits := sorted({name for item in found["outcomes"] for name in item["waits"]}):
-        render.paragraph(f"! single writers, which must be moved manually: {', '.join(waits)}")
+        render.paragraph(
+            f"! these workloads must never run in two clusters at once, so they must be moved manually: {', '.join(waits)}"
+        )
     losses: dict[str, list[str]] = {}
     for item in found["outcomes"]:
         for sentence in item.get("names", ()):
@@ -73,11 +75,11 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
     for item in found["broken"]:
         render.paragraph(
             f"! {item['application']} would not survive the loss of {item['domain']}, although the policy "
-            f"requires it (why: `failover plan --assume-down {item['domain']}`)"
+            f"requires it to (`failover plan --assume-down {item['domain']}` shows why)"
         )
     for item in found["unshown"]:
         render.paragraph(
-            f"! {item['application']} may not survive the loss of {item['domain']}, although the policy requires it"
+            f"! {item['application']} may not survive the loss of {item['domain']}, although the policy requires it to"
             + ("" if names else ": a cluster could not be read recently")
         )
     for item in found.get("idle", ()):
@@ -93,7 +95,7 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
         render.line(
             "every objective of the policy is met"
             + (", subject to the uncertainties above" if doubts else "")
-            + ("" if all_well else "; no `survives` objective covers the losses marked NO or unknown")
+            + ("" if all_well else "; the policy does not require surviving the losses marked NO or unknown")
         )
 
 
@@ -133,11 +135,14 @@ def _capacity_notes(outcomes: list[dict[str, Any]]) -> Iterator[str]:
             growing.setdefault(name, []).append(domains)
     for replicas, where in sorted(lost.items(), reverse=True)[:ITEMS_SHOWN_MAX]:
         yield (
-            f"losing {join_abbreviated(where, ITEMS_SHOWN_MAX)} would remove {counted(replicas, 'replica')} "
-            "with `replicas: each`; that capacity is not replaced"
+            f"losing {join_abbreviated(where, ITEMS_SHOWN_MAX)} would remove {counted(replicas, 'replica')}; that "
+            "capacity is not replaced, because the policy sets `replicas: each` (a count per cluster)"
         )
     for name, where in sorted(growing.items()):
-        yield f"{name} survives only if clusters add nodes (assumedFree), after the loss of {join_abbreviated(where, ITEMS_SHOWN_MAX)}"
+        yield (
+            f"{name} survives the loss of {join_abbreviated(where, ITEMS_SHOWN_MAX)} only if the "
+            "remaining clusters add nodes, as the policy's `assumedFree` expects"
+        )
 
 
 def _format_shortages(short: list[dict[str, Any]], *, wide: bool) -> str:

@@ -18,7 +18,9 @@ def _show_manifests(rows: list[dict[str, Any]]) -> None:
                 f"the manifests of {name} hold {item['objects']} object{'' if item['objects'] == 1 else 's'}"
             )
             continue
-        render.paragraph(f"the manifests of {name} cannot be used; a controller keeps the last good ones:")
+        render.paragraph(
+            f"the manifests of {name} cannot be used; a controller keeps using the last valid manifests:"
+        )
         for text in item["problems"]:
             render.paragraph(text, indent="  ")
 

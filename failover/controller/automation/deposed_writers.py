@@ -66,7 +66,7 @@ class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
             self.context.emit_event("database.rejoined", work.sentence, database=work.database)
             return None
         found, cluster = work
-        reason = f"{found.state.writer} has replaced {cluster} as the writer of {found.name}"
+        reason = f"{found.state.writer} has replaced {cluster} as the writer of database {found.name}"
         return Proposal(
             plan=plan_fence(found, cluster), snapshot=None, reason=reason, cited=(f"{cluster} answers",)
         )
@@ -85,10 +85,11 @@ class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
                 and found.writes(found.state.writer)
             ):
                 return event(
-                    sentence=f"{deposed.cluster} now replicates from the writer of {found.name} at {found.state.writer}"
+                    sentence=f"the old writer at {deposed.cluster} now replicates from the writer of "
+                    f"database {found.name} at {found.state.writer}"
                 )
             if is_still_the_writer(found, deposed.cluster):
                 return event(
-                    sentence=f"{deposed.cluster} is still the writer of {found.name}: no promotion has taken effect"
+                    sentence=f"{deposed.cluster} is still the writer of database {found.name}: no promotion has taken effect"
                 )
         return None

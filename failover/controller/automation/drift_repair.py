@@ -56,7 +56,7 @@ class _Repair(AutomationJob[ZoneName]):
         automatic = frozenset(
             part.application for part in allowed.applications if part.mode is Mode.AUTO and part.records
         )
-        why = refuse("mode", "automation repairs applications in mode auto only")
+        why = refuse("mode", "automation repairs drift only for applications with `mode: auto`")
         return super().select(select_applications(allowed, automatic, why))
 
     def refused(self, zone: ZoneName, refusals: Sequence[Refusal]) -> None:
@@ -88,7 +88,10 @@ class DriftRepair(_Repair):
 class RoutingRecordRepair(_Repair):
     """Switches off the routing record of a cluster that awaits its failback, after somebody has switched it on."""
 
-    members_only, reason = True, "somebody enabled the routing record of a cluster that is awaiting failback"
+    members_only, reason = (
+        True,
+        "somebody enabled the DNS routing record of a cluster that should get no traffic until its failback",
+    )
 
     def __init__(self, context: Context) -> None:
         super().__init__(context, Attempts(after_attempt=(SWITCHED_ON_S, SWITCHED_ON_S)))

@@ -222,7 +222,8 @@ class AutomationLoop:
             if names:
                 which = "need no approval" if approved else "wait for approval"
                 why = refuse(
-                    "mode", f"belongs to a separate run (this run covers the applications that {which})"
+                    "mode",
+                    f"is handled by a separate run, because this run covers only the applications that {which}",
                 )
                 chosen = select_applications(plan, names, why)
                 if not chosen.is_empty:
@@ -328,7 +329,8 @@ def obsolete_run_aborts(context: Context) -> Iterator[tuple[str, Entry]]:
         waits = run.state is RunState.AWAITING_APPROVAL and run.actor == AUTOMATION
         if waits and run.plan.run_kind.answers_loss and _serves_again(context, run):
             reason = (
-                f"the run was not approved, and clients are served in {', '.join(run.plan.sources)} again"
+                f"the run is no longer needed: {', '.join(run.plan.sources)} began to "
+                "serve clients again before the run was approved"
             )
             yield run.id, AbortRequested(actor=AUTOMATION, reason=reason)
 

@@ -74,9 +74,12 @@ class PendingObjects(AutomationJob[tuple[PendingClusterChanges, ...]]):
         plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
         clusters = ", ".join(pending_change.cluster for pending_change in pending)
         if request.renews:
-            reason = f"version {release.version}, which {deployed.by} deployed, is promoted: applying it to {clusters} too"
+            reason = (
+                f"version {release.version}, which {deployed.by} deployed, is now the "
+                f"desired version: applying it to cluster {clusters} too"
+            )
         else:
-            reason = f"{clusters} could not be reached when {deployed.by} deployed version {release.version}"
+            reason = f"cluster {clusters} could not be reached when {deployed.by} deployed version {release.version}"
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
     async def _plan_removal(self, pending: tuple[PendingClusterChanges, ...]) -> Proposal | None:
@@ -99,7 +102,7 @@ class PendingObjects(AutomationJob[tuple[PendingClusterChanges, ...]]):
         if deletion.application not in dict(snapshot.busy):
             await self._record_kept_objects(deletion, plan)
         clusters = ", ".join(pending_change.cluster for pending_change in pending)
-        reason = f"{clusters} could not be reached when {deletion.by} requested the {plan.title}"
+        reason = f"cluster {clusters} could not be reached when {deletion.by} requested the {plan.title}"
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
     async def _record_kept_objects(self, deletion: Deletion, plan: Plan) -> None:

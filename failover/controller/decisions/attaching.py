@@ -38,7 +38,7 @@ class AttachCommand:
         context, way_back = self._context, self._way_back
         if way_back is None:
             raise UsageError(
-                "this controller's store is not detached from etcd, or the controller runs without --store"
+                "cannot attach the store: either it is not detached from etcd, or this controller was started without --store"
             )
         async with self._lock:
             has_more = await way_back.check()

@@ -55,14 +55,14 @@ def applications_to_deploy(
     if broken := [name for name in asked or sorted(problems) if name in problems]:
         first, *others = problems[broken[0]]
         more = f" (and {len(others)} more, see `failover validate`)" if others else ""
-        hint = "" if asked else "; or name the applications to deploy"
+        hint = "" if asked else "; to deploy only other applications, name them in the command"
         raise UsageError(f"the manifests of {broken[0]} cannot be used: {first}{more}{hint}")
     if missing := [name for name in asked if name not in known]:
         awaited = {
             application.name for application in context.policy.applications if application.awaits_team_push
         }
         remedy = (
-            "its team must run `failover app deploy` first"
+            "the application's team must run `failover app deploy` first"
             if missing[0] in awaited
             else "see `failover validate`"
         )
@@ -229,7 +229,10 @@ def _last_deploy_notes(
             if all(one.in_manifests for one in newer)
             else "ANOTHER version, which this deploy replaces"
         )
-        yield f"the clusters run {runs}: it was deployed after the store's backup was taken"
+        yield (
+            f"the clusters run {runs}. The store has no record of that version, because it was "
+            "restored from a backup taken before the version was deployed"
+        )
         return
     if last.previous is not None and last.previous.version == version != wanted.version:
         yield f"this rolls back from version {last.release.version}, which {last.by} deployed at {last.at:%Y-%m-%d %H:%M} UTC"

@@ -83,7 +83,9 @@ class DetachCommand:
             self._answer = answer
         finally:
             context.leadership.barred = context.leadership.barred if self._answer else ""
-        context.emit_event("store.detached", f"{caller.actor} has detached the store at entry {head}")
+        context.emit_event(
+            "store.detached", f"{caller.actor} has detached the store from etcd at journal entry {head}"
+        )
         self._ends.set()
         return answer
 
@@ -92,8 +94,8 @@ class DetachCommand:
         if not trouble or context.leadership.lease is not None:
             yield Refusal(
                 code="quorum-stands",
-                sentence="this controller reaches etcd, or did so within the last lease period: "
-                "there is a leader, or one will be elected shortly",
+                sentence="the store does not need to be detached: this controller reaches etcd, or did so "
+                "moments ago. There is a leader, or one will be elected shortly",
             )
         seen = self._inbox.hears_of_leader(context.now())
         others = [
@@ -106,7 +108,7 @@ class DetachCommand:
                 code="leader-acts",
                 sentence="another controller is the leader, or was within the last 10 s. If it has just died, try again in a moment",
                 evidence=(
-                    *(f"vantage {name} reports to that leader" for name in seen),
-                    *(f"{name} reports that it is the leader" for name in others),
+                    *(f"vantage {name} reports to another controller as its leader" for name in seen),
+                    *(f"controller {name} reports that it is the leader" for name in others),
                 ),
             )

@@ -132,7 +132,10 @@ class HoldCommands:
         await context.observed.read_cluster(context.policy, entries[0].name)
         uid = context.observed.identity_mismatches.get(entries[0].name, "")
         if not uid:
-            raise UsageError(f"{entries[0].name} has the same identity as before; there is nothing to accept")
+            raise UsageError(
+                f"cluster {entries[0].name} has the same identity (kube-system UID) as "
+                "before, so there is nothing to accept with --identity"
+            )
         answer = await self._journal_command(
             "ack", request, caller, {"accepted": uid, "cluster": entries[0].name}, f"{domain} identity {uid}"
         )

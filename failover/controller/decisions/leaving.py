@@ -66,4 +66,4 @@ def _remaining_objects(context: Context, cluster: ClusterName) -> Iterator[str]:
     rows = context.ledger.rows(cluster)
     for name in sorted({row.application for row in rows}):
         count = sum(row.application == name for row in rows)
-        yield f"{counted(count, 'object')} of {name} {'stays' if count == 1 else 'stay'} in the cluster."
+        yield f"{counted(count, 'object')} of application {name} {'stays' if count == 1 else 'stay'} in the cluster."

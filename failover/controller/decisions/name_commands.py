@@ -30,9 +30,9 @@ class NameCommands:
         if listed and not keys:
             refusal = Refusal(
                 code="still-listed",
-                sentence=f"cannot release {name} while the policy lists it: take it out of the policy first",
+                sentence=f"cannot stop managing DNS name {name} while the policy lists it: take it out of the policy first",
                 evidence=tuple(
-                    f"{owner} has {label_of(name, kind)} in zone {zone}"
+                    f"application {owner} lists {label_of(name, kind)} in zone {zone}"
                     for (zone, _, kind), owner in listed.items()
                 ),
             )

@@ -121,7 +121,7 @@ def _busy_refusal(application: ApplicationName, run: Run | None, run_id: RunId) 
     """The refusal of a run that lost the race for an application."""
     what = f" ({run.plan.title}, by {run.actor})" if run is not None else ""
     sentence = (
-        f"run {run_id}{what} has just begun for {application}; `failover status -w` follows it, "
-        "`--override busy` supersedes it"
+        f"run {run_id}{what} has just begun for application {application}; watch that run with "
+        "`failover status -w`, or replace it with `--override busy`"
     )
     return refuse("busy", sentence, run_id, application=application)

@@ -255,7 +255,7 @@ class Commands:
         fresh = await context.ports.compute.run(make_plan, snapshot, context.policy, request_of(plan))
         fresh = check_applications(fresh, situation, actor=caller.actor, busy=snapshot.busy)
         if fresh.hash != plan.hash:
-            sentence = "a plan made now would differ, although the assumptions of this one still hold; review a new plan"
+            sentence = "this plan is out of date: its assumptions still hold, but a plan made now would differ; review a new plan"
             raise Refused(
                 [refuse("stale-plan", sentence, f"plan={plan.short_hash}", f"now={fresh.short_hash}")]
             )
@@ -485,7 +485,8 @@ class Commands:
         note = (
             "DNS has changed already, and the abort does not undo that: the run stops at its next safe point"
             if run.dns_written
-            else "the run stops waiting. The old writer keeps its new replication source, and may still become a standby database"
+            else "the run stops waiting for the old writer to rejoin. The abort does not undo the old writer's "
+            "new replication settings, so it may still become a standby database"
             if run.role_written and run.plan.run_kind is RunKind.REJOIN
             else "a database member was already told to change its role, so the run continues until that change completes or times out"
             if run.role_written

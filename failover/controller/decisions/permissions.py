@@ -36,13 +36,15 @@ def require_route(user: User, route: api.Route[Any]) -> None:
     _require_role(user, route.role, f"`{route.name}`")
     if route.fleet and user.applications:
         raise NotPermitted(
-            f"{user.name} is limited to {join_abbreviated(user.applications)}, but `{route.name}` affects the whole fleet"
+            f"user {user.name} may act only on application "
+            f"{join_abbreviated(user.applications)}, but `{route.name}` affects the whole "
+            "fleet"
         )
 
 
 def _require_role(user: User, role: Role, what: str) -> None:
     if not user.role.includes(role):
-        raise NotPermitted(f"{user.name} has the role {user.role}, and {what} needs the role {role}")
+        raise NotPermitted(f"user {user.name} has the role {user.role}, but {what} needs the role {role}")
 
 
 def authorize_request(
@@ -80,7 +82,8 @@ def authorize_request(
     )
     if not (own := [name for name in user.applications if name in known]):
         raise NotPermitted(
-            f"{user.name} is limited to {join_abbreviated(user.applications)}, but this command applies to none of those applications"
+            f"user {user.name} may act only on {join_abbreviated(user.applications)}, but "
+            "this command applies to none of those applications"
         )
     return replace(request, applications=own)
 
@@ -111,5 +114,6 @@ def require_no_adoption(user: User | None, plan: Plan, policy: Policy) -> None:
 def _require_among(user: User, applications: Iterable[str]) -> None:
     if others := sorted(set(applications) - set(user.applications)):
         raise NotPermitted(
-            f"{user.name} is limited to {join_abbreviated(user.applications)}, but this command would also affect {join_abbreviated(others)}"
+            f"user {user.name} may act only on application {join_abbreviated(user.applications)}, "
+            f"but this command would also affect {join_abbreviated(others)}"
         )

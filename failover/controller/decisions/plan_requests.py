@@ -30,8 +30,8 @@ def plan_request(context: Context, request: api.Planning, actor: str) -> PlanReq
         raise UsageError(f"there is no kind of run {request.kind!r}; there are {kinds}") from None
     if kind is RunKind.SUSPENSION:
         raise UsageError(
-            "a suspension cannot be started manually: a CronJob that is active in two "
-            "clusters is suspended automatically, or by `failover sync`"
+            "a run that suspends CronJobs cannot be started directly. If a CronJob is active in two "
+            "clusters, automation or `failover sync` suspends the duplicate"
         )
     _check_connection_options(kind, request)
     if kind.about_database:
@@ -53,7 +53,7 @@ def plan_request(context: Context, request: api.Planning, actor: str) -> PlanReq
     elif kind.removes_objects:
         if sources and domain.kind is not DomainKind.CLUSTER:
             raise UsageError(
-                f"{domain} is not a cluster: all objects can be pruned only from a single cluster, when it leaves the fleet"
+                f"{domain} is not a cluster: to prune all objects, name the single cluster that is leaving the fleet"
             )
         names = applications_to_remove(context, kind, tuple(request.applications), sources)
     else:
@@ -89,7 +89,8 @@ def _check_connection_options(kind: RunKind, request: api.Planning) -> None:
         return
     if request.keep_running:
         raise UsageError(
-            "--keep-running stops no replicas, so --connection-drain has nothing to delay; leave one out"
+            "--keep-running and --connection-drain cannot be combined: --connection-drain "
+            "delays stopping replicas, and --keep-running stops no replicas"
         )
     if kind not in PLANNED_MOVES or kind.about_database:
         raise UsageError(
@@ -106,8 +107,8 @@ def _database_request(
     name, known = request.domain.removeprefix("database/"), {str(one.name): one for one in policy.databases}
     if kind is RunKind.FENCING:
         raise UsageError(
-            "fencing cannot be started manually: the controller fences the old "
-            "writer automatically, as soon as it is reachable"
+            "database fencing cannot be started manually: the controller stops the old "
+            "writer automatically, as soon as that writer is reachable"
         )
     if name not in known:
         raise UsageError(f"there is no database {name!r}; there are {', '.join(known) or 'none'}")
@@ -120,7 +121,9 @@ def _database_request(
         )
     member = deposed[0] if kind is RunKind.REJOIN and not request.cluster else ClusterName(request.cluster)
     if member not in database.clusters:
-        raise UsageError(f"{name} has no member at {member!r}; it has {', '.join(database.clusters)}")
+        raise UsageError(
+            f"database {name} has no member at {member!r}; its members are at {', '.join(database.clusters)}"
+        )
     if wrong := override_error(request.overrides):
         raise UsageError(wrong)
     return PlanRequest(

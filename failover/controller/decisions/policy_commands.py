@@ -167,7 +167,8 @@ class PolicyCommands:
         if self._has_admin(before) and not self._has_admin(result.policy):
             raise _refused(
                 "no-admin",
-                "this policy has no admin who has a valid token and is not limited by `applications`, so nobody could push again",
+                "this policy would leave nobody able to push again: it needs an admin with "
+                "a valid token and without an `applications` limit",
             )
         returning = _users_by_digest(result.policy).keys() - _users_by_digest(before).keys()
         for revision in () if request.restores_tokens else reversed(known):
@@ -189,7 +190,9 @@ class PolicyCommands:
         """Returns the policy with the teams' pushes that stay. Raises Refused if it undoes one that the request does not name."""
         stored = await self._teams.latest()
         if unknown := [name for name in request.undoes if name not in stored]:
-            raise UsageError(f"--undo-team-push: no team has pushed {join_abbreviated(unknown)}")
+            raise UsageError(
+                f"--undo-team-push has nothing to undo: no team has pushed application {join_abbreviated(unknown)}"
+            )
         kept = tuple(
             entry.push for name, entry in stored.items() if entry.push and name not in request.undoes
         )
@@ -198,8 +201,8 @@ class PolicyCommands:
         refusals = [
             Refusal(
                 code="team-push",
-                sentence=f"this would undo the team's push of {name}: {stored[name].history[-1]}. Your files may "
-                f"be out of date. To undo that push, add --undo-team-push {name}",
+                sentence=f"this push would undo the team's push of application {name}: {stored[name].history[-1]}. Your files "
+                f"may be out of date. If you do want to undo it, add --undo-team-push {name}",
                 evidence=reasons,
             )
             for name, reasons in undone.items()
@@ -234,7 +237,7 @@ class PolicyCommands:
         if lacking and before.fleet.name:
             raise Refused([Refusal(code="missing-file", sentence=one) for one in lacking[:10]])
         undone = [
-            f"this undoes the team's push of {name}: {last}"
+            f"this undoes the team's push of application {name}: {last}"
             for name, last in (await self._pushes_to_undo(request)).items()
         ]
         return [*undone, *map(str, result.warnings), *shadowed_fields(result), *(*lacking, *warnings)[:10]]

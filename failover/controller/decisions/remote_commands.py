@@ -118,4 +118,4 @@ def store_outage_text(context: Context) -> str:
 
 def _require_same(first: str, again: str) -> None:
     if first != again:
-        raise UsageError("this request id was used for another command")
+        raise UsageError("this request id was already used for another command")

@@ -107,7 +107,7 @@ def _check_deployed(context: Context, name: ApplicationName) -> None:
         raise UsageError(f"{sentence}; `failover delete {name}` deletes the whole application")
     if deployed is None or deployed.release.version != wanted.version:
         raise UsageError(
-            f"the manifests of {name} have changed since its last deploy: `failover deploy {name}` first"
+            f"the manifests of {name} have changed since its last deploy: run `failover deploy {name}` first"
         )
 
 

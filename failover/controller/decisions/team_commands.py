@@ -88,9 +88,7 @@ class TeamCommands:
             )
             if not repeated and request.base != last.number:
                 now = last.history[-1] if last.history else "no revision"
-                sentence = (
-                    f"another push was accepted in the meantime: {name} now has {now}. Review the new diff"
-                )
+                sentence = f"another push was accepted in the meantime: application {name} now has {now}. Review the new diff"
                 raise Refused([Refusal(code="stale-policy", sentence=sentence)])
             secrets = () if repeated else await self._store_revision(request, last, caller)
             await context.releases.read_files()
@@ -182,7 +180,7 @@ class TeamCommands:
                 and await body_of(self._context, item.ref, item.api_version, digest_in(item.body)) is None
             ):
                 sentence = (
-                    f"{item.ref} has changed since revision {number}, and the store does not keep the values of "
-                    "Secrets: check out that version, and run `failover app deploy`"
+                    f"cannot roll back: {item.ref} has changed since revision {number}, and the store does not keep the "
+                    "values of Secrets. Check out that revision's files, and run `failover app deploy`"
                 )
                 raise Refused([Refusal(code="no-contents", sentence=sentence)])

@@ -189,7 +189,10 @@ def _archive_problems(database: Database, member: MemberState, seen: Replication
         yield f"cannot meet the rpo of {database.rpo_s:g} s: {cause}. {remedy}", False
     if database.max_lag_s < lag_s and (database.sets_max_lag or database.promote is not Promote.PERSON):
         limit = "maxLag" if database.sets_max_lag else "the default maxLag of an automatic promotion"
-        yield f"cannot meet {limit}, {database.max_lag_s:g} s: {cause}. {remedy}", False
+        yield (
+            f"cannot keep replication lag within {limit} ({database.max_lag_s:g} s): {cause}. {remedy}",
+            False,
+        )
 
 
 def _role_problems(database: Database, seen: Replication) -> Iterator[CheckSentence]:
@@ -235,9 +238,9 @@ def _manifest_problems(
             if not is_standby_database(ref.name, replica if isinstance(replica, dict) else None):
                 yield (
                     (
-                        f"the manifests of {each.application} declare this database member as the writer, but it is not the "
-                        "writer. A deploy keeps its role, but if its Cluster object is deleted, a deploy or sync creates a "
-                        "second writer: name the current writer in `replica` and `bootstrap`"
+                        f"the manifests of {each.application} wrongly declare this database member as the writer. A deploy does not change "
+                        "an existing member's role. But if the member's Cluster object is deleted, a deploy or sync creates a second "
+                        "writer. In the manifests, name the current writer in `replica` and `bootstrap`"
                     ),
                     True,
                 )

@@ -61,15 +61,14 @@ def _describe_revert(delivery: Delivery, what: str, number: ScaledResource) -> s
     source = f"the {word} {delivery.source}" if delivery.source else f"its {word}"
     doubt = UNCERTAINTY_REASONS.get(delivery.evidence)
     unsure = (
-        f", if the manifest sets `{number.fields[0]}` (the live object does not show this, because {doubt})"
+        f", if the manifest sets `{number.fields[0]}` (which cannot be told from the live object, because {doubt})"
         if doubt
         else ""
     )
     return (
-        f"{tool} would revert {what} {when}{unsure}: "
-        f"{_remedy(delivery.tool, source, number)}; then set the annotation "
-        f'`{REPLICAS_IGNORED}: "true"` on the {number.kind} to silence this warning '
-        "(docs/guides/gitops.md)"
+        f"{tool} would revert {what} {when}{unsure}. To prevent that, "
+        f"{_remedy(delivery.tool, source, number)}. Then set the annotation `{REPLICAS_IGNORED}: "
+        f'"true"` on the {number.kind} to silence this warning (docs/guides/gitops.md)'
     )
 
 
@@ -83,12 +82,15 @@ def _remedy(tool: Tool, source: str, number: ScaledResource) -> str:
             return f"give {source} `ignoreDifferences: [{{{rule}}}]` and the sync option `RespectIgnoreDifferences=true`"
         case Tool.FLUX_KUSTOMIZE:
             other = ", or take `replicas` out of the manifest" if of_workload else ""
-            return f"give {source} `{ignore}` (kustomize-controller 1.9 or later){other}"
+            return f"give {source} the setting `{ignore}` (needs kustomize-controller 1.9 or later){other}"
         case Tool.FLUX_HELM if of_workload:
             patch = f'{number.target}, patch: "[{{op: remove, path: /spec/replicas}}]"'
             return f"give {source} `postRenderers: [{{kustomize: {{patches: [{{{patch}}}]}}}}]`"
         case Tool.FLUX_HELM:
-            return f"give {source} `driftDetection.{ignore}`, and keep it suspended between a failover and the failback"
+            return (
+                f"give {source} the setting `driftDetection.{ignore}`, and keep that "
+                "HelmRelease suspended between a failover and the failback"
+            )
         case Tool.HELM if of_workload:
             return f"take the line `replicas:` out of the template in the chart of {source}"
         case Tool.HELM:

@@ -160,7 +160,7 @@ async def growth_warnings(
     try:
         sentence = describe_overestimate(assumed.by_name(), await find_growth(cluster))
     except TargetError as error:
-        sentence = f"its `assumedFree` cannot be confirmed: {error}"
+        sentence = f"the extra capacity that the policy assumes for this cluster (`assumedFree`) cannot be confirmed: {error}"
     finally:
         await cluster.close()
     return [PermissionProblem(target=name, sentence=sentence, warning=True)] if sentence else []
@@ -194,9 +194,9 @@ def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[str]:
             open_ = workload.has_single_writer(by_volume=True) != workload.has_single_writer(by_volume=False)
             if open_ and state is not None and state.single_writer:
                 yield (
-                    f"{state.ref} mounts a volume that only one node may write "
-                    f"({', '.join(state.claims)}): automation does not move it; if it is safe to run in "
-                    "several clusters at the same time, set `writers: many` in the policy"
+                    f"{state.ref} mounts a volume that only one node may write ({', '.join(state.claims)}), so "
+                    "automation does not move this workload. If the workload is safe to run in several clusters "
+                    "at the same time, set `writers: many` in the policy"
                 )
 
 
@@ -292,12 +292,10 @@ def _lacks_api_quorum(cluster: ClusterRow) -> bool:
 
 def _why_no_vote(vantage: VantageRow) -> str:
     if vantage["state"] == "suspects itself":
-        return (
-            "fewer than two of its reference addresses answer, so the vantage is cut off; check its network"
-        )
+        return "the vantage failed its own network check: fewer than two of its reference addresses answer; check its network"
     since = " since the controller started" if vantage["state"] == "never seen" else ""
     return (
-        f"it has sent no reports{since or ' recently'}; check that `failover vantage --name "
+        f"the vantage has sent no reports{since or ' recently'}; check that `failover vantage --name "
         f"{vantage['name']}` is running, and check its log for whether it reaches the controller"
     )
 

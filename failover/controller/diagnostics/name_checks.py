@@ -47,9 +47,9 @@ def _missing_health_checks(
     for member in held.members:
         if not member.foreign and not all(one.watched for one in member.records):
             remedy = (
-                "Set `evaluate_target_health = true` in its alias"
+                "Set `evaluate_target_health = true` in the record's alias block"
                 if member.records[0].alias
-                else "Give it a health check that follows a CloudWatch alarm"
+                else "Give the record a health check that follows a CloudWatch alarm"
             )
             sentence = (
                 f"{name.label}: routing record {member.records[0].identifier} of {member.value} has neither a "

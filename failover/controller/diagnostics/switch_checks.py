@@ -21,7 +21,7 @@ from failover.model.zones import Zone
 
 Row = dict[str, Any]
 
-UNTRIED = "only `failover drill` tests this, and whether clients follow the change"
+UNTRIED = "only `failover drill` tests a real routing change, and whether clients follow it"
 
 
 async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
@@ -48,7 +48,8 @@ async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
         )
     if ANY_NAME in boards and not written:
         notes.append(
-            f"{entry.provider} does not know which DNS name clients use: replace {entry.apex} with that name"
+            f"{entry.provider} does not know which DNS name clients use, so {entry.apex} is "
+            "shown as a placeholder: use the real DNS name in the policy"
         )
     return {"zone": zone.name, "provider": entry.provider, "names": rows, "others": [], "notes": notes}
 
@@ -144,11 +145,11 @@ async def _test_assumptions(policy: Policy, zone: SwitchZone) -> list[tuple[str,
         one.sentence for one in name_problems(policy, state, private=True) if not one.warning
     )
     return [
-        ("the traffic targets can be listed", "holds", counted(members, "member")),
-        ("each DNS name can be steered", "fails" if problems else "holds", problems),
+        ("pools, endpoints or controls can be listed", "holds", counted(members, "member")),
+        ("each DNS name's traffic can be moved", "fails" if problems else "holds", problems),
         *((f"endpoint {way} answers", "fails" if why else "holds", why) for way, why in ways.items()),
         ("a write is accepted", *await _test_write(zone, [one.name for one in state.record_sets])),
-        ("a traffic target can be disabled and enabled", "skipped", UNTRIED),
+        ("traffic to a cluster can be turned off and on", "skipped", UNTRIED),
     ]
 
 
@@ -162,6 +163,7 @@ async def _test_write(zone: SwitchZone, names: Sequence[str]) -> tuple[str, str]
     if not touched:
         return (
             "unknown",
-            "the policy does not steer any cluster's traffic in this zone yet: `failover dns discover` prints the line to add",
+            "no write was tested, because the policy does not let failover route any cluster's traffic "
+            "in this zone yet: `failover dns discover` prints the line to add",
         )
     return "holds", f"wrote {zone.vendor.touched}; routing is unchanged"

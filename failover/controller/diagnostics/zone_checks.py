@@ -106,7 +106,7 @@ def _row(
         "zone": str(entry.name),
         "provider": entry.provider,
         "apex": entry.apex,
-        "can": "targets on or off, best-effort fence"
+        "can": "traffic on or off, best-effort fencing"
         if able.switch
         else ", ".join([*can, f"{able.atomic_names} DNS names per change"]),
         "applications": len(applications),
@@ -125,7 +125,7 @@ def _row(
 def _describe_switched(state: ZoneState) -> list[str]:
     """Returns a sentence for each pool or routing control that failover has switched on or off."""
     return [
-        f"{held.name}: failover has switched {one.value} {'off' if one.weight else 'on'}"
+        f"{held.name}: failover has switched traffic to {one.value} {'off' if one.weight else 'on'}"
         + (", and somebody has switched it back" if one.overwritten else "")
         for held in state.record_sets
         for one in held.resting

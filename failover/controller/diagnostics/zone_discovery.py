@@ -221,8 +221,8 @@ class _Survey:
             and not self._check_writable(name, prepared, written=bool(application))[1]
         ):
             steps.append(
-                f"{'' if application else 'with this line in the policy, '}`failover dns prepare {name.zone}` "
-                "creates the health check that failover uses to disable these routing records"
+                f"{'' if application else 'after adding this line to the policy, '}run `failover dns prepare {name.zone}` "
+                "to create the health check that failover uses to disable these routing records"
             )
             why = ""
         records = [
@@ -273,9 +273,10 @@ class _Survey:
             return
         if name.create_only:
             yield (
-                "external-dns has marked this DNS name as its own, and would undo a failover within a minute. Run "
-                f"external-dns with `--policy=create-only`, as `{CREATE_ONLY}` declares; or exclude the name in "
-                "external-dns, delete its TXT ownership records and omit the `externalDns` field"
+                "external-dns has marked this DNS name as its own, and would undo a failover within a "
+                f"minute. Either run external-dns with `--policy=create-only`, and keep `{CREATE_ONLY}` in "
+                "the suggested policy line. Or exclude the name in external-dns, delete its TXT ownership "
+                "records and omit the `externalDns` field"
             )
         if not name.clusters:
             yield (
@@ -286,11 +287,11 @@ class _Survey:
             more = (
                 "add a routing record for another cluster"
                 if name.steered
-                else "add the clusters that may take over to `clusters`"
+                else "list the clusters that may take over its traffic in the DNS name's `clusters` field"
             )
             yield f"this DNS name points only to {name.clusters[0]}, so its clients cannot fail over: {more}"
         if not name.steered and not self._entry.adopt:
-            yield f"with this line in the policy, `failover dns adopt {name.zone}` lets failover manage the record"
+            yield f"after adding this line to the policy, run `failover dns adopt {name.zone}` to let failover manage the record"
 
     def _record_rows(self, records: Sequence[RoutingRecord], held: RecordSet | None) -> list[Row]:
         """Returns a row per routing record or target. `share`: its fraction of clients; None if that depends on the client."""

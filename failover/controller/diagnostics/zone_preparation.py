@@ -32,8 +32,8 @@ async def prepare_zone(policy: Policy, zone: str, create: Collection[str] | None
         missing = [purpose for purpose, number in found if not number] if create is not None else []
         if unconfirmed := [purpose for purpose in missing if purpose not in (create or ())]:
             raise UsageError(
-                f"no health check was created: the check for {unconfirmed[0]} is now missing too, and "
-                "you have not confirmed creating it; run the command again"
+                "no health check was created, because the list that you confirmed is out of date: the "
+                f"check for {unconfirmed[0]} is now missing too; run the command again"
             )
         if missing:
             found = await opened.prepare(clusters, found)
@@ -45,7 +45,7 @@ async def prepare_zone(policy: Policy, zone: str, create: Collection[str] | None
         else "the zone does not set `prepare: true`"
     )
     nothing = (
-        f"no DNS name with `steer` in the policy has latency or failover records in this zone, and {weighted}"
+        f"this zone has no latency or failover records that the policy controls with `steer`, and {weighted}"
     )
     return answer | {
         "checks": [

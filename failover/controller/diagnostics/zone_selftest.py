@@ -43,12 +43,15 @@ ROUNDS = 5
 """Rounds of DNS queries in which a disabled routing record must not appear. One round may miss the record by chance."""
 
 CREATED = "new records are served"
-STALE_CHANGE = "a stale change is refused as a whole"
+STALE_CHANGE = "a change based on stale records is fully refused"
 STALE_FENCE = "a stale fence is refused"
 REMOVED = "the test records are removed"
 BY_ADDRESS = ("a removed address is no longer served", "a restored address is served again")
 BY_WEIGHT = ("weight 0 disables a routing record", "restoring the weight enables the record")
-BY_CHECK = ("the failing health check disables a routing record", "removing that check enables the record")
+BY_CHECK = (
+    "the failing health check disables a routing record",
+    "removing the failing check enables the record",
+)
 
 
 class SelftestResult(StrEnum):
@@ -310,7 +313,10 @@ class _Selftest:
             given = {one.cluster: one.server for one in found}
             victim = self._victims.setdefault(held.name, min(given))
             if victim in given and victim not in held.answered:
-                return SelftestResult.FAILS, f"{given[victim]} still answers with the disabled routing record"
+                return (
+                    SelftestResult.FAILS,
+                    f"name server {given[victim]} still answers with the disabled routing record",
+                )
             if victim not in given and victim in held.answered:
                 return SelftestResult.FAILS, "no server answers with the re-enabled routing record"
         return None
@@ -333,7 +339,7 @@ class _Selftest:
         if verdict[0] is SelftestResult.HOLDS and not self._zone.capabilities.compares:
             return (
                 SelftestResult.HOLDS,
-                "nothing was written, because failover reads the records again right before a change",
+                "the stale test change was correctly not written, because failover reads the records again right before a change",
             )
         return verdict
 
@@ -356,14 +362,16 @@ class _Selftest:
             await scratch.change(moves, fence, by=scratch.other)
             verdict = (
                 SelftestResult.FAILS,
-                "the provider accepted the stale change, so failover could overwrite a concurrent edit",
+                "the provider accepted a test change that was based on outdated records, "
+                "so failover could overwrite a concurrent edit",
             )
         except (Conflict, FencedOff):
             verdict = SelftestResult.HOLDS, "nothing was written"
         except Rejected as error:
             verdict = (
                 SelftestResult.FAILS,
-                f"the provider's error is not recognised as a conflict, so a run would not make a new plan: {error}",
+                "the provider refused the stale test change, but failover does not recognise the error as a "
+                f"conflict. After a real concurrent edit, a run would not make a new plan: {error}",
             )
         if verdict[0] is SelftestResult.HOLDS and await scratch.read(names) != before:
             return SelftestResult.FAILS, "the provider refused the change, but applied part of it"

@@ -140,11 +140,11 @@ class DrillCommands:
             for one in outcome_of(from_plain(Plan, found.answer["plan"])).missing
         )
         plan = (
-            "a failover plan that needs a person to move a database writer or single-writer workload"
+            "a failover plan that needs a person to move a database writer or a workload with `writers: single`"
             if waits
             else "a complete plan"
         )
-        passed = f"the loss of {began.domain} has {plan}, and every cluster, zone and database passes the live check"
+        passed = f"for the loss of {began.domain} there is {plan}. Every cluster, zone and database passes the live check"
         outcome = DrillOutcome.FAILED if faults else DrillOutcome.PASSED
         sentence = one_line(faults or passed, SENTENCE_MAX) + not_proven_clause(began)
         return DrillEnded(id=began.id, outcome=outcome, sentence=sentence)
@@ -187,7 +187,8 @@ class DrillCommands:
             missing = (one.sentence for one in outcome_of(plan).missing if one.code not in MANUAL_MOVE_CODES)
             objectives = (one.name for one in context.policy.applications if one.rto_s)
             unkept = (
-                f"the rto of {one} cannot be measured, because no test request can show that the application serves"
+                f"the recovery time (rto) of {one} cannot be measured, because no test "
+                "request can show that the application serves clients"
                 for one in objectives
                 if not began.can_prove(one)
             )
@@ -236,7 +237,8 @@ def _plan_refusals(began: DrillBegan, plan: Plan, answer: api.Data) -> Iterator[
         plan.is_empty and outcome_of(plan).state is RunState.DONE and not answer["refusals"]
     ):
         yield Refusal(
-            code="nothing-moves", sentence=f"nothing that takes part in the drill runs in {began.domain}"
+            code="nothing-moves",
+            sentence=f"the drill has nothing to move: none of its applications runs in {began.domain}",
         )
         return
     yield from (replace(from_plain(Refusal, one), overridable=False) for one in answer["refusals"])

@@ -148,7 +148,9 @@ class Conductor:
             unhealthy="" if warms_up else describe_unhealthy(context, "became"),
             barred=self._failback_blocker(runs) if runs else "",
             first=next(
-                iter(losses), "waiting for the response to an outage, which has priority" * context.deciding
+                iter(losses),
+                "waiting until a real outage has been handled, which has priority over the drill"
+                * context.deciding,
             ),
         )
 
@@ -160,7 +162,7 @@ class Conductor:
         context, sources = self._context, set(runs[0].plan.sources)
         for one in context.history.displacements:
             if one.run != runs[0].id and sources.intersection(one.plan.sources):
-                return f"run {one.run} has also moved applications away from the drilled clusters"
+                return f"run {one.run} has also moved applications away from the drilled clusters, and a failback would undo that move"
         for verdict in filter(None, map(context.judgement.of_cluster, sorted(sources))):
             if verdict.kind.no_longer_serves and (verdict.confirmed or verdict.data_confirmed):
                 return f"{verdict.subject.cluster} became {verdict.kind}"

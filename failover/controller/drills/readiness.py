@@ -37,9 +37,9 @@ def fleet_state_refusals(
     remembered_s = SAMPLES_KEPT * context.policy.fleet.timing.interval_s
     if wait_s > remembered_s / 2:
         sentence = (
-            f"the drill's drain would wait {short_duration(wait_s)} for open connections, but the "
-            f"controller keeps the results of test requests for only {short_duration(remembered_s)}: to "
-            "measure a drill, `connectionDrain` must be at most half of that"
+            f"the drill cannot be measured: it would wait {short_duration(wait_s)} for open connections, but the "
+            f"controller keeps the results of test requests for only {short_duration(remembered_s)}. Set "
+            f"`connectionDrain` to at most half of {short_duration(remembered_s)}"
         )
         yield Refusal(code="unmeasured", sentence=sentence)
     for other in (one for one in context.policy.drills if one.cron and not one.suspended):
@@ -47,8 +47,8 @@ def fleet_state_refusals(
         if due is not None and due < now + timedelta(seconds=wait_s + drill.hold_s):
             waits = f", after {short_duration(wait_s)} of `connectionDrain`," * bool(wait_s)
             sentence = (
-                f"this drill's hold of {short_duration(drill.hold_s)}{waits} would overlap "
-                f"drill {other.name}, which is due at {due:%H:%M %Z}"
+                f"this drill would keep traffic away for {short_duration(drill.hold_s)}{waits} and so "
+                f"would overlap drill {other.name}, which is due at {due:%H:%M %Z}"
             )
             yield Refusal(code="next-drill", sentence=sentence)
 
@@ -88,7 +88,9 @@ def survivability_refusals(outcome: LossOutcome, moves: Collection[str]) -> Iter
         one.sentence for one in outcome.databases if one.copy is None and set(one.applications) & set(moves)
     ]
     reasons += ["too few vantages would remain to detect the outage"] * (not outcome.witnessed)
-    reasons += [f"{join_abbreviated(outcome.unseen)} could not be read recently"] * bool(outcome.unseen)
+    reasons += [f"cluster {join_abbreviated(outcome.unseen)} could not be read recently"] * bool(
+        outcome.unseen
+    )
     if reasons:
         sentence = f"the loss of {outcome.domains[0]} would not be survived: {join_abbreviated(reasons, 3)}"
         yield Refusal(code="not-survived", sentence=sentence)
@@ -116,9 +118,9 @@ def measurement_refusals(
                 )
             elif measured and drill.how is DrillMethod.TRAFFIC and not any(one.leads_to for one in own):
                 sentence = (
-                    f"the addresses of {name.rstrip('.')} do not belong to any cluster, for example because "
-                    "of a proxy. While the old replicas keep running, vantages cannot see that clients have "
-                    "moved: use `how: application` or `how: region`"
+                    "a drill with `how: traffic` cannot see whether clients have moved: the old replicas keep "
+                    f"running, and the addresses of {name.rstrip('.')} do not belong to any cluster, for example "
+                    "because of a proxy. Use `how: application` or `how: region`"
                 )
                 yield Refusal(code="unmeasured", sentence=sentence)
             elif sentence := too_many_failures(own, drill.stop_at):
@@ -140,7 +142,7 @@ def drill_conflict_refusals(context: Context, plan: Plan, actor: str) -> Iterato
     own = (run for run in context.runs.values() if run.actor == record.actor_of_runs)
     if any(set(run.plan.sources).intersection(plan.sources) for run in own):
         sentence = (
-            f"drill {record.id} has drained {record.began.domain}, and will move traffic back there. `failover drill stop` "
-            f"ends the drill now; `failover cordon {record.began.domain}` prevents the failback"
+            f"drill {record.id} has drained {record.began.domain}, and its failback would undo your drain. `failover drill "
+            f"stop` ends the drill now; `failover cordon {record.began.domain}` prevents the failback"
         )
         yield Refusal(code="drill", sentence=sentence)

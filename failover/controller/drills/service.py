@@ -52,9 +52,9 @@ def not_proven(
 def _why_not_proven(context: Context, application: Application, row: ApplicationRow) -> str:
     probe = application.data_probe
     if not application.dns:
-        return "it has no DNS name that vantages could request"
+        return "the application has no DNS name that vantages could request"
     if probe is not None and HTTPStatus.NOT_FOUND in probe.statuses and not probe.body_contains:
-        return "its probe accepts HTTP 404, which an ingress also returns when the application is missing"
+        return "the application's probe accepts HTTP 404, which an ingress also returns when the application is missing"
     if service_of(row) == ServiceState.UNVERIFIED and not _is_served_by_name(context, application):
         return row["service_reason"]
     return ""

@@ -78,11 +78,13 @@ class Note:
         if self.unfit or not managed >= theirs:
             return ""
         if managed > theirs:
-            return "that controller reaches vantages or clusters, and this controller does not"
+            return "the other controller reaches vantages or clusters, and this controller does not"
         own_gaps, gaps = zone_gaps(self.lacks), zone_gaps(other.lacks)
         gained = {zone for zone, _ in gaps - own_gaps}
         if own_gaps < gaps and gained <= set(self.zones):
-            return f"that controller can use zone {', '.join(sorted(gained))}, and this controller cannot"
+            return (
+                f"the other controller can use zone {', '.join(sorted(gained))}, and this controller cannot"
+            )
         return ""
 
 

@@ -56,7 +56,10 @@ class PageKeeper(CopyKeeper[OpenPage]):
             self._kept.outbox = adopt(before, copy.pages, {one.name for one in context.policy.notifiers})
             known = {one.id for one in before.threads}
             if keys := [one.topic.key for one in self._kept.outbox.threads if one.id not in known]:
-                sentence = f"some unresolved pages were missing from the store, and were recovered from the copy in {name}: {join_abbreviated(keys)}"
+                sentence = (
+                    "some unresolved paging alerts were missing from the store, and were recovered from "
+                    f"their backup in cluster {name}: {join_abbreviated(keys)}"
+                )
                 context.emit_event("pages.recovered", sentence, cluster=name)
         return (copy.pages, copy.left_out)
 

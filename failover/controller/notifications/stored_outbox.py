@@ -127,7 +127,9 @@ class StoredOutbox:
             return msgspec.json.decode(text, type=Outbox)
         except msgspec.DecodeError as error:
             self._context.notice(
-                "defect", f"the stored outbox is damaged and was replaced: {error}", about=OUTBOX_KEY
+                "defect",
+                f"the stored outbox of notifications is damaged and was replaced, so active alerts are sent again: {error}",
+                about=OUTBOX_KEY,
             )
             return None
 

@@ -207,8 +207,8 @@ class PolicySource:
         """Returns `manifest_problems`, plus the applications whose manifests are outdated because their folder awaits rendering."""
         incident = self.renderings.incident()
         sentence = (
-            f"the application's manifests are not rendered while {incident}, so the last deployed version stays in use: "
-            "deploy after the incident, or, if a cluster is permanently gone, remove it from the policy"
+            f"the application's manifests are not rendered while {incident}, so the last deployed version stays in use. "
+            "Deploy after the incident. If a cluster is permanently gone, remove it from the policy"
             if incident
             else "the application's manifests are still being rendered: try again, or see `failover validate`"
         )

@@ -25,6 +25,6 @@ def refuse_if_none_ready(context: Context, run: Run, step: ChangeRecordsStep) ->
         if counted_on and context.observed.ready_at(row.cluster, row.workload) == 0:
             return refuse(
                 "stale-plan",
-                f"{row.cluster} has no ready replica of {row.workload} any more, so traffic is not moved there",
+                f"{row.cluster} has no ready replica of {row.workload} any more, so traffic is not moved to that cluster",
             )
     return None

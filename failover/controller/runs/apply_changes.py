@@ -53,9 +53,7 @@ from failover.model.steps import ScaleStep
 Completed = Callable[[Intent, Effect], Sequence[Entry]]
 """Further journal entries for a change that landed. A scale step is done at once, a record change must be verified first."""
 
-PERMIT_EXPIRED = (
-    "the leader's lease or the latest readiness check expired before the change was sent; nothing was sent"
-)
+PERMIT_EXPIRED = "this controller's leadership or its latest readiness check expired just before the change, so nothing was sent"
 
 RUN_STOPPED = "the run was stopped before the change was sent; nothing was sent"
 
@@ -236,10 +234,17 @@ async def _record_effects(
     if entries:
         await context.append([(run.id, entry) for entry in entries])
     if fenced:
-        await halt(context, run, refuse("epoch", f"a fence rejects this controller's epoch: {fenced}"))
+        await halt(
+            context,
+            run,
+            refuse(
+                "epoch",
+                f"the change was rejected, because a newer leader has locked this controller out: {fenced}",
+            ),
+        )
         context.require_operator_review(
-            "a fence holds a newer epoch, so another controller has made changes: "
-            f"{fenced}; check that controller, then run `failover resume`",
+            "another controller has made changes as a newer leader, and has locked this controller out: "
+            f"{fenced}; check the other controller, then run `failover resume`",
             run=run.id,
         )
 

@@ -69,7 +69,8 @@ class CronJobSteps:
                         (
                             run.id,
                             done(
-                                step.id, "not suspended, because no other cluster runs this CronJob any more"
+                                step.id,
+                                "this CronJob was not suspended, because no other cluster runs it any more",
                             ),
                         )
                     ]
@@ -84,7 +85,8 @@ class CronJobSteps:
                 # No step suspends it there, so a wait would only keep the application busy.
                 refusal = Refusal(
                     code="due-elsewhere",
-                    sentence=f"{step.object} is active in {name}, which joined the fleet after the plan was made",
+                    sentence=f"{step.object} was not resumed, because it is active in cluster {name}, "
+                    "which joined the fleet after the plan was made",
                 )
                 await self._context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
                 return
@@ -153,11 +155,19 @@ class CronJobSteps:
         lost = isinstance(state, TargetError) and verdict is not None and verdict.kind.no_longer_serves
         if waited_s >= SETTLE_S and not isinstance(state, TargetError) and not runs:
             await context.append(
-                [(run.id, done(step.id, "no running Job blocks resuming the CronJob elsewhere"))]
+                [
+                    (
+                        run.id,
+                        done(
+                            step.id,
+                            "the CronJob can be resumed in another cluster without waiting for a running Job",
+                        ),
+                    )
+                ]
             )
         elif lost or waited_s > step.deadline_s or (runs and is_stopping(run)):
             why = "a Job is still running" if runs else f"the CronJob cannot be read: {state}"
-            sentence = f"{step.reason}, but after {waited_s:.0f} s {why}. The CronJob stays suspended until `failover sync`"
+            sentence = f"{step.reason}, but after {waited_s:.0f} s {why}. The CronJob stays suspended until you run `failover sync`"
             refusal = Refusal(code="job-runs", sentence=sentence)
             await context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
         else:

@@ -80,13 +80,13 @@ class ObjectSteps(ObjectRounds):
                 if step.id in unsettled and intent is not None:
                     events.append(
                         read_back_entry(
-                            intent, landed=True, note="read back: it had been applied", found=state
+                            intent, landed=True, note="read back: the change had been applied", found=state
                         )
                     )
                 events.append(done(step.id, "the object is up to date"))
             elif step.id in unsettled and intent is not None:
                 events.append(
-                    read_back_entry(intent, landed=False, note="read back: it had not been applied")
+                    read_back_entry(intent, landed=False, note="read back: the change had not been applied")
                 )
             elif refusal := _why_impossible(step, state, ours=managed):
                 events.append(StepFailed(step=step.id, refusal=refusal))

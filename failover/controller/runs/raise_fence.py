@@ -45,7 +45,7 @@ class FenceRaiser:
 
         missing = await apply_changes(context, run, [(step, change)], parallel=1, completed=completed)
         if not landed:
-            why = f"the cluster's fence could not be raised to this leader's epoch: {missing.get(step) or 'no answer'}"
+            why = f"could not update the cluster's fence, which locks out earlier leaders: {missing.get(step) or 'no answer'}"
             for name in blocked:
                 context.block_step(run, name, Refusal(code=TARGET_ERROR, sentence=why))
             await context.ports.clock.sleep(RETRY_S)

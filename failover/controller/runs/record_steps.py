@@ -143,15 +143,22 @@ class RecordSteps:
         if isinstance(sent, Refusal):
             return (
                 intent,
-                f"{note}; the change may still be applied later, because no newer fence could be written: {sent.sentence}",
+                f"{note}; the abandoned DNS change may still be applied later, because the fence "
+                f"record that would block it could not be written: {sent.sentence}",
             )
         intent, effect = sent
         if effect.result.landed:
-            return intent, f"{note}; a newer fence prevents the change from being applied later"
+            return (
+                intent,
+                f"{note}; the zone's fence record was updated, so the abandoned DNS change cannot be applied later",
+            )
         if effect.result is EffectResult.UNKNOWN:
             await self._context.append([(run.id, effect_entry(self._context, intent, effect))])
             return None, ""  # read back like any other
-        return intent, f"{note}; no newer fence could be written: {effect.detail}"
+        return (
+            intent,
+            f"{note}; the fence record that would block the abandoned DNS change could not be written: {effect.detail}",
+        )
 
     def _reusable_zone_state(self, run: Run, step: ChangeRecordsStep) -> ZoneState | None:
         """Returns the zone state used for planning, if a failover's first attempt can reuse it. That spares clients a second read.
@@ -226,7 +233,7 @@ class RecordSteps:
             intent=IntentId(f"{run.id}/{step.id}/none"),
             step=step.id,
             result=EffectResult.UNCHANGED,
-            detail="the records and their fence are already up to date",
+            detail="the DNS records and their fence (leader marker) are already up to date",
         )
         await self._context.append([(run.id, event)])
 
@@ -392,24 +399,33 @@ def _read_back_outcome(intent: Intent, step: ChangeRecordsStep, state: ZoneState
     change, found = intent.change, state.fence(step.application)
     assert isinstance(change, RecordsChange)
     if not _changes_records(change.change) and not _records_match(step, state):
-        return False, "read back: the change was only to write a newer fence"
+        return (
+            False,
+            "read back: the records are not as planned, and the last write was meant only to block an abandoned change",
+        )
     if found is None or found.text != FenceRecord.parse(change.change.fence_after.text).text:
         equal = " the records are as intended, but" if _records_match(step, state) else ""
         stands = (
-            "there is no fence" if found is None else f"the fence was written by somebody else ({found.text})"
+            "there is no fence"
+            if found is None
+            else f"the zone's fence (leader marker) was written by somebody else ({found.text})"
         )
         return False, f"read back:{equal} {stands}"
     if fence_text(change.change.fence_before) == found.text:
         # An earlier part of the run wrote the same fence, so only the record sets can tell.
         if _changes_records(change.change) and _records_match(step, state):
-            return True, "read back: it had been applied"
-        return False, "read back: this run's fence predates the change, and the records are not as intended"
+            return True, "read back: the DNS change had been applied"
+        return (
+            False,
+            "read back: the records are not as intended, so the change counts as not applied; "
+            "the zone's leader marker dates from earlier in this run",
+        )
     if not _records_match(step, state):
         return (
             True,
-            "read back: this run's fence is present, so the change was applied; the records have been edited since",
+            "read back: the change was applied, as this run's marker in the zone shows; the records have been edited since",
         )
-    return True, "read back: it had been applied"
+    return True, "read back: the DNS change had been applied"
 
 
 def _is_final_attempt(run: Run, step: ChangeRecordsStep) -> bool:
@@ -446,9 +462,7 @@ def _not_served(
     sentence = f"zone {step.zone} does not serve the change after {waited_s:.0f} s: {'; '.join(wrong)}"
     if not pending:
         return Refusal(code="dns-not-effective", sentence=sentence, evidence=wrong)
-    sentence += (
-        f"; the provider has accepted it and may still serve it: check with `failover dns verify {step.zone}`"
-    )
+    sentence += f"; the provider has accepted the change and may serve it later: check with `failover dns verify {step.zone}`"
     return Refusal(code="dns-pending", sentence=sentence, evidence=wrong)
 
 

@@ -71,7 +71,11 @@ class RemovalSteps(ObjectRounds):
         end = self._end(step, state)
         if unsettled and progress.intent is not None:
             landed = end is not None or (state.deleting and step.action is not ObjectAction.RELEASE)
-            told = "read back: it had been removed" if landed else "read back: it had not been removed"
+            told = (
+                "read back: the object had been removed"
+                if landed
+                else "read back: the object had not been removed"
+            )
             return [read_back_entry(progress.intent, landed=landed, note=told), *([end] if end else [])]
         if end is not None:
             return [end]

@@ -112,7 +112,7 @@ class RestartSteps:
                 ),
                 None,
             ):
-                return f"{old} has not replaced its pods", ""
+                return f"workload {old} has not replaced its pods", ""
         subject = Subject(cluster=step.cluster, application=step.served)
         asked = await probe_once(
             context.ports, [one for one in self._definitions() if one.subject == subject]

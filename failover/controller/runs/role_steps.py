@@ -32,11 +32,14 @@ class RoleSteps:
         database = next((one for one in context.policy.databases if one.name == step.database), None)
         if database is None or step.cluster not in database.clusters:
             await self._fail(
-                run, step, "target-missing", f"the policy no longer has {step.database} at {step.cluster}"
+                run,
+                step,
+                "target-missing",
+                f"the policy no longer lists a member of database {step.database} in cluster {step.cluster}",
             )
         elif database.driver is Driver.MANUAL:
             await context.append(
-                [(run.id, done(step.id, f"{run.actor} has named {step.cluster} as the writer"))]
+                [(run.id, done(step.id, f"{run.actor} has named {step.cluster} as the database's writer"))]
             )
         elif self._begins_switchover(step, database) and not await self._checks.allow(run, step):
             await context.ports.clock.sleep(PAUSE_S)
@@ -70,14 +73,17 @@ class RoleSteps:
         shows, entries = shows_change(step, member.look), list[Entry]()
         if progress.state is StepState.INTENDED and progress.intent is not None:
             note = (
-                "read back: it had been applied"
+                "read back: the role change had been applied"
                 if shows
                 else f"read back: the database member's configured role is {member.look.configured}"
             )
             entries.append(read_back_entry(progress.intent, landed=shows, note=note))
         if shows:
             entries.append(
-                done(step.id, f"the configured role of {step.cluster} is {member.look.configured}")
+                done(
+                    step.id,
+                    f"the configured role of the database member at {step.cluster} is {member.look.configured}",
+                )
             )
         if entries:
             await context.append([(run.id, one) for one in entries])
@@ -88,7 +94,8 @@ class RoleSteps:
                 run,
                 step,
                 "no-effect",
-                f"{step.cluster} accepted the role change, but the change has not taken effect. {member.look.obstacle}".strip(),
+                f"the database member at {step.cluster} accepted the role change, but the "
+                f"change has not taken effect. {member.look.obstacle}".strip(),
             )
         else:
             await context.ports.clock.sleep(POLL_S)
@@ -97,7 +104,10 @@ class RoleSteps:
         context, fences = self._context, step.action is DatabaseAction.FENCE
         if look.obstacle and not fences:
             await self._fail(
-                run, step, "member-not-ready", f"{step.cluster} cannot change its role: {look.obstacle}"
+                run,
+                step,
+                "member-not-ready",
+                f"the database member at {step.cluster} cannot change its role: {look.obstacle}",
             )
             return
         if (

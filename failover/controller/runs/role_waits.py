@@ -30,10 +30,11 @@ class RoleWaits:
         database = next((one for one in context.policy.databases if one.name == step.database), None)
         event: StepDone | StepFailed | None = None
         if database is None:
-            event = _failed(step, "target-missing", f"the policy no longer has {step.database}")
+            event = _failed(step, "target-missing", f"the policy no longer has database {step.database}")
         elif database.driver is Driver.MANUAL:
             event = StepDone(
-                step=step.id, note=f"declared by {run.actor}; the manual driver cannot verify this"
+                step=step.id,
+                note=f"the database member's role was declared by {run.actor}; the manual driver cannot verify it",
             )
         else:
             event = await self._check_member(run, step, database, waited_s)
@@ -57,7 +58,7 @@ class RoleWaits:
         if step.until is AwaitedMemberState.STEADY:
             self._since[key] = now.mono if lacks else since
             lacks = lacks or (
-                "the database member has only just become the writer"
+                "the database member became the writer too recently to count as stable"
                 if (member.asked_mono or since) - since < STEADY_S
                 else ""
             )

@@ -57,7 +57,7 @@ class RolloutWaits:
             state = self._reader.latest(cluster, ref, since_mono=since)
             found = UNREAD if state is None else state.rollout
             if state is not None and count and not state.wanted and not found.blocks_deploy:
-                found = Readiness(progress=Progress.PENDING, detail="it has no replicas any more")
+                found = Readiness(progress=Progress.PENDING, detail="the workload has no replicas any more")
             yield (cluster, object_of(ref)), found
         for place, latest in self._objects.latest(run, step).items():
             yield place, latest or UNREAD
@@ -144,13 +144,16 @@ def _completion_note(step: WaitReadyStep, seen: SeenReadiness) -> str:
         f"{ref} ({found.detail})" for (_, ref), found in seen.items() if found.progress is Progress.WAITING
     ]
     if not seen:
-        return f"there was nothing to observe: no pod runs the new version in this wave; waited for {step.soak_s:g} s"
+        return (
+            f"waited for {step.soak_s:g} s, but there was nothing to observe: no pod "
+            "runs the new version in this wave of the rollout"
+        )
     if old:
         return f"the new version is untested in {where}: no pod of {join_abbreviated(old, 2)} runs it"
     if step.soak_s and any(found.runs_template for found in seen.values()):
         return f"the new version has served in {where} for {step.soak_s:g} s"
     if step.soak_s:
-        return f"nothing failed in {where} for {step.soak_s:g} s, but no pod was seen to run the new version"
+        return f"nothing failed in {where} for {step.soak_s:g} s, but the new version is unproven: no pod was seen to run it"
     return f"the rollout is complete in {where}" + (
         f"; did not wait for: {join_abbreviated(waiting, 2)}" if waiting else ""
     )

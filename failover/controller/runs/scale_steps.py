@@ -170,13 +170,22 @@ class ScaleSteps:
                 )
             elif value == step.after or is_past_target(step, value):
                 if step.id in unsettled and intent is not None:
-                    events.append(read_back_entry(intent, landed=True, note="read back: it had been applied"))
+                    events.append(
+                        read_back_entry(
+                            intent, landed=True, note="read back: the scaling change had been applied"
+                        )
+                    )
                 events.append(done(step.id, f"{step.field} is {value}"))
             elif step.id in unsettled and intent is not None:
                 events.append(read_back_entry(intent, landed=False, note=f"read back: still {value}"))
             elif run.plan.run_kind.answers_loss and step.cluster in run.plan.sources:
                 # The outage spread here after the change was sent, and it never arrived.
-                events.append(done(step.id, f"{step.cluster} is lost as well and takes no more replicas"))
+                events.append(
+                    done(
+                        step.id,
+                        f"the outage has spread to cluster {step.cluster}, so it gets no more replicas",
+                    )
+                )
             elif releases_stuck(step, run.plan) and state.ready > step.after:
                 events.append(
                     done(

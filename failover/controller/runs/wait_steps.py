@@ -220,7 +220,9 @@ class WaitingSteps:
                 ready, silent = ready + last, silent + (count - last if step.patience_s else 0)
         if ready >= min(step.threshold(wanted), wanted - silent):
             unasked = (
-                f"; {silent} more are planned in clusters whose API server does not answer" if silent else ""
+                f"; {silent} more replicas are planned in clusters whose API server does not answer"
+                if silent
+                else ""
             )
             return StepDone(step=step.id, note=f"{ready} of {wanted} ready{unasked}")
         waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
@@ -260,7 +262,7 @@ class WaitingSteps:
             state = self._reader.latest(cluster, ref, since_mono=max(since, landed))
             other = find_revert(step, state) if state is not None and step.after > step.before else None
             if other is not None:
-                sentence = f"{other.manager} set {other.what} in {cluster} back to {other.value} after this run had set {step.after}"
+                sentence = f"{other.manager} set {other.what} in {cluster} back to {other.value}, undoing this run's change to {step.after}"
                 return Refusal(code="taken-back", sentence=sentence, evidence=(f"manager={other.manager}",))
         return None
 

@@ -251,7 +251,7 @@ class Calendar:
             if name in self._jobs:
                 await self.run_now(schedule)
             else:
-                sentence = "the drill was suspended or removed while it waited for a run"
+                sentence = "the drill did not start: it was suspended or removed from the policy while it waited for another run to end"
                 await self._keep(JobFinished(schedule=name, result="refused", sentence=sentence))
 
         self._waiting[name] = self._running[name] = self._start(
@@ -356,7 +356,7 @@ async def wait_until_idle(context: Context, schedule: Schedule, until: datetime,
         if context.open_runs()
         else "the new leader's first probe results and inventories"
     )
-    sentence = f"{schedule.name} waits for {what}, at most until {until:%H:%M} UTC"
+    sentence = f"schedule {schedule.name} waits for {what}, at most until {until:%H:%M} UTC"
     context.emit_event("drill.waits", sentence, schedule=schedule.name)
     busy_at = context.now().mono
     while context.now().wall < until and context.now().mono - busy_at < CALM_S:

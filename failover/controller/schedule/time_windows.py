@@ -112,7 +112,9 @@ class Windows:
     async def _apply(self, application: Application) -> None:
         name = self._active_window(application)
         what = (
-            f"window {name} of {application.name}" if name else f"the end of the window of {application.name}"
+            f"window {name} of {application.name}"
+            if name
+            else f"the end of the time window of application {application.name}"
         )
         try:
             run = await self._start(application, name)

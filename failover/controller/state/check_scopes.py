@@ -61,15 +61,16 @@ def _check_scope(
     if application.data_probe is not None:
         return CheckScope(serving=serving)
     if not application.dns:
-        return CheckScope(serving=serving, unchecked="it has neither a DNS name nor a `probe`")
+        return CheckScope(serving=serving, unchecked="the application has neither a DNS name nor a `probe`")
     if knative or any(
         one.autoscaler and (one.autoscaler.idles or not one.autoscaler.min_replicas) for one in every
     ):
         return CheckScope(
-            serving=serving, unchecked="it scales to zero, and check requests would keep it running"
+            serving=serving,
+            unchecked="the application scales to zero when idle, and check requests would keep it running",
         )
     if application.workloads and not every:
-        return CheckScope(serving=serving, unchecked="its workloads have not been read yet")
+        return CheckScope(serving=serving, unchecked="the application's workloads have not been read yet")
     return CheckScope(serving=serving)
 
 

@@ -20,8 +20,8 @@ from failover.probes.check_definitions import CheckScope, CheckScopes
 NO_CLUSTER = ClusterName("")
 """The placeholder cluster for a request whose DNS answer matches no cluster, for example behind a proxy."""
 LATE_S = 5.0
-NOT_READ_YET = CheckScope(unchecked="its workloads have not been read yet")
-NO_CHECK = "no check can be inferred from the cluster's probe and endpoint"
+NOT_READ_YET = CheckScope(unchecked="the application's workloads have not been read yet")
+NO_CHECK = "no health check for the application can be inferred from the cluster's probe and endpoint"
 WORST_FIRST = (ServiceState.FAILING, ServiceState.UNVERIFIED, ServiceState.SERVING)
 CheckResult = Observation | ProbeResult
 Places = Mapping[tuple[ApplicationName, ClusterName], str]

@@ -245,7 +245,7 @@ class Context:
         return self._clock_jump_entry(by, self.wall_clock.origin) if abs(by) >= SLEW else None
 
     def _report_clock_jump(self, by_s: float) -> None:
-        sentence = f"the wall clock jumped by {by_s:+.1f} s: automation repeats its warm-up; waits in progress keep their original duration"
+        sentence = f"the wall clock jumped by {by_s:+.1f} s: automation collects fresh probe results before it acts again; waits in progress keep their original duration"
         self.notice("clock.jump", sentence)
 
     def _unjournaled_jump(self) -> list[ClockJumped]:

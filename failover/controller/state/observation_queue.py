@@ -104,8 +104,8 @@ class Inbox:
                 yield Cause(
                     code=f"{kind}-twice",
                     subject=name,
-                    sentence=f"two processes report as {kind} {name}",
-                    remedy="Stop one of them. If you run only one, somebody else is using its token: replace the token.",
+                    sentence=f"two processes report to the controller under the same name, as {kind} {name}",
+                    remedy="Stop one of the two processes. If you run only one, somebody else is using its token: replace the token.",
                 )
 
     def hears_of_leader(self, now: Now) -> list[VantageName]:

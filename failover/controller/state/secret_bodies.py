@@ -71,8 +71,9 @@ async def require_secrets(
         for one in releases.manifests[name].objects:
             if one.withheld and await body_of(context, one.ref, one.api_version, digest_in(one.body)) is None:
                 raise UsageError(
-                    "a pushed policy does not include the values of Secrets, and no cluster has the pushed version of "
-                    f"{one.ref}: `failover deploy {name} --policies FOLDER` sends it from the folder"
+                    f"the values of {one.ref} are unavailable: a pushed policy does not include the "
+                    "values of Secrets, and no cluster has the pushed version. Run `failover deploy "
+                    f"{name} --policies FOLDER` to send them from your folder"
                 )
 
 

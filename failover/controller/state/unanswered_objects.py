@@ -73,7 +73,7 @@ def _effect(intent: Intent, state: ObjectState, *, landed: bool) -> EffectRecord
         step=intent.step,
         result=EffectResult.APPLIED if landed else EffectResult.UNAVAILABLE,
         detail="read back after the run had ended: "
-        f"{'it had been applied' if landed else 'the change was not found in the cluster'}",
+        f"{'the change had been applied' if landed else 'the change was not found in the cluster'}",
         object_uid=state.uid if landed else "",
         object_version=state.resource_version if landed else "",
     )

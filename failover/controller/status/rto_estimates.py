@@ -52,7 +52,7 @@ def _estimate_rto(application: Application, detection_s: float, pods_s: float | 
         "needed_s": needed_s,
         "holds": holds,
         "sentence": f"{application.name} has an rto objective of {application.rto_s:g} s, {'and' if holds else 'but'} needs "
-        f"{needed_s:g} s: detection {detection_s:.0f} s as predicted, TTL {ttl_s} s, and {pods}",
+        f"{needed_s:g} s to recover: detection {detection_s:.0f} s as predicted, TTL {ttl_s} s, and {pods}",
     }
 
 

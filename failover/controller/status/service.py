@@ -158,7 +158,7 @@ class ServiceRows:
             )
         if empty:
             return self._failure_row(
-                row, cluster, "no-replica", "DNS sends clients there, and no replica is ready", now
+                row, cluster, "no-replica", "DNS sends clients to this cluster, but no replica is ready", now
             )
         if found.state is ServiceState.FAILING:
             return self._failure_row(row, cluster, "check", found.sentence, now, found)

@@ -120,7 +120,7 @@ def _summarise_objectives(found: Survivability) -> str:
         )
     if unknown:
         return f"all `survives` objectives are met{told}: {_describe_unknowns(found)}"
-    return f"any one of {len(found.outcomes)} domains can be lost without missing replicas"
+    return f"any one of the {len(found.outcomes)} failure domains can be lost without a shortage of replicas"
 
 
 def _list_objectives(objectives: Sequence[tuple[ApplicationName, Domain]], verb: str) -> str:
@@ -132,7 +132,9 @@ def _list_objectives(objectives: Sequence[tuple[ApplicationName, Domain]], verb:
 def _describe_unknowns(found: Survivability) -> str:
     unseen = sorted({str(name) for item in found.outcomes for name in item.unseen})
     names = [one.sentence for item in found.outcomes for one in item.names if not one.certain]
-    return "; ".join([*([f"{', '.join(unseen)} could not be read recently"] if unseen else []), *names[:1]])
+    return "; ".join(
+        [*([f"cluster {', '.join(unseen)} could not be read recently"] if unseen else []), *names[:1]]
+    )
 
 
 def event_of(found: Survivability, at: datetime) -> TelemetryEvent:
