@@ -57,7 +57,8 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
         )
     if waits := sorted({name for item in found["outcomes"] for name in item["waits"]}):
         render.paragraph(
-            f"! these workloads must never run in two clusters at once, so they must be moved manually: {', '.join(waits)}"
+            "! these applications must be moved manually, because they have a workload that "
+            f"must never run in two clusters at once: {', '.join(waits)}"
         )
     losses: dict[str, list[str]] = {}
     for item in found["outcomes"]:

@@ -128,10 +128,9 @@ class Election:
         fence = self.context.observed.highest_fence(self.context.policy.fleet.name)
         if fence > known:
             self.context.require_operator_review(
-                "the fleet was changed by a leader that this journal does not know: a fence carries epoch "
-                f"{fence} (that leader's number), but this journal ends at epoch {known}. Either the journal "
-                "was restored or replaced, or another controller is making changes with a separate journal. "
-                "Check which, then run `failover resume`"
+                f"a fence carries epoch {fence}, but this journal ends at epoch {known}: the fleet was changed by a newer leader "
+                "that this journal does not know. Either the journal was restored or replaced, or another controller is making "
+                "changes with a separate journal. Check which, then run `failover resume`"
             )
 
     async def hand_over(self) -> bool:
