@@ -232,12 +232,12 @@ def _loss_forecast(row: Details) -> RegionLossForecast:
         sentence = (
             f"{counted(missing, 'replica')} would be missing"
             if missing
-            else "its clients could not be served"
+            else "this region's clients could not be served elsewhere"
         )
         aside = f"not enough {row['tightest']}" if row["unplaced"] and row["tightest"] else name
         return RegionLossForecast(region=region, icon="down", sentence=sentence, aside=aside)
     fits = (
-        f"would fit if other applications shed {counted(row['shed'], 'replica')}"
+        f"would fit if other applications were scaled down by {counted(row['shed'], 'replica')}"
         if row["shed"]
         else "everything would fit"
     )

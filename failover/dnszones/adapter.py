@@ -85,13 +85,15 @@ class ZoneAdapter(DNSZone, ABC):
         """
         if permit.target != self.name:
             raise Rejected(
-                f"{self.where}: cannot delete the selftest's records: the permit is for {permit.target}, not for this zone",
+                f"{self.where}: cannot delete the selftest's records: the safety checks "
+                f"approved a change to {permit.target}, not to this zone",
                 target=self.name,
             )
         for name, kind in keys:
             if kind not in ("A", "TXT") or not is_scratch(name, self.entry.apex):
                 raise Rejected(
-                    f"{self.where}: refusing to delete {name} {kind}, which is not a scratch record of a selftest",
+                    f"{self.where}: refusing to delete the record {name} {kind}: a DNS "
+                    "selftest may delete only its own temporary records",
                     target=self.name,
                 )
         return await self._remove(permit, keys, fence)
@@ -105,7 +107,8 @@ class ZoneAdapter(DNSZone, ABC):
     def _require_scratch_fence(self, found: Sequence[FenceRecord], expected: FenceRecord | None) -> None:
         if next(iter(found), None) != expected:
             raise Conflict(
-                f"{self.where}: another selftest has changed the scratch records", target=self.name
+                f"{self.where}: another DNS selftest has changed this selftest's temporary records",
+                target=self.name,
             )
 
     async def _ask_servers(
@@ -123,8 +126,8 @@ class ZoneAdapter(DNSZone, ABC):
         """Call this right before a change is sent (I22). Raises Unavailable once the permit has expired."""
         if not permit.is_valid_at(self._mono()):
             raise Unavailable(
-                f"{self.where}: the permit for {permit.intent} has expired, because the leader's "
-                "lease has ended or is about to end; nothing was sent",
+                f"{self.where}: the time allowed for sending change {permit.intent} has expired, because this "
+                "controller's leadership has ended or is about to end; nothing was sent",
                 target=self.name,
             )
 

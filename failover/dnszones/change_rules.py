@@ -25,20 +25,21 @@ def refuse_unsafe_change(zone: Zone, permit: Permit, change: ZoneChange) -> None
     where = f"zone {zone.name}, application {change.application}"
     if not (permit.target == zone.name == change.zone):
         raise Rejected(
-            f"{where}: change rejected: the permit is for {permit.target}, and the change is "
-            f"for zone {change.zone}, but both must be for this zone"
+            f"{where}: change rejected because of a zone mismatch: the change is for zone {change.zone}, and "
+            f"the safety checks approved it for {permit.target}. Both must be this zone"
         )
     if permit.epoch != change.fence_after.epoch:
         raise Rejected(
-            f"{where}: change rejected: the permit has epoch {permit.epoch}, but the new "
-            f"fence record has epoch {change.fence_after.epoch}"
+            f"{where}: change rejected: it was approved in leader term {permit.epoch}, but would write term "
+            f"{change.fence_after.epoch} into the TXT record that marks the leader"
         )
     if change.fence_after.application != change.application:
         raise Rejected(
-            f"{where}: change rejected: the fence belongs to {change.fence_after.application}, a different application"
+            f"{where}: change rejected: it would write the ownership TXT record of a "
+            f"different application, {change.fence_after.application}"
         )
     if not change.changes:
-        raise Rejected(f"{where}: the change holds no record set")
+        raise Rejected(f"{where}: change rejected: it contains no record set")
     before = change.fence_before
     if before is not None:
         if foreign := why_fenced_off(before, change.fence_after):
@@ -71,13 +72,17 @@ def _refuse_unsafe_record(zone: Zone, item: RecordChange, seen: dict[dns.name.Na
     if not after.values:
         raise Rejected(f"{what}: a managed record set must not be empty", target=zone.name)
     if item.before is not None and (item.before.key != after.key or not item.before.values):
-        raise Rejected(f"{what}: the old record set has another name or type, or is empty", target=zone.name)
+        raise Rejected(
+            f"{what}: change rejected: the record set to be replaced is empty, or "
+            "differs from the new record set in name or type",
+            target=zone.name,
+        )
     _refuse_unsafe_weights(zone, after, what)
     if not after.steered and not 0 < after.ttl <= TTL_MAX_S:
         raise Rejected(f"{what}: the TTL must be between 1 s and a week, not {after.ttl} s", target=zone.name)
     types = seen.setdefault(name, set())
     if after.record_type in types:
-        raise Rejected(f"{what}: the change has this record set twice", target=zone.name)
+        raise Rejected(f"{what}: change rejected: it lists this record set twice", target=zone.name)
     types.add(after.record_type)
     is_cname = after.record_type is RecordType.CNAME
     if (RecordType.CNAME in types and len(types) > 1) or (
@@ -97,13 +102,17 @@ def _refuse_unsafe_weights(zone: Zone, after: RecordSet, what: str) -> None:
     able = CAPABILITIES[zone.provider]
     if not (able.weights or able.switch):
         raise Rejected(
-            f"{what}: {zone.provider} has no weighted records; use a subset of the addresses for a share of the traffic",
+            f"{what}: provider {zone.provider} has no weighted records; to shift part of "
+            "the traffic, publish only some of the addresses",
             target=zone.name,
         )
     if len(after.weights) != len(after.values) or len(set(after.values)) != len(after.values):
         raise Rejected(f"{what}: each value needs exactly one weight", target=zone.name)
     if not any(after.weights):
-        raise Rejected(f"{what}: all weights are 0, and clients would see an equal split", target=zone.name)
+        raise Rejected(
+            f"{what}: change rejected: all weights are 0, which would split the traffic equally instead of stopping it",
+            target=zone.name,
+        )
     if min(after.weights) < 0 or (max(after.weights) > able.weight_max and not after.steered):
         raise Rejected(f"{what}: weights must be between 0 and {able.weight_max}", target=zone.name)
 

@@ -160,8 +160,9 @@ def owner_sentences(
         )
         found.setdefault(
             name,
-            f"{name} belongs to {who}{f' ({detail})' if detail else ''}, according to the TXT record {mark}; that tool will "
-            f"undo a failover. Exclude the DNS name in that tool, then delete the TXT record{remedy}",
+            f"{name} belongs to {who}{f' ({detail})' if detail else ''}, according to the TXT "
+            f"record {mark}; that tool will undo the DNS changes of a failover. Exclude the DNS "
+            f"name in that tool, then delete the TXT record{remedy}",
         )
     return found
 
@@ -175,8 +176,9 @@ def _encrypted_owner_records(names: Collection[str], records: RecordValues) -> I
         opaque = kind == "TXT" and any(map(_ENCRYPTED.fullmatch, values))
         if opaque and mark not in held and mark[0] != "_" and (name := _name_owned_by(mark, held)) in names:
             sentence = (
-                f"the owner of {name} is unknown: the TXT record {mark} looks like an encrypted ownership record of "
-                "external-dns, which would undo a failover. If so, exclude the DNS name in external-dns"
+                f"the owner of {name} is unknown: the TXT record {mark} looks like an encrypted "
+                "ownership record of external-dns, which would undo a failover. If external-dns "
+                "manages this DNS name, exclude the name in external-dns"
             )
             yield NameFinding(sentence, stays=False)
 
@@ -267,13 +269,17 @@ def _binding_findings(
             continue
         if (name, family.value) not in managed:
             yield _unmoved_record_finding(
-                what, found, around, f"remove its {HINTS[family]}, or publish {family} records as well"
+                what,
+                found,
+                around,
+                f"remove the record's {HINTS[family]} parameter, or let the policy publish {family} records as well",
             )
         elif not follows:
             yield _unmoved_record_finding(what, found, around, f"remove its {HINTS[family]}")
         elif family.value == kind:
             yield NameFinding(
-                f"{what}: during a failover, its {HINTS[family]} changes together with the {family} record",
+                f"{what}: no action is needed, because a failover updates this record's "
+                f"{HINTS[family]} parameter together with the {family} record",
                 stays=False,
             )
 
@@ -285,7 +291,8 @@ def _unmoved_record_finding(
     shown = ", ".join(values[:SHOWN_MAX])
     told = f"{shown} ({where})" if where else shown
     return NameFinding(
-        f"{what} sends clients to {told}, and a failover does not change it: {remedy}", stays=bool(where)
+        f"{what} sends clients to {told}, and a failover does not change this record: {remedy}",
+        stays=bool(where),
     )
 
 
@@ -301,8 +308,8 @@ def _wildcard_exceptions(
     for name, kind in sorted(key for key in others if key[0].endswith(parent)):
         if where := around.clusters_at(records[name, kind]):
             sentence = (
-                f"{name} {kind} leads to {where} and is not covered by the wildcard {wildcard}, so a failover "
-                "does not change it: add the DNS name to the policy, or remove the record"
+                f"{name} {kind} would still point to {where} after a failover, because this record takes precedence over "
+                f"the wildcard {wildcard}: add the DNS name to the policy, or remove the record"
             )
             yield NameFinding(sentence, stays=True)
 
@@ -319,7 +326,8 @@ def _hidden_by_fences(
     if hidden:
         listed = ", ".join(hidden[:SHOWN_MAX]) + (" …" if len(hidden) > SHOWN_MAX else "")
         yield NameFinding(
-            f"{wildcard} does not answer for {listed}, because failover's fence TXT records below a DNS name stop the "
-            "wildcard from matching it; if clients use such a name, create records for it",
+            f"the wildcard {wildcard} does not answer for {listed}: failover keeps a TXT record "
+            "below each of these names, and a wildcard matches only names that do not exist. If "
+            "clients use such a name, create records for it",
             stays=False,
         )

@@ -89,8 +89,8 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
         if context.leadership.acting(context.now()) and not reviewed:
             context.proven_head = max(context.proven_head, copy.head)
             context.require_operator_review(
-                f"the copy of the baseline replica counts in {name} refers to journal entry {copy.head}, which this journal lacks: "
-                "the journal was restored or replaced; check what was lost, then run `failover resume`"
+                f"the journal was restored or replaced: it lacks entry {copy.head}, which the backup of the replica "
+                f"counts in cluster {name} refers to; check what was lost, then run `failover resume`"
             )
 
     def _grant(self, name: ClusterName) -> Permit | Refusal:

@@ -109,14 +109,18 @@ class CopyKeeper(ABC, Generic[Item]):
                 pause_s = RETRY_MISSING_S if isinstance(error, NotFound) else RETRY_S
                 known.text, known.not_before = None, context.now().mono + pause_s
                 if any(self._wanted(name, None) or ()):
-                    self._tell(name, f"{name} has no current copy of {self.about}: {error}")
+                    self._tell(
+                        name, f"cannot update the backup copy of {self.about} in cluster {name}: {error}"
+                    )
 
     async def _read(self, name: ClusterName, known: _ClusterCopy[Item]) -> None:
         term = self._term()
         text = await self._context.ports.clusters[name].read_copy(self.key)
         known.content = await self._take(name, text) if text else ((), 0)
         if known.content is None:
-            self._tell(name, f"the copy of {self.about} in {name} is damaged, and will be replaced")
+            self._tell(
+                name, f"the backup copy of {self.about} in cluster {name} is damaged, and will be replaced"
+            )
         known.text, known.term, known.read_at = text, term, self._context.now().mono
 
     async def _write(self, name: ClusterName, known: _ClusterCopy[Item]) -> None:
@@ -129,8 +133,8 @@ class CopyKeeper(ABC, Generic[Item]):
         await context.ports.clusters[name].write_copy(permit, uid, self.key, before=known.text, after=text)
         known.text, known.content = text, wanted
         full = (
-            f"the copy of {self.about} in {name} is limited to {self.bytes_max // 1024} KiB, "
-            f"and leaves out {counted(wanted[1], self.item)}"
+            f"the backup copy of {self.about} in cluster {name} is incomplete: it is limited to "
+            f"{self.bytes_max // 1024} KiB, and leaves out {counted(wanted[1], self.item)}"
         )
         self._tell(name, full if wanted[1] else "")
 

@@ -50,7 +50,7 @@ def find_dns_drift(
                     at_providers = [record for record in copies if record is not None]
                     desired = expected_set(desired, at_providers, policy.fleet, application.name, away())
                 said = (
-                    f"{sentence} ({application.name}; `failover dns plan {name.zone}`)"
+                    f"{sentence} (application {application.name}; see `failover dns plan {name.zone}`)"
                     for sentence in _describe_drift(name, held, desired)
                 )
                 found[name.zone] = (*found.get(name.zone, ()), *said)

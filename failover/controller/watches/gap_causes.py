@@ -31,7 +31,8 @@ REFERENCES_MIN = 2
 
 VANTAGE_REMEDIES = {
     "vantage-silent": "Restart the vantage, or check the network between the vantage and the controller.",
-    "self-suspect": "Check the vantage's network: too few of its reference addresses answer.",
+    "self-suspect": "Check the vantage's network: the vantage failed its own network check, "
+    "because too few of its reference addresses answer.",
 }
 """The health detector's alerts about monitoring gaps, with their remedies."""
 
@@ -62,7 +63,7 @@ def _policy_causes(problems: Sequence[Problem]) -> Iterator[Cause]:
             subject="",
             sentence=f"the policy files cannot be used, and the last valid policy stays in force: "
             f"{problems[0].sentence}{more}",
-            remedy="Fix the policy files. This command lists every error.",
+            remedy="Fix the policy files. `failover validate` lists every error.",
             commands=("failover validate",),
         )
 
@@ -79,11 +80,12 @@ def _cluster_causes(context: Context, judged: dict[ClusterName, Verdict]) -> Ite
             yield Cause(
                 code="fence-missing",
                 subject=name,
-                sentence=f"{name} would not reject changes from a former leader: its admission policy is missing or "
-                "out of date, or its API server no longer reads the fence, so only resourceVersion checks "
-                "and the lease's safety margin protect the cluster",
-                remedy="Apply the fence in that cluster, or set `fence: best-effort` in the policy. `failover "
-                "validate --live` shows whether the API server has to be restarted.",
+                sentence=f"cluster {name} would not reject changes from a former leader: failover's admission policy is missing "
+                "or out of date, or the API server no longer reads the leader marker (fence). Only resourceVersion "
+                "checks and the safety margin of the leader lease protect the cluster",
+                remedy="Apply failover's admission policy (the fence) in the cluster, or set `fence: "
+                "best-effort` in your policy to accept the risk. `failover validate --live` shows "
+                "whether the API server has to be restarted.",
                 commands=(f"failover rbac --fence --cluster {name}",),
             )
         if (fresh and not error) or _is_down(judged.get(name)):
@@ -92,7 +94,8 @@ def _cluster_causes(context: Context, judged: dict[ClusterName, Verdict]) -> Ite
             yield Cause(
                 code="cluster-replaced",
                 subject=name,
-                sentence=f"the kubeconfig of {name} now points to a different cluster, so nothing is read or changed there",
+                sentence=f"the kubeconfig of {name} now points to a different cluster than before, so "
+                "failover neither reads nor changes that cluster",
                 remedy="If the cluster was rebuilt, accept its new identity. Otherwise, fix the kubeconfig.",
                 commands=(f"failover ack cluster/{name} --identity",),
             )
@@ -103,8 +106,8 @@ def _cluster_causes(context: Context, judged: dict[ClusterName, Verdict]) -> Ite
         yield Cause(
             code="cluster-unreadable",
             subject=name,
-            sentence=f"cluster {name} {age}, and receives no new replicas without a recent inventory: {why}",
-            remedy="Fix this error, then check every cluster."
+            sentence=f"cluster {name} {age}, and receives no new replicas until failover can read its nodes and workloads: {why}",
+            remedy="Fix this error, then check that failover can read every cluster."
             if managed
             else "Vantages may still reach the cluster's API server. Check the API server's "
             "load, and the network path from the controller.",
@@ -131,14 +134,17 @@ def _application_causes(context: Context, judged: dict[ClusterName, Verdict]) ->
             trouble = observed.object_troubles.get((name, application.name))
             if unread:
                 what = (
-                    f"the replica counts of {join_abbreviated(map(str, unread), 3)} in {name} are "
-                    "unknown, so none of these replicas can be added there"
+                    f"the replica counts of {join_abbreviated(map(str, unread), 3)} in cluster {name} are "
+                    "unknown, so failover cannot scale these workloads up in that cluster"
                 )
                 yield _unreadable_application(
                     context, name, application.name, what, seen.why_unread(unread[0]), at_once=True
                 )
             elif trouble is not None and application.name in deployed and name in application.clusters:
-                what = f"the objects of {application.name} in {name} cannot be read, so missing objects are not created there"
+                what = (
+                    f"the objects of application {application.name} in cluster {name} cannot be "
+                    "read, so failover does not create any that are missing"
+                )
                 yield _unreadable_application(
                     context, name, application.name, what, _without_name(trouble.sentence, name)
                 )
@@ -160,12 +166,15 @@ def _unreadable_application(
     if forbidden:
         why = why.rpartition("; ")[0]
         remedy = (
-            "Grant the permission with an administrator's kubeconfig: run `failover "
-            "join CONTEXT`, or apply the output of this command."
+            "Grant the permission with an administrator's kubeconfig: run `failover join CONTEXT`, "
+            "or apply the output of the suggested `failover rbac` command."
         )
         commands = (f"failover rbac --cluster {cluster}",)
     if forbidden and has_manifests:
-        remedy = "Grant the permission with an administrator's kubeconfig: run `failover join CONTEXT` or this deploy command."
+        remedy = (
+            "Grant the permission with an administrator's kubeconfig: run `failover "
+            "join CONTEXT` or the suggested deploy command."
+        )
         commands = (f"failover deploy {application} --grant",)
     return Cause(
         code="application-unreadable",
@@ -243,7 +252,7 @@ def _zone_causes(context: Context) -> Iterator[Cause]:
                 code="key-unreadable",
                 subject=zone.name,
                 sentence=f"zone {zone.name}: {lost}; the credentials that were read earlier stay in use",
-                remedy="Fix the file before the controller restarts.",
+                remedy="Fix the credentials file before the controller restarts and loses the credentials that it read earlier.",
                 reason=lost,
             )
         if error:
@@ -254,7 +263,7 @@ def _zone_causes(context: Context) -> Iterator[Cause]:
                 sentence=f"zone {zone.name} cannot be read, so its records stay as they are: "
                 f"{_without_name(error, zone.name)}",
                 reason=_grouping_key(_without_name(error, zone.name), zone.name),
-                remedy="Fix this error, then check every zone."
+                remedy="Fix this error, then check that failover can read every DNS zone."
                 if managed
                 else "Check the zone's provider or primary name server, and the network path from the controller.",
                 commands=("failover validate --live",) if managed else (),
@@ -276,15 +285,16 @@ def _reference_causes(context: Context) -> Iterator[Cause]:
         left = len(vantage.references) - len(refused)
         if len(vantage.references) in range(1, REFERENCES_MIN):
             refused = [
-                f"{item.name} (a vantage requires {REFERENCES_MIN} references to test its own network)"
+                f"{item.name} (a vantage requires {REFERENCES_MIN} reference addresses to test its own network)"
                 for item in vantage.references
             ]
         if refused:
             yield Cause(
                 code="reference-unasked",
                 subject=vantage.name,
-                sentence=f"vantage {vantage.name} never probes its reference{'s' if len(refused) > 1 else ''} {', '.join(refused)}",
-                remedy="Fix the vantage's references in the Fleet document.",
+                sentence=f"vantage {vantage.name} cannot check its own network with the reference "
+                f"address{'es' if len(refused) > 1 else ''} {', '.join(refused)}",
+                remedy="In the Fleet document, fix the vantage's `references`: the addresses with which it checks its own network.",
                 commands=("failover validate",),
                 reason=" ".join(refused),
                 explains=(("self-suspect", vantage.name),) if left < REFERENCES_MIN else (),

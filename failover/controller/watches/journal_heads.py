@@ -79,9 +79,11 @@ class JournalHeadWatch:
             yield Cause(
                 code="vantage-claims",
                 subject=name,
-                sentence=f"only vantage {name} claims to have seen journal entry {claim.head}, but this journal has "
-                f"{claim.holds}; a single unproven claim does not block changes",
-                remedy="If the journal was not replaced, somebody else may have this vantage's token: give the vantage a new token.",
+                sentence=f"vantage {name} claims to have seen journal entry {claim.head}, but this journal "
+                f"has {claim.holds}. The journal may have been replaced, but no other vantage "
+                "confirms the claim, so changes are still allowed",
+                remedy="If the journal was not replaced, somebody else may be sending false reports "
+                "with this vantage's token: give the vantage a new token.",
             )
 
     def _require_review(self, who: str, head: int, holds: str) -> None:

@@ -67,7 +67,10 @@ class MonitoringGapWatch:
                 code, subject = told.first.key
                 about = f" of {subject}" if subject else ""
                 self._context.emit_event(
-                    "blind.over", f"the monitoring gap {code}{about} is over", code=code, subject=subject
+                    "blind.over",
+                    f"the monitoring problem {code}{about} is resolved",
+                    code=code,
+                    subject=subject,
                 )
         groups = [[found[key] for key in found if key in told.members] for told in self._told]
         self.alerts = tuple(

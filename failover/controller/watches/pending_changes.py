@@ -47,12 +47,15 @@ class PendingClusterChanges:
         """Describes the pending changes and what they wait for."""
         if self.obsolete:
             why = self.waits_for or "they are being removed"
-            return f"{self.cluster} still has {counted(len(self.obsolete), 'object')} of {self.application} to remove: {why}"
+            return (
+                f"cluster {self.cluster} still has {counted(len(self.obsolete), 'object')} "
+                f"of application {self.application} to remove: {why}"
+            )
         parts = [counted(len(self.lacking), "object")] if self.lacking else []
         if self.older:
             parts.append(f"a newer version of {counted(len(self.older), 'object')}")
         why = self.waits_for or "the pending changes are being applied now"
-        return f"{self.cluster} has not yet received {' and '.join(parts)} of {self.application}: {why}"
+        return f"cluster {self.cluster} has not yet received {' and '.join(parts)} of application {self.application}: {why}"
 
 
 def find_pending_changes(context: Context) -> tuple[PendingClusterChanges, ...]:
@@ -75,7 +78,8 @@ def _missed_deletions(context: Context, known: Collection[ClusterName]) -> Itera
         if cluster in known and deletion.application not in busy:
             rebuilt = cluster in context.observed.identity_mismatches
             why = (
-                "the cluster's identity has changed (`failover ack`)"
+                "the kubeconfig now points to a different cluster (if the cluster was "
+                "rebuilt, accept its new identity with `failover ack`)"
                 if rebuilt
                 else _why_deletion_waits(context, deletion)
             )
@@ -96,7 +100,10 @@ def _why_deletion_waits(context: Context, deletion: Deletion) -> str:
     unread = unread_manifests(context, [deletion.application])
     if not unread or deletion.kind is RunKind.HANDOVER or "needed" in deletion.overrides:
         return ""
-    return f"the manifests of {join_abbreviated(unread, 3)} cannot be read, and may still refer to these objects (`failover validate`)"
+    return (
+        f"the manifests of {join_abbreviated(unread, 3)} cannot be read, and may still need the "
+        "objects that are to be removed (run `failover validate` for details)"
+    )
 
 
 def _missed_deploys(context: Context, known: Collection[ClusterName]) -> tuple[PendingClusterChanges, ...]:
@@ -134,7 +141,10 @@ def _pending_in_cluster(
     why = _why_manual(context, deployed, cluster, uid)
     promoted = _is_promoted_elsewhere(context, deployed, cluster)
     if not why and promoted is False:
-        waits = "the cluster runs no replicas of the Rollout, and gets the version once the other clusters have promoted it"
+        waits = (
+            "the cluster runs no replicas of the Argo Rollout, so it gets the new version "
+            "only after the other clusters have promoted that version"
+        )
         older = tuple(item for item in open_ if item.ref in owned)
         return PendingClusterChanges(
             application=release.application, cluster=cluster, lacking=lacking, older=older, waits_for=waits
@@ -202,13 +212,13 @@ def _why_manual(context: Context, deployed: Deployed, cluster: ClusterName, uid:
         return f"the cluster's identity has changed since the deploy; run `failover deploy {application}` to apply the objects"
     if cluster in context.releases.unpromoted.get(application, ()):
         return (
-            "the application's Rollout is not fully promoted in the other clusters, "
-            "and a newly created Rollout would skip its steps"
+            "the application's Argo Rollout is not fully promoted in the other clusters, and "
+            "creating it in this cluster now would skip its rollout steps"
         )
     if application in context.releases.unrendered:
         return ""
     if wanted is None:
-        return "the application's manifests cannot be read now (`failover validate`)"
+        return "the application's manifests cannot be read now (run `failover validate` for details)"
     if wanted.version != deployed.release.version:
         return (
             "the manifests have changed since the last deploy; run `failover deploy "
@@ -223,7 +233,10 @@ def _why_not_stable(
     """Why automation may not change the cluster yet; "" if it has been healthy for `stable`. `then`: what happens after that."""
     verdict = context.judgement.of_cluster(cluster)
     if not has_endpoint(context.policy.fleet, cluster):
-        return "the cluster has no endpoint to probe, so you must run `failover deploy` or `failover delete` yourself"
+        return (
+            "automation cannot check the cluster's health without an endpoint to probe, so you "
+            "must run `failover deploy` or `failover delete` yourself"
+        )
     if verdict is None or verdict.kind is not VerdictKind.HEALTHY:
         kind = verdict.kind if verdict is not None else VerdictKind.UNKNOWN
         return f"the cluster is {kind}, and {then} once it has been healthy for the policy's `stable` time"

@@ -156,12 +156,16 @@ class AuroraDriver:
     async def _move(self, permit: Permit, change: DatabaseChange, found: AuroraDescription) -> None:
         def check_permit() -> None:
             if not permit.is_valid_at(self._clock.now().mono):
-                sentence = "the leader's permit expired before the request was sent; nothing was changed"
+                sentence = (
+                    "this controller's time limit for making the change as leader expired "
+                    "before the request was sent; nothing was changed"
+                )
                 raise Conflict(f"{change.cluster}: {sentence}", target=change.cluster)
 
         if found.next_writer_arn != change.version:
             raise Conflict(
-                f"the writer of {change.database} has moved since it was read", target=change.cluster
+                f"the writer of database {change.database} has moved since failover last read the database's state",
+                target=change.cluster,
             )
         asked = change.cluster if change.way.lossy else self._named(found.writer_arn)
         if asked is None:
@@ -178,7 +182,8 @@ class AuroraDriver:
 
     async def fence(self, permit: Permit, change: DatabaseChange) -> None:
         raise Rejected(
-            "Aurora cannot fence a DB cluster except as part of its own failover", target=change.cluster
+            "cannot fence the DB cluster (stop its writes) as a separate step: Aurora does that only during its own failover",
+            target=change.cluster,
         )
 
     async def demote(self, permit: Permit, change: DatabaseChange) -> None:
@@ -220,7 +225,8 @@ class AuroraDriver:
         return [
             PermissionProblem(
                 target=name,
-                sentence=f"the DB cluster has a pending patch that is not pending at every other member ({min(own - common)}). {then}",
+                sentence=f"the DB cluster has a pending patch ({min(own - common)}), so its patch level "
+                f"may differ from that of another database member. {then}",
                 warning=True,
             )
             for name, own in pending.items()

@@ -116,9 +116,11 @@ def _translate_response(response: dict[str, Any], region: str, action: str, *, s
     """Translates an AWS error response. Only RDS's own refusals are quoted: a signature error echoes the session token."""
     code = str(response["Error"].get("Code", ""))[:80]
     status = int(response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0))
-    head = f"{region}: AWS answers {code or status} to {action}"
+    head = f"{region}: AWS returned the error {code or status} for the request {action}"
     if code in THROTTLED:
-        return Throttled(f"{head}: the account makes too many requests", target=region)
+        return Throttled(
+            f"{head}: AWS is throttling the account, because it makes too many requests", target=region
+        )
     if code.startswith("AccessDenied"):
         return LocalFault(f"{head}: grant that permission to failover's credentials", target=region)
     if remedy := CREDENTIAL_REMEDIES.get(code) or NOT_FOUND_REMEDIES.get(code):

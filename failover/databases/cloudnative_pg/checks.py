@@ -22,13 +22,14 @@ REMEDIES = {
     Tool.ARGO_CD: (
         "Argo CD",
         (
-            "give its Application `ignoreDifferences: [{group: postgresql.cnpg.io, kind: Cluster, jsonPointers: [/spec/replica]}]` "
-            "and the sync option `RespectIgnoreDifferences=true`"
+            "give the Argo CD Application `ignoreDifferences: [{group: postgresql.cnpg.io, kind: Cluster, "
+            "jsonPointers: [/spec/replica]}]` and the sync option `RespectIgnoreDifferences=true`"
         ),
     ),
     Tool.FLUX_KUSTOMIZE: (
         "Flux",
-        "give its Kustomization `ignore: [{paths: [/spec/replica], target: {kind: Cluster}}]` (kustomize-controller 1.9 or later)",
+        "give the Flux Kustomization `ignore: [{paths: [/spec/replica], target: "
+        "{kind: Cluster}}]` (kustomize-controller 1.9 or later)",
     ),
     Tool.FLUX_HELM: (
         "Flux",
@@ -55,8 +56,8 @@ async def problems_of(
     numbers = (pod.rpartition("-")[2] for pod in pods)
     if missing and any(one.isdecimal() and int(one) > PODS_NAMED for one in numbers):
         sentences.append(
-            f"`failover rbac` covers the pods of {member.name} only up to number {PODS_NAMED}: "
-            "grant access to the other pods with a Role of your own"
+            f"`failover rbac` grants access to the database pods only up to {member.name}-{PODS_NAMED}: "
+            "grant access to the pods with higher numbers with a Role of your own"
         )
     for problem in (*missing, *(PermissionProblem(target=name, sentence=one) for one in sentences)):
         yield problem
@@ -73,7 +74,8 @@ async def _dry_runs(cluster: KubeCluster, member: DatabaseMember) -> PermissionP
         await cluster.direct.try_patch(path, {})
     except TargetError as error:
         sentence = (
-            f"would refuse a change of the Cluster {member.name}: {str(error).removeprefix(f'{name}: ')}"
+            f"would refuse a change of the CloudNativePG Cluster {member.name}, according "
+            f"to a dry run: {str(error).removeprefix(f'{name}: ')}"
         )
         return PermissionProblem(target=name, sentence=sentence, warning=NO_DRY_RUN in sentence)
     if not cluster.fenced:
@@ -83,8 +85,8 @@ async def _dry_runs(cluster: KubeCluster, member: DatabaseMember) -> PermissionP
     except FenceUnreadable:
         return None
     sentence = (
-        f"would allow a former leader to change the role of {member.name}: join the cluster again, or "
-        f"apply the output of `failover rbac --fence --cluster {name}` there"
+        f"would allow a controller that is no longer the leader to promote or demote {member.name}: join the cluster "
+        f"again, or apply the output of `failover rbac --fence --cluster {name}` to the cluster"
     )
     return PermissionProblem(target=name, sentence=sentence)
 
@@ -101,8 +103,9 @@ def _warnings(item: Mapping[str, Any]) -> Iterator[str]:
         )
     if (wait_s := spec.get("smartShutdownTimeout", SHUTDOWN_DEFAULT_S)) > SHUTDOWN_MAX_S:
         yield (
-            f"PostgreSQL restarts after a promotion of {name}, and a single open connection then makes it refuse new "
-            f"connections for {wait_s} s: give the Cluster a `smartShutdownTimeout` of a few seconds"
+            f"after a promotion of {name}, PostgreSQL may refuse new connections for {wait_s} s, "
+            "because it restarts and first waits for every open connection to close: give the "
+            "Cluster a `smartShutdownTimeout` of a few seconds"
         )
     parameters = (spec.get("postgresql") or {}).get("parameters") or {}
     if str(parameters.get("synchronous_commit")).lower() in ("off", "false", "no", "0"):

@@ -114,10 +114,12 @@ class CloudNativePGDriver:
             ) from None
         except NotFound:
             raise NotFound(
-                f"{cluster} has no {where}: create it, or correct the policy", target=cluster
+                f"{cluster} has no CloudNativePG {where}: create it, or correct the policy", target=cluster
             ) from None
         except msgspec.MsgspecError:
-            raise Unavailable(f"{cluster}: the {where} cannot be read", target=cluster) from None
+            raise Unavailable(
+                f"{cluster}: the CloudNativePG {where} cannot be read", target=cluster
+            ) from None
         self._own_names[cluster] = settings.own_name
         return settings
 

@@ -66,22 +66,22 @@ async def ask_instance(api: DirectRequests, namespace: str, pod: str, within_s: 
     try:
         answer = await api.read_from_pod(path, timeout_s=within_s)
     except Unavailable:
-        return Instance(detail=f"its instance {pod} does not answer")
+        return Instance(detail=f"the database instance {pod} does not answer")
     if answer.status != 200:
         return _from_error_response(pod, answer)
     try:
         return _from_status(pod, DECODER.decode(answer.body))
     except (msgspec.MsgspecError, ValueError):
-        return Instance(detail=f"the status of its instance {pod} cannot be read")
+        return Instance(detail=f"the status of the database instance {pod} cannot be read")
 
 
 def _from_error_response(pod: str, answer: ApiResponse) -> Instance:
     if answer.status == 404 and f'pods \\"{pod}\\" not found'.encode() in answer.body:
-        return Instance(role=MemberRole.STOPPED, detail=f"its pod {pod} does not exist")
+        return Instance(role=MemberRole.STOPPED, detail=f"the database pod {pod} does not exist")
     if answer.status == 503 and b"connection refused" in answer.body:
         return Instance(detail=f"its instance {pod} refuses connections", refuses=True)
     if answer.status == 500:
-        return Instance(detail=f"PostgreSQL in its instance {pod} does not answer", is_down=True)
+        return Instance(detail=f"PostgreSQL in pod {pod} does not answer", is_down=True)
     return Instance(
         detail=f"the API server cannot reach the database instance {pod} at port {STATUS_PORT} ({answer.status})"
     )
@@ -109,8 +109,8 @@ def _from_status(pod: str, status: PgStatus) -> Instance:
             awaits_restart=status.pending_restart,
         )
     if any(words in status.might_be_unavailable_masked_error for words in NO_SERVER):
-        return Instance(role=MemberRole.STOPPED, detail=f"PostgreSQL in its instance {pod} is stopped")
-    return Instance(detail=f"PostgreSQL in its instance {pod} is starting or stopping", is_down=True)
+        return Instance(role=MemberRole.STOPPED, detail=f"PostgreSQL in pod {pod} is stopped")
+    return Instance(detail=f"PostgreSQL in pod {pod} is starting or stopping", is_down=True)
 
 
 async def ask_all_instances(

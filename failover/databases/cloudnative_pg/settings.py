@@ -208,11 +208,14 @@ class CnpgSettings(CnpgShape):
             yield HIBERNATED
         if self.replica.get("enabled") is not None:
             yield (
-                "the CloudNativePG Cluster has replica.enabled, which prevents a demotion "
-                "with a token: replace that field with replica.primary"
+                "the CloudNativePG Cluster sets replica.enabled, so it cannot produce the demotion token "
+                "for a planned switchover: replace that field with replica.primary"
             )
         if self.replica.get("minApplyDelay"):
-            yield "the CloudNativePG Cluster has replica.minApplyDelay, which prevents a promotion with a token: remove that field"
+            yield (
+                "the CloudNativePG Cluster sets replica.minApplyDelay, so it cannot accept the "
+                "promotion token of a planned switchover: remove that field"
+            )
         entries = {one.name for one in self.spec.external_clusters}
         if missing := [name for name in (self.own_name, *others) if name not in entries]:
             yield (

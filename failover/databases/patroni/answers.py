@@ -181,8 +181,9 @@ def _commit_obstacle(config: Mapping[str, Any], leader: PatroniStatus | None) ->
     ):
         return ""
     return (
-        "synchronous_mode_strict is on, and no other instance streams from the Patroni leader. Start a second "
-        "instance, or run `patronictl edit-config -s synchronous_mode_strict=false` there"
+        "synchronous_mode_strict is on, and no other instance streams from the Patroni leader. "
+        "To allow commits, start a second instance, or run `patronictl edit-config -s "
+        "synchronous_mode_strict=false` in that Patroni cluster"
     )
 
 
@@ -210,7 +211,7 @@ def _obstacle(statuses: Mapping[str, PatroniStatus], config: Mapping[str, Any]) 
             return f"{name} runs Patroni {'.'.join(map(str, version))}, which may lose writes in a demotion: upgrade to 4.1"
     systems = {one.database_system_identifier for one in statuses.values()} - {""}
     if len(systems) > 1 or len({one.patroni.scope for one in statuses.values()}) > 1:
-        return "its instances belong to different Patroni clusters: correct the member's `urls`"
+        return "the database member's instances belong to different Patroni clusters: correct the member's `urls`"
     return PAUSED if is_paused(config) or any(one.pause for one in statuses.values()) else ""
 
 

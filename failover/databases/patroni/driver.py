@@ -56,7 +56,7 @@ class MemberAnswers:
             async with asyncio.timeout_at(until):
                 return await question
         except TimeoutError:
-            self.errors.append(Unavailable(f"{name} did not answer in time"))
+            self.errors.append(Unavailable(f"Patroni at {name} did not answer in time"))
         except TargetError as error:
             self.errors.append(error)
         return None
@@ -104,7 +104,7 @@ class PatroniDriver:
         elif pods is None or (isinstance(read.error, LocalFault) and pods.pods and not fenced):
             raise read.error
         else:
-            rolling = "its StatefulSet is replacing its pods" * pods.is_rolling
+            rolling = "the database member's StatefulSet is replacing its pods" * pods.is_rolling
             look = MemberReport(
                 detail=f"no instance answers: {read.error}", without_primary=not pods.pods, unsteady=rolling
             )
@@ -118,7 +118,7 @@ class PatroniDriver:
             configured=MemberRole.STOPPED,
             unsteady=""
             if look.role is MemberRole.STOPPED
-            else "its StatefulSet has 0 replicas, but not all instances are known to have stopped",
+            else "the database member's StatefulSet has 0 replicas, but some instances may still be running",
             obstacle="" if pods.replicas_before_fence else SCALED_DOWN_EXTERNALLY,
         )
 
@@ -222,14 +222,14 @@ class PatroniDriver:
             yield PermissionProblem(target=member.cluster, sentence=pods.erased_by_fence)
         if pods.operator:
             sentence = (
-                f"{pods.operator} owns {member.stateful_set}, and would revert role changes "
-                "and restart fenced pods: use the `manual` driver"
+                f"{pods.operator} owns the StatefulSet {member.stateful_set}, and would revert promotions and "
+                "demotions, and restart pods that failover has stopped: use the `manual` driver"
             )
             yield PermissionProblem(target=member.cluster, sentence=sentence)
         elif pods.delivered_by:
             sentence = (
-                f"{pods.delivered_by} would scale {member.stateful_set} back up after "
-                "fencing: configure that tool to ignore spec.replicas"
+                f"{pods.delivered_by} would scale the StatefulSet {member.stateful_set} back up after failover "
+                "scales it to 0 to stop writes: configure that tool to ignore spec.replicas"
             )
             yield PermissionProblem(target=member.cluster, sentence=sentence, warning=True)
 
@@ -246,9 +246,9 @@ def _repeated_names(readings: Mapping[ClusterName, MemberAnswers]) -> Iterator[P
         if same := sorted(names[first] & names[second]):
             synchronous = any(answers.is_synchronous(readings[one].config or {}) for one in (first, second))
             sentence = (
-                f"its instance {one_line(same[0], 80)} has the same name as one at {first}. With "
-                "synchronous_mode, a failover inside one Patroni cluster can then lose commits: make "
-                "instance names unique across all database members"
+                f"the Patroni instance {one_line(same[0], 80)} has the same name as an instance in cluster "
+                f"{first}. With synchronous_mode, a failover inside one Patroni cluster can then lose "
+                "commits: make instance names unique across all database members"
             )
             yield PermissionProblem(target=second, sentence=sentence, warning=not synchronous)
 
@@ -288,7 +288,8 @@ async def _configure(
         raise Rejected(f"{change.cluster}: {answers.PAUSED}", target=change.cluster)
     if answers.version_of(read.config) != change.version:
         raise Conflict(
-            f"{change.cluster}: its standby_cluster has changed since it was read", target=change.cluster
+            f"{change.cluster}: Patroni's standby_cluster setting has changed since it was read",
+            target=change.cluster,
         )
     await read.asked.patch_config(permit, change.cluster_uid, patch(read.config))
 

@@ -58,7 +58,8 @@ class PatroniClient:
         )
         if permit is not None and not permit.is_valid_at(self._clock.now().mono):
             raise Conflict(
-                f"{url}: the leader's permit expired before the request was sent; nothing was changed"
+                f"{url}: this controller's time limit for making the change as leader expired "
+                "before the request was sent; nothing was changed"
             )
         try:
             async with self._session.request(
@@ -121,7 +122,7 @@ class PatroniAtUrl:
         answer = await self.client.request(self.name, "/config", {})
         if answer.status not in (200, 400):
             raise Rejected(
-                f"{self.name} answers {answer.status} to PATCH /config: allow that request to reach Patroni"
+                f"{self.name} answers HTTP {answer.status} to PATCH /config: allow that request to reach Patroni"
             )
 
 
@@ -166,7 +167,7 @@ class PatroniInPod:
 
 def _parse_json_object(name: str, path: str, answer: ApiResponse) -> dict[str, Any]:
     if answer.status != 200:
-        raise Unavailable(f"{name} answers {answer.status} to GET {path}")
+        raise Unavailable(f"{name} answers HTTP {answer.status} to the Patroni request GET {path}")
     try:
         found = json.loads(answer.body)
     except (ValueError, RecursionError):
@@ -179,4 +180,4 @@ def _parse_json_object(name: str, path: str, answer: ApiResponse) -> dict[str, A
 def _require_accepted(name: str, answer: ApiResponse) -> None:
     if answer.status != 200:
         kind = Conflict if answer.status == 409 else OutcomeUnknown if answer.status >= 500 else Rejected
-        raise kind(f"{name} answers {answer.status} to PATCH /config")
+        raise kind(f"{name} answers HTTP {answer.status} to the Patroni request PATCH /config")

@@ -24,7 +24,9 @@ OPERATORS = {
     "stackgres.io/cluster-name": "StackGres",
 }
 """Operators, keyed by the label that each puts on its StatefulSets."""
-SCALED_DOWN_EXTERNALLY = "its StatefulSet was scaled to 0, but not by failover: scale it up yourself"
+SCALED_DOWN_EXTERNALLY = (
+    "the database member's StatefulSet was scaled to 0, but not by failover: scale it up yourself"
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -119,7 +121,10 @@ async def read_stateful_set(cluster: KubeCluster, member: DatabaseMember) -> Sta
     try:
         item = await cluster.direct.get(path_of(member))
     except NotFound:
-        raise LocalFault(f"{cluster.name} has no {where}: check `statefulSet`", target=cluster.name) from None
+        raise LocalFault(
+            f"cluster {cluster.name} has no {where}: check the database member's `statefulSet` in the policy",
+            target=cluster.name,
+        ) from None
     try:
         selector = quote(selector_text(item["spec"]["selector"]))
         listed = await cluster.direct.get(

@@ -86,7 +86,8 @@ class AzureZone(RereadingZone):
             if not link:
                 return found
         raise Unavailable(
-            f"{self.where}: the list of record sets has more than {PAGES_MAX} pages", target=self.name
+            f"{self.where}: cannot read all record sets: the list has more than {PAGES_MAX} pages",
+            target=self.name,
         )
 
     def _get(self, name: str, kind: str) -> list[Mapping[str, Any]]:
@@ -181,8 +182,8 @@ class AzureZone(RereadingZone):
         for item in (one for one in compared.changes if one.before is not None):
             if (epoch := _epoch_of(self._last_read[item.after.key])) > managed:
                 raise FencedOff(
-                    f"{self.where}: a newer leader has written {item.after.label}: the record set has epoch "
-                    f"{epoch} in its metadata {EPOCH}, and this controller has epoch {managed}",
+                    f"{self.where}: a newer leader has written {item.after.label}, so this controller may not change it: the record "
+                    f"set's metadata {EPOCH} shows leader term {epoch}, and this controller's term is {managed}",
                     target=self.name,
                 )
         return compared

@@ -116,7 +116,10 @@ def _translate_response(
             target=target,
         )
     if code == 404:
-        return Rejected(f"{where}: {said} Check `project` and `managedZone`", target=target)
+        return Rejected(
+            f"{where}: {said} Check the Cloud DNS zone's `project` and `managedZone` in the policy",
+            target=target,
+        )
     if code >= 500:
         if sent_changes:
             return OutcomeUnknown(

@@ -33,7 +33,7 @@ ADDITIONS_MAX, DELETIONS_MAX, SIZE_MAX = 1_000, 1_000, 100_000
 
 PAGE = 1_000
 PAGES_MAX = 200
-GEO_ROUTED = "routed by geography, where Cloud DNS cannot disable a single routing record"
+GEO_ROUTED = "routed by geography, and with that routing policy Cloud DNS cannot disable the record of just one cluster"
 
 
 class CloudDNSZone(ProviderZone):
@@ -132,7 +132,8 @@ class CloudDNSZone(ProviderZone):
                 return found
             query["pageToken"] = page["nextPageToken"]
         raise Unavailable(
-            f"{self.where}: the list of record sets has more than {PAGES_MAX} pages", target=self.name
+            f"{self.where}: cannot read all record sets: the list has more than {PAGES_MAX} pages",
+            target=self.name,
         )
 
     def _page(self, query: Mapping[str, str]) -> Mapping[str, Any]:
@@ -223,7 +224,8 @@ class CloudDNSZone(ProviderZone):
             most = self._quota.get("rrsetsPerManagedZone")
             if most is None:
                 raise Unavailable(
-                    f"{self.where}: the project shows no quota rrsetsPerManagedZone", target=self.name
+                    f"{self.where}: Cloud DNS did not report the project's quota rrsetsPerManagedZone",
+                    target=self.name,
                 )
             return Quota(what=RECORD_SETS, used=len(await self._list("", urgent=False)), limit=most)
         except MALFORMED as error:
@@ -233,8 +235,8 @@ class CloudDNSZone(ProviderZone):
         found = self._ask("GET", self._zone_path)
         if absolute_name(str(found.get("dnsName", "."))) != self._apex:
             raise Rejected(
-                f"{self.where}: the managed zone {self.entry.hosted_zone} is {found.get('dnsName', 'unreadable')}, "
-                f"not {self._apex}",
+                f"{self.where}: the domain of the managed zone {self.entry.hosted_zone} is "
+                f"{found.get('dnsName', 'unreadable')}, but the policy expects {self._apex}",
                 target=self.name,
             )
         self.private = found.get("visibility") == "private"

@@ -32,8 +32,9 @@ BALANCERS_FRESH_S = 5.0
 """How long changes reuse a list of load balancers, so that many applications share one request."""
 
 SHADOWED_BY_BALANCER = (
-    "a Cloudflare load balancer with this DNS name takes precedence over the records, so changing them would move no "
-    "traffic: steer the load balancer in a zone with `provider: cloudflare-lb`, or disable it"
+    "a Cloudflare load balancer with this DNS name takes precedence over the records, so changing "
+    "them would move no traffic: let failover control the load balancer through a DNSZone with "
+    "`provider: cloudflare-lb`, or disable the load balancer"
 )
 
 
@@ -72,9 +73,7 @@ class CloudflareZone(RereadingZone):
             self._balancers_unknown = ""
         except LocalFault:
             self._balanced, pause_s = set(), BALANCERS_DENIED_S
-            self._balancers_unknown = (
-                "the token may not list load balancers. Give it the permission Zone, Load Balancers, Read"
-            )
+            self._balancers_unknown = "the API token is not allowed to list load balancers. Give it the permission Zone, Load Balancers, Read"
         except (TargetError, *MALFORMED) as error:
             self._balancers_unknown = without_name(str(error), self.name)
         self._balancers_due = self._mono() + pause_s
@@ -224,7 +223,8 @@ class CloudflareZone(RereadingZone):
             raise self._unreadable(why_malformed(error)) from None
         if apex != self._apex:
             raise Rejected(
-                f"{self.where}: the zone {self.entry.hosted_zone} is {apex}, not {self._apex}",
+                f"{self.where}: the domain of the Cloudflare zone {self.entry.hosted_zone} "
+                f"is {apex}, but the policy expects {self._apex}",
                 target=self.name,
             )
         if not servers:
@@ -236,10 +236,11 @@ class CloudflareZone(RereadingZone):
                 raise self._unreadable("the zone has no name servers")
             raise Rejected(f"{self.where}: {sentence}", target=self.name)
         permissions = zone.get("permissions") or ()
-        said = [] if status == "active" else [f"is {status} at Cloudflare, not active"]
+        said = [] if status == "active" else [f"has the status {status} at Cloudflare, but should be active"]
         if permissions and "#dns_records:edit" not in permissions:
             said.append(
-                "Cloudflare does not list the permission to edit the zone's records: give the token Zone, DNS, Edit"
+                "the Cloudflare API token does not appear to be allowed to edit the zone's "
+                "records: give the token the permission Zone, DNS, Edit"
             )
         return servers, tuple(said)
 

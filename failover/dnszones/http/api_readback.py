@@ -79,7 +79,7 @@ class ApiReadBack:
                 )
             return (answer(answered=False, detail=str(error)),)
         problems = [
-            f"{item.label} has other {'weights' if item.weights else 'records'} than expected"
+            f"the provider's API shows unexpected {'weights' if item.weights else 'records'} for {item.label}"
             for item in compared
             if not _is_listed(item, found.get(item.key))
         ]
@@ -95,7 +95,9 @@ class ApiReadBack:
             return (
                 answer(
                     answered=True,
-                    detail="; ".join((f"the provider has lost change {change}", *problems)),
+                    detail="; ".join(
+                        (f"the DNS provider no longer knows the submitted change {change}", *problems)
+                    ),
                     lost=True,
                 ),
             )

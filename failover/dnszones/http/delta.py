@@ -110,7 +110,7 @@ def _record_set_deltas(
     read = as_read(after.key)
     known = before is not None and read is not None and before.same_data(read) and not read.unwritable
     if before is not None and not known and (before.steered or before.resting):
-        raise Conflict(f"{after.label} has changed since it was read")
+        raise Conflict(f"the record set {after.label} has changed since it was read")
     memory = saved_baseline(after.key, listed) if known and before and before.weights else {}
     lines: Sequence[SavedBaseline]
     if after.steered:

@@ -18,7 +18,7 @@ class PreSendCheck(threading.local):
     def __call__(self) -> None:
         """Raises what the check raises, and Rejected for a change that has none: it is then not sent."""
         if self._check is None:
-            raise Rejected("the DNS change was not sent, because it has no permit from the safety checks")
+            raise Rejected("the DNS change was not sent, because the safety checks have not approved it")
         self._check()
 
     @contextmanager

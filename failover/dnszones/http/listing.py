@@ -45,8 +45,9 @@ def obstacles_of(names: Mapping[RecordKey, DNSName], zone: Listed, apex: str) ->
         for record in routing_records(name, zone):
             if record.in_zone and endpoint_key(record.targets[0]) in routed:
                 found[name] = (
-                    f"routing record {record.identifier} is an alias of {record.targets[0]}, which has routing records of its own: "
-                    "point each routing record directly at one cluster, or steer the alias's target instead"
+                    f"routing record {record.identifier} is an alias of {record.targets[0]}, which has routing "
+                    "records of its own: point each routing record directly at one cluster, or list the "
+                    "alias's target in the policy instead, with `steer: true`"
                 )
         if delegated := delegation_of(name, values, apex):
             found[name] = delegated
@@ -127,8 +128,8 @@ class ListedNames:
             and (found.has_owners_weights or kind == RecordType.CNAME)
         ):
             why = (
-                "the DNS name has weighted records, which a change would replace with plain "
-                "records: set `steer: true` for it in the policy"
+                "the DNS name has weighted records, which a change would replace with plain records: set `steer: true` "
+                "for the DNS name in the policy, so that failover changes their weights instead"
             )
             return replace(found, unwritable=why)
         return found
@@ -142,7 +143,7 @@ class ListedNames:
         remedy = (
             "set `steer: true` for the DNS name in the policy"
             if records[0].routing
-            else "remove those records, or publish that record type instead"
+            else "remove the existing records, or change the policy to publish their record type instead of a CNAME"
         )
         return RecordSet(
             name=key[0],

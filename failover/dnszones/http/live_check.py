@@ -27,8 +27,8 @@ QUOTA_WARNING = 0.8
 
 ADDRESSES = (RecordType.A, RecordType.AAAA)
 NO_RESOLVERS = (
-    "is private, so changes can be verified only through the provider's API: list a resolver "
-    "of the zone's network under `resolvers` to see what clients get"
+    "is a private zone, so changes can be verified only through the provider's API: to also verify the "
+    "answers that clients get, list a resolver of the zone's network under `resolvers`"
 )
 
 
@@ -83,7 +83,7 @@ async def check_zone(
 async def _check_quotas(quotas: Callable[[], Awaitable[tuple[Quota, ...]]]) -> list[str]:
     try:
         return [
-            f"{item.used} of {item.limit} {item.what} are used"
+            f"{item.used} of {item.limit} {item.what} are used, so the provider's quota is running out"
             for item in await quotas()
             if item.lasting and item.used > QUOTA_WARNING * item.limit
         ]

@@ -69,7 +69,8 @@ class ProviderRecords:
         remedy = (
             "set `steer: true` for the DNS name in the policy"
             if steerable
-            else "replace it with plain records, or create a weighted record for each cluster and set `steer: true`"
+            else "replace the existing record with plain records, or create a weighted "
+            "record for each cluster and set `steer: true`"
         )
         first = self.values[0]
         return f"the existing record is {'an' if first[0] in 'aeiou' else 'a'} {first}, which failover never replaces: {remedy}"

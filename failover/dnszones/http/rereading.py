@@ -43,7 +43,7 @@ def old_and_new_rows(delta: Delta) -> Iterator[tuple[ProviderRows | None, Provid
     old, new = ({(one.name, one.kind): one for one in side} for side in (delta.deletions, delta.additions))
     for key in {**new, **old}:
         if key in old and not old[key].held:
-            raise Conflict(f"{' '.join(key)} has changed since it was read")
+            raise Conflict(f"the record set {' '.join(key)} has changed since it was read")
         yield old.get(key), new.get(key)
 
 
@@ -78,7 +78,7 @@ class RereadingZone(ProviderZone):
         """
         fence = next(iter(fences_of(self._last_read, [change.application], self._apex)), None)
         if fence_text(fence) != fence_text(change.fence_before):
-            raise Conflict("the fence record has changed since it was read")
+            raise Conflict("failover's ownership TXT record (fence) has changed since it was read")
         changes = []
         for item in change.changes:
             after = canonical_record_set(item.after)
@@ -86,7 +86,7 @@ class RereadingZone(ProviderZone):
             if found is not None and found.unwritable:
                 raise Rejected(f"{self.where}: {after.label}: {found.unwritable}", target=self.name)
             if (found and found.values) != (item.before and canonical_record_set(item.before).values):
-                raise Conflict(f"{after.label} has changed since it was read")
+                raise Conflict(f"the record set {after.label} has changed since it was read")
             changes.append(RecordChange(before=found, after=after))
         return replace(change, changes=tuple(changes))
 

@@ -95,7 +95,11 @@ async def _verify(
     if not differences and not unanswered:
         return ServerAnswer(server=name, answered=True, matches=True, serial=serial)
     problems = differences or unanswered
-    detail = f"{at_least}{len(problems)} of {len(wanted)} record sets {'differ' if differences else 'unanswered'}: {problems[0]}"
+    detail = (
+        f"{at_least}{len(problems)} of {len(wanted)} record sets "
+        f"{'differ from the expected values' if differences else 'got no answer from the name server'}: "
+        f"{problems[0]}"
+    )
     return ServerAnswer(server=name, answered=bool(differences), matches=False, serial=serial, detail=detail)
 
 
@@ -107,7 +111,10 @@ async def _lags_behind(asker: "NameServerClient", expected: FenceRecord, apex: d
     found = fence_of(rrset, expected.application) if rrset is not None else None
     if found is not None and (found.text == expected.text or found.epoch > expected.epoch):
         return ""
-    return f"the server lags: its fence record is {fence_text(found) or 'absent'}, but the last change wrote {expected.text}"
+    return (
+        "the server lags behind the last change: failover's marker TXT record on this server is "
+        f"{fence_text(found) or 'absent'}, but should be {expected.text}"
+    )
 
 
 async def _compare_all(

@@ -137,7 +137,8 @@ class DelegatedServers:
         if not target.address:
             return _unknown(
                 target.name,
-                "clients are sent to this name server, and the policy's resolvers find no address for it",
+                "this name server cannot be checked: the zone is delegated to it, but the "
+                "policy's resolvers cannot resolve its host name",
             )
         answer = await ask(ZoneServer(address=target.address, port=self.port), not target.foreign)
         answer = replace(answer, server=f"{answer.server}, {target.name}", delegated=True)
@@ -145,8 +146,8 @@ class DelegatedServers:
             return replace(answer, answered=False, detail=f"lame delegation: {answer.detail}")
         if target.foreign and not answer.matches:
             said = (
-                "unclear which provider this name server belongs to; add it to "
-                f"`authoritative` of that provider's zone. {answer.detail}"
+                "failover cannot tell which DNS provider this name server belongs to; list the server "
+                f"under `authoritative` in that provider's DNSZone. {answer.detail}"
             )
             return replace(answer, answered=False, detail=said)
         return answer

@@ -103,8 +103,8 @@ def compare_addresses(zone: Zone, addresses: Mapping[str, set[str] | frozenset[s
     """Servers that `authoritative` lacks, and servers that it lists although no client is sent there."""
     listed = {item.address for item in zone.authoritative}
     lacking = [
-        f"name server {name} is {address}, which is not under `authoritative`; changes are verified "
-        f"there as well, at port {DNS_PORT}, because clients query that server"
+        f"name server {name} ({address}) is not under `authoritative` in the policy; clients query this "
+        f"server, so failover verifies changes on it anyway, at port {DNS_PORT}"
         for name, found in sorted(addresses.items())
         for address in sorted(found - listed)
     ]

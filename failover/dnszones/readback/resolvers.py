@@ -30,7 +30,9 @@ async def _ask_all(zone: Zone, resolver: ZoneServer, wanted: Sequence[RecordSet]
         return ServerAnswer(server=server, answered=False, matches=False, detail=str(error)[:200])
     differences = [text for text in found if text]
     detail = (
-        f"{len(differences)} of {len(wanted)} record sets differ: {differences[0]}" if differences else ""
+        f"{len(differences)} of {len(wanted)} record sets differ from the expected values: {differences[0]}"
+        if differences
+        else ""
     )
     return ServerAnswer(server=server, answered=True, matches=not differences, detail=detail)
 
@@ -55,5 +57,6 @@ async def _ask(zone: Zone, resolver: ZoneServer, wanted: RecordSet) -> str:
     return (
         ""
         if held.ttl <= wanted.ttl
-        else f"{wanted.name} {wanted.record_type}: a TTL of {held.ttl} s, not {wanted.ttl} s"
+        else f"{wanted.name} {wanted.record_type}: the resolver returns a TTL of "
+        f"{held.ttl} s, above the expected {wanted.ttl} s"
     )

@@ -122,7 +122,10 @@ async def _check_updates(
                 )
     except TargetError as error:
         return [str(error)]
-    return problems or ["the primary name server refuses a single update that covers all DNS names"]
+    return problems or [
+        "the primary name server refuses a combined update of all DNS names, "
+        "although it accepts each name that was tested alone"
+    ]
 
 
 async def _may_update(apex: dns.name.Name, names: Sequence[Question], exchange: Exchange) -> bool:

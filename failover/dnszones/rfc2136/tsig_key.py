@@ -50,11 +50,11 @@ def parse_key(text: str, *, origin: str) -> dns.tsig.Key:
         if len(statement) != 3 or statement[2] != ";" or statement[0] not in ("algorithm", "secret"):
             raise LocalFault(f"{origin}: a TSIG key may contain only `algorithm NAME;` and `secret STRING;`")
         if statement[0] in settings:
-            raise LocalFault(f"{origin}: the key has {statement[0]} twice")
+            raise LocalFault(f"{origin}: the TSIG key has the statement `{statement[0]}` twice")
         settings[statement[0]] = statement[1]
     if set(settings) != {"algorithm", "secret"}:
         missing = ({"algorithm", "secret"} - set(settings)).pop()
-        raise LocalFault(f"{origin}: the key has no {missing}")
+        raise LocalFault(f"{origin}: the TSIG key has no {missing} statement")
     return _key(tokens[1], settings["algorithm"], settings["secret"], origin)
 
 

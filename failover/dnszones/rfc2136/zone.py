@@ -267,7 +267,7 @@ class RFC2136Zone(ZoneAdapter):
                     raise self._translate(error, sent_changes=False) from None
             except (BadDnsAnswer, dns.tsig.PeerError) as error:
                 raise self._translate(error, sent_changes=False) from None
-        raise AssertionError("the second attempt returns or raises")
+        raise AssertionError("internal error: the retry loop ended without a result")
 
     async def _ask(self, name: dns.name.Name, kind: dns.rdatatype.RdataType) -> RRsetAnswer:
         question = dns.message.make_query(name, kind, flags=dns.flags.Flag(0))
@@ -383,7 +383,7 @@ class RFC2136Zone(ZoneAdapter):
         )
         if rcode in PRECONDITION_RCODES:
             raise Conflict(
-                f"{self.where}: the selftest's scratch records have changed since they were read",
+                f"{self.where}: the DNS selftest's temporary records have changed since they were read",
                 target=self.name,
             )
         if rcode != dns.rcode.NOERROR:
@@ -413,7 +413,7 @@ class RFC2136Zone(ZoneAdapter):
                     raise self._translate(error, sent_changes=False) from None
             except WIRE_ERRORS as error:
                 raise self._translate(error, sent_changes=True) from None
-        raise AssertionError("the second attempt returns or raises")
+        raise AssertionError("internal error: the retry loop ended without a result")
 
     async def _exchange_assertion(
         self, message: dns.update.UpdateMessage, _: Sequence[Permit]
@@ -447,8 +447,8 @@ class RFC2136Zone(ZoneAdapter):
             foreign = why_fenced_off(fence, change.fence_after) if fence is not None else ""
             kind = FencedOff if foreign else OutcomeUnknown
             raise kind(
-                f"{where}: the primary accepted the update, but the fence record does not match it: "
-                f"when read back, the fence was {fence_text(fence) or 'gone'}",
+                f"{where}: the primary accepted the update, but reading it back did not confirm it: failover's marker TXT "
+                f"record was {fence_text(fence) or 'gone'}, which is not what the update wrote",
                 target=self.name,
             )
         self._serial = state.serial

@@ -18,7 +18,7 @@ EXPIRED = "the session token has expired; put new credentials into `credentialsF
 CREDENTIAL_REMEDIES = {
     "ExpiredToken": EXPIRED,
     "ExpiredTokenException": EXPIRED,
-    "RequestExpired": "the request arrived too late; set this machine's clock by NTP",
+    "RequestExpired": "AWS rejected the request's timestamp as expired; set this machine's clock by NTP",
     "InvalidClientTokenId": "AWS does not know the access key; check the credentials file and the profile",
     "UnrecognizedClientException": "AWS does not know the access key; check the credentials file and the profile",
     "MissingAuthenticationToken": "no credentials were sent; specify a credentials file or a profile",
@@ -30,8 +30,8 @@ CREDENTIAL_REMEDIES = {
 }
 LOGIN_AGAIN = "the single sign-on session has expired; run `aws sso login`, or specify a `credentialsFile` with an access key"
 NO_CREDENTIALS = {
-    "NoCredentialsError": "found none; specify a shared credentials file under `credentialsFile` (and `profile`), or set "
-    "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY for the process that runs failover",
+    "NoCredentialsError": "no credentials were found; specify a shared credentials file under `credentialsFile` (and `profile`), or "
+    "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY for the process that runs failover",
     "PartialCredentialsError": "the profile is incomplete; it needs aws_access_key_id and aws_secret_access_key",
     "ProfileNotFound": "the credentials file has no such profile; check `profile`",
     "CredentialRetrievalError": "the program or service that provides the credentials failed; check `credential_process` or the role",

@@ -16,13 +16,16 @@ IDENTIFIER, IDENTIFIER_MAX = "failover:", 128
 
 OCTAL = re.compile(r"\\([0-3][0-7]{2})")
 _ROUTINGS = {"Weight": Routing.WEIGHTED, "Region": Routing.LATENCY, "Failover": Routing.FAILOVER}
-_GEO_ROUTED = "routed by geography, where Route 53 does not redirect all clients of a lost cluster to another routing record"
+_GEO_ROUTED = (
+    "routed by geography, and with that routing policy Route 53 does not send "
+    "all clients of a lost cluster to another cluster"
+)
 _UNSUPPORTED_ROUTINGS = {
     "TrafficPolicyInstanceId": "managed by a Route 53 traffic policy, and only that policy may change its records",
     "GeoLocation": _GEO_ROUTED,
     "GeoProximityLocation": _GEO_ROUTED,
-    "CidrRoutingConfig": "routed by the clients' addresses, where Route 53 does not redirect all "
-    "clients of a lost cluster to another routing record",
+    "CidrRoutingConfig": "routed by the clients' addresses, and with that routing policy Route 53 does not "
+    "send all clients of a lost cluster to another cluster",
     "MultiValueAnswer": "routed by multivalue answers",
 }
 Item = Mapping[str, Any]
@@ -104,7 +107,7 @@ def _describe_unwritable(items: Sequence[Item], routed: Sequence[RoutingRecord])
     targets = [one.targets for one in routed]
     for item, record in zip(items, routed, strict=False):
         if instance := item.get("TrafficPolicyInstanceId"):
-            yield f"record of traffic policy instance {instance}"
+            yield f"record managed by the Route 53 traffic policy instance {instance}"
         elif record.alias:
             yield f"alias of {record.targets[0]}"
         elif record.other or record.routing not in (None, Routing.WEIGHTED):
@@ -112,6 +115,6 @@ def _describe_unwritable(items: Sequence[Item], routed: Sequence[RoutingRecord])
         elif record.routing is None and record.check:
             yield "record with a health check"
         elif record.routing and len(record.targets) > 1:
-            yield f"weighted record {record.identifier} of {len(record.targets)} values"
+            yield f"weighted record {record.identifier} with {len(record.targets)} values instead of one"
         elif record.targets and targets.count(record.targets) > 1:
-            yield f"weighted record {record.identifier} with the value of another"
+            yield f"weighted record {record.identifier} with the same value as another record"

@@ -19,8 +19,8 @@ def latency_items(zone: Zone, record_set: RecordSet, partition: str) -> tuple[An
     """A record for each of two values. Raises Rejected for any name but a scratch name."""
     if not is_scratch(record_set.name, zone.apex):
         raise Rejected(
-            f"zone {zone.name}: refusing to create latency records for "
-            f"{record_set.name}, which is not a scratch name of a selftest",
+            f"zone {zone.name}: refusing to create latency records for {record_set.name}: a DNS "
+            "selftest may create them only under its own temporary names",
             target=zone.name,
         )
     plain = {"Name": record_set.name, "Type": record_set.record_type.value, "TTL": record_set.ttl}

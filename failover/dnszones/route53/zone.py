@@ -135,9 +135,9 @@ class Route53Zone(ProviderZone):
             if number:
                 return number
         raise Rejected(
-            f"{self.where}: cannot create a health check for {endpoint.value}: identical checks "
-            f"were deleted {ATTEMPTS_MAX} times, and Route 53 does not allow their caller "
-            "references to be reused; change the endpoint's probe",
+            f"{self.where}: cannot create a health check for {endpoint.value}: all {ATTEMPTS_MAX} "
+            "CallerReference values for these probe settings belong to deleted or edited checks, and Route "
+            "53 forbids their reuse; change the endpoint's probe to get new values",
             target=self.name,
         )
 
@@ -186,7 +186,8 @@ class Route53Zone(ProviderZone):
             if not marker:
                 return ListedChecks(tuple(rows))
         raise Unavailable(
-            f"{self.where}: the list of health checks has more than {CHECK_PAGES_MAX} pages", target=self.name
+            f"{self.where}: cannot read all health checks: the list has more than {CHECK_PAGES_MAX} pages",
+            target=self.name,
         )
 
     async def _read_checks_of(self, records: Sequence[RoutingRecord], *, urgent: bool) -> None:
@@ -280,7 +281,8 @@ class Route53Zone(ProviderZone):
                 if f"NextRecord{part}" in page
             }
         raise Unavailable(
-            f"{self.where}: the list of record sets has more than {PAGES_MAX} pages", target=self.name
+            f"{self.where}: cannot read all record sets: the list has more than {PAGES_MAX} pages",
+            target=self.name,
         )
 
     def _page(self, start: Mapping[str, str], size: int) -> Mapping[str, Any]:
@@ -391,7 +393,8 @@ class Route53Zone(ProviderZone):
         found, servers = answer.get("HostedZone", {}), answer.get("DelegationSet", {}).get("NameServers", ())
         if absolute_name(str(found.get("Name", "."))) != self._apex:
             raise Rejected(
-                f"{self.where}: the hosted zone {self.entry.hosted_zone} is {found.get('Name', 'unreadable')}, not {self._apex}",
+                f"{self.where}: the domain of the hosted zone {self.entry.hosted_zone} is "
+                f"{found.get('Name', 'unreadable')}, but the policy expects {self._apex}",
                 target=self.name,
             )
         self.private = bool(found.get("Config", {}).get("PrivateZone"))
@@ -403,11 +406,13 @@ class Route53Zone(ProviderZone):
         missing = [item.value for item in self._endpoints if listed and not self._checks.of(item)]
         if missing:
             lack = (
-                "has no health check that matches its probe"
+                "has no Route 53 health check that matches its probe in the policy"
                 if len(missing) == 1
-                else "have no health checks that match their probes"
+                else "have no Route 53 health checks that match their probes in the policy"
             )
-            said.append(f"{', '.join(missing)} {lack}: run `failover dns prepare {self.name}`")
+            said.append(
+                f"{', '.join(missing)} {lack}: run `failover dns prepare {self.name}` to create the missing health checks"
+            )
         return tuple(servers), tuple(said)
 
     async def _locked(self, keys: Collection[RecordKey]) -> list[str]:

@@ -104,9 +104,9 @@ def _weight(text: str) -> Weight:
 def describe_invalid_txt(name: str, record_type: str, error: ValueError) -> str:
     """Why a record set whose TXT record was edited cannot be changed."""
     return (
-        f"the TXT record {baseline_txt_name(name, record_type)} holds {str(error)!r}, which failover "
-        "did not write: correct the TXT record, or restore the routing records' baseline "
-        "weights and health checks and then delete the TXT record"
+        f"the TXT record {baseline_txt_name(name, record_type)}, which saves the original routing for a "
+        f"failback, holds {str(error)!r}, which failover did not write. Correct the TXT record, or restore the "
+        "original weights and health checks yourself and then delete the TXT record"
     )
 
 

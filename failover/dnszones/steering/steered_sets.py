@@ -208,16 +208,17 @@ def _routing_problems(records: Sequence[RoutingRecord], checks: HealthCheckIds) 
                 else f"a plain {record.record_type} record"
             )
             yield (
-                f"the DNS name is {what}, and has no routing records to steer: give it a weighted record for "
-                f"each cluster{'' if record.alias else ', or publish it without `steer`'}"
+                f"the DNS name is {what}, but `steer` requires routing records that failover can "
+                "turn on and off: give the DNS name a weighted record for each "
+                f"cluster{'' if record.alias else ', or publish it without `steer`'}"
             )
         elif record.check in checks.controls:
             yield (
-                f"routing record {record.identifier} follows a routing control of ARC: steer the DNS name in a "
-                "DNSZone with `provider: arc`, or give the routing records ordinary health checks"
+                f"routing record {record.identifier} is turned on and off by an Amazon ARC routing control: manage the DNS name "
+                "through a DNSZone with `provider: arc`, or give the routing records ordinary health checks"
             )
     if len({record.routing for record in records}) > 1:
-        yield "its A and AAAA records are routed differently: use the same routing policy for both"
+        yield "the DNS name's A and AAAA records are routed differently: use the same routing policy for both"
 
 
 def _cluster_match_problems(
@@ -231,8 +232,8 @@ def _cluster_match_problems(
         there = {one for target in record.targets for one in steering.endpoints.get(endpoint_key(target), ())}
         if there and there.isdisjoint(named := owners[record.identifier]):
             yield (
-                f"`steer` assigns {record.identifier} to cluster {named[0]}, but {record.identifier} "
-                f"leads to the endpoint of {min(there)}: correct the set identifiers"
+                f"the policy assigns the set identifier {record.identifier} to cluster {named[0]}, but "
+                f"{record.identifier} points to cluster {min(there)}: correct the set identifiers under `steer`"
             )
     for identifier, clusters in owners.items():
         if len(clusters) > 1:
@@ -263,8 +264,8 @@ def _cluster_match_problems(
             yield f"{member.value} gets traffic through only one of its A and AAAA routing records: configure both records alike"
     if not any(found.weights) or not any(map(found.baseline_weight, found.values)):
         yield (
-            "all of its weights are 0, which gives every routing record an equal "
-            "share of the traffic: set the intended weights"
+            "all weights of the DNS name are 0, which gives every routing record an "
+            "equal share of the traffic: set the intended weights"
         )
 
 
@@ -275,13 +276,13 @@ def _is_secondary(member: MemberRecord, records: Sequence[RoutingRecord]) -> boo
 def _describe_missing_records(clusters: Sequence[str], found: RecordSet, steering: Steering) -> str:
     named = {cluster: identifier for identifier, cluster in steering.identifiers.items()}
     free = [member.value for member in found.members if member.foreign]
-    others = f" (these lead to no cluster: {join_abbreviated(free, 3)})" if free else ""
+    others = f" (existing entries that match no cluster: {join_abbreviated(free, 3)})" if free else ""
     if clusters[0] in named:
         return (
-            "there is no "
+            "the policy assigns the "
             f"{'load balancer target or routing control' if found.routing is Routing.SWITCHED else 'routing record'} "
-            f"{named[clusters[0]]}, which `steer` names for {clusters[0]}{others}: correct the "
-            "set identifier"
+            f"{named[clusters[0]]} to cluster {clusters[0]}, but {named[clusters[0]]} does not exist{others}: "
+            "correct the set identifier under `steer`"
         )
     return (
         f"no {'load balancer target' if found.routing is Routing.SWITCHED else 'routing record'} leads to the "

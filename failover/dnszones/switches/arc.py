@@ -118,7 +118,7 @@ class RoutingControls(BalancerVendor):
             if not answer.get("NextToken"):
                 return tuple(found)
             page = {"NextToken": answer["NextToken"]}
-        raise ValueError(f"the list of routing controls has more than {PAGES_MAX} pages")
+        raise ValueError(f"cannot read all routing controls: the list has more than {PAGES_MAX} pages")
 
     def _call_any_region(self, call: Callable[[Any], Answer], *, changes: bool) -> Answer:
         """Tries the regional endpoints in turn, moving failed ones to the end. A change with an unknown outcome is not retried."""

@@ -20,7 +20,7 @@ Documents = Callable[[str], Awaitable[Any]]
 
 async def no_documents(key: str) -> Any:
     """For a command that has no store."""
-    raise StoreError("this command has no access to the store")
+    raise StoreError("this command has no access to the controllers' state store")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,5 +92,8 @@ class BalancerBaselineStore:
         except StaleEpoch as error:
             raise FencedOff(f"zone {self._zone}: {error}", target=self._zone) from None
         except StoreError as error:
-            said = f"zone {self._zone}: cannot save the baseline state for failback in the store: {error}"
+            said = (
+                f"zone {self._zone}: cannot save the original routing settings, which a "
+                f"failback needs, in the state store: {error}"
+            )
             raise Unavailable(said, target=self._zone) from None

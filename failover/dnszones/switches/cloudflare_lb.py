@@ -44,7 +44,7 @@ def _pool_problem(pool: Json) -> str:
         why = "has fewer enabled origins than its `minimum_origins`"
     else:
         return ""
-    return f"{why}, so it gets no clients, and failover will not enable it during an outage"
+    return f"{why}, so the pool gets no clients, and failover will not enable the pool during an outage"
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,7 +130,9 @@ class _Balancer:
         names = ", ".join(sorted(remembered.known.get(key, (key,))[0] for key in gone))
         said = f"the pool {names} was deleted while it was out of rotation, and no new pool has its name or origins"
         return (
-            f"{said}. Failback cannot restore {', '.join(fields)}: set them at Cloudflare" if fields else ""
+            f"{said}. Failback cannot restore the load balancer's fields {', '.join(fields)}: set them at Cloudflare yourself"
+            if fields
+            else ""
         )
 
     def board(self, remembered: TargetBaselines) -> GlobalBalancer:
@@ -174,7 +176,11 @@ class _Balancer:
                 )
         if self.held.get("pool_sets"):
             return "the load balancer has pool sets, which failover does not change: use default, region or country pools"
-        return "" if self.held.get("enabled", True) else "its load balancer is disabled: enable it"
+        return (
+            ""
+            if self.held.get("enabled", True)
+            else "the DNS name's Cloudflare load balancer is disabled: enable it"
+        )
 
 
 class LoadBalancers(BalancerVendor):
@@ -247,7 +253,7 @@ class LoadBalancers(BalancerVendor):
             found += answer["result"]
             if page >= (answer.get("result_info") or {}).get("total_pages", 1):
                 return found
-        raise ValueError(f"the list of load balancers or pools has more than {PAGES_MAX} pages")
+        raise ValueError(f"cannot read all load balancers or pools: the list has more than {PAGES_MAX} pages")
 
 
 SWITCHES = LoadBalancers

@@ -59,7 +59,7 @@ class Accelerator(BalancerVendor):
                 )
                 return {ANY_NAME: board}
             page = {"NextToken": answer["NextToken"]}
-        raise ValueError(f"the list of endpoint groups has more than {PAGES_MAX} pages")
+        raise ValueError(f"cannot read all endpoint groups: the list has more than {PAGES_MAX} pages")
 
     def set(self, board: GlobalBalancer, states: Mapping[str, Weight]) -> None:
         ((region, dial),) = states.items()
@@ -105,7 +105,7 @@ def _position(group: Mapping[str, Any], hosts: Collection[str]) -> BalancerTarge
     weighted = [one for one in endpoints if one.get("Weight", 1)]
     fault = ""
     if not weighted:
-        fault = "has no endpoint with a weight above 0, so it gets no clients: add one"
+        fault = "has no endpoint with a weight above 0, so the endpoint group gets no clients: add such an endpoint"
     elif dial and all(one.get("HealthState") == "UNHEALTHY" for one in weighted):
         fault = "has no healthy endpoint, so the accelerator sends its clients to other regions"
     targets = (_hosts_of(one["EndpointId"], hosts) or [one["EndpointId"]] for one in weighted or endpoints)

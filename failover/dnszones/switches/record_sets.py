@@ -82,8 +82,8 @@ def switched_set(
         or (
             ""
             if any(weights)
-            else "all of its load balancer targets or routing controls are off or cannot "
-            "serve: enable those that should get traffic"
+            else "all load balancer targets or routing controls of the DNS name are off or "
+            "cannot serve: enable those that should get traffic"
         ),
     )
 

@@ -18,12 +18,12 @@ CLIENT = "azure.mgmt.trafficmanager.TrafficManagerManagementClient"
 REROUTING_METHODS = ("Priority", "Weighted", "Performance", "MultiValue")
 """The routing methods that send the clients of a disabled endpoint to another."""
 NO_TRAFFIC_STATUSES = {
-    "Stopped": "is Stopped, so it gets no clients: start its web app, or enable its child profile",
-    "Inactive": "is Inactive, so it gets no clients: enable its profile",
+    "Stopped": "is Stopped in Traffic Manager, so it gets no clients: start the endpoint's web app, or enable its child profile",
+    "Inactive": "is Inactive, so it gets no clients: enable the endpoint's Traffic Manager profile",
 }
 """By `endpointMonitorStatus`, after Azure's page on endpoint monitoring. A disabled endpoint only shows Disabled."""
 FAULTS = NO_TRAFFIC_STATUSES | {
-    "Degraded": "is Degraded, so it gets clients only while no endpoint is healthy"
+    "Degraded": "is Degraded, so Traffic Manager sends it clients only while no endpoint is healthy"
 }
 
 
@@ -94,12 +94,14 @@ def _position(endpoint: Mapping[str, Any], method: str) -> BalancerTarget:
 def _obstacle(profile: Mapping[str, Any]) -> str:
     if (method := profile["trafficRoutingMethod"]) not in REROUTING_METHODS:
         return (
-            f"the Traffic Manager profile routes by the method {method}, which does not send "
-            "the clients of a disabled endpoint elsewhere: nest a Priority profile in each of "
-            "its endpoints, and steer the nested profile"
+            f"the Traffic Manager profile routes by the method {method}, which does not send the "
+            "clients of a disabled endpoint elsewhere: nest a Priority profile in each endpoint, "
+            "and let failover control the nested profile"
         )
     return (
-        "its Traffic Manager profile is disabled: enable it" if profile["profileStatus"] != "Enabled" else ""
+        "the DNS name's Traffic Manager profile is disabled: enable it"
+        if profile["profileStatus"] != "Enabled"
+        else ""
     )
 
 

@@ -145,8 +145,8 @@ class SwitchZone(ZoneAdapter):
             theirs = self._board(other, boards)
             if theirs and theirs.key == board.key and not theirs.states.keys().isdisjoint(board.states):
                 shared = (
-                    f"{other} uses the same load balancer targets or routing controls, so its "
-                    "traffic would move too: steer only one of the two DNS names"
+                    f"the DNS name {other} shares load balancer targets or routing controls with this DNS name, so their "
+                    "traffic cannot move separately: let failover manage only one of the two DNS names"
                 )
                 board = replace(board, obstacle=board.obstacle or shared)
         remembered, steering = memory.of(board), self._steerings.get(name, self._others)
@@ -248,7 +248,9 @@ class SwitchZone(ZoneAdapter):
         refuse_unsafe_change(self.entry, permit, change)
         if not all(one.after.steered for one in change.changes):
             raise Rejected(
-                f"{self.where}: {self.entry.provider} supports only DNS names with `steer`", target=self.name
+                f"{self.where}: provider {self.entry.provider} cannot write DNS records, "
+                "so its DNS names must set `steer` in the policy",
+                target=self.name,
             )
         async with self._writing:
             version, memory = await self.memory.read()
@@ -277,12 +279,15 @@ class SwitchZone(ZoneAdapter):
                     boards = await self.boards(begun, urgent=True)
                     shown = self._board(name, boards)
                     if shown is None or not states.items() <= shown.states.items():
-                        raise Conflict(f"{self.where}: the API does not show the change of {name}")
+                        raise Conflict(
+                            f"{self.where}: the provider accepted a routing change for {name}, but its API does not show the change"
+                        )
                 await self.memory.write(version, ended, permit.epoch)
             except TargetError as error:
                 if made:
                     raise OutcomeUnknown(
-                        f"{error}; a part of the change was accepted", target=self.name
+                        f"{error}; the provider had accepted a part of the change before this error",
+                        target=self.name,
                     ) from None
                 if not isinstance(error, OutcomeUnknown):
                     with suppress(TargetError):  # else what the owner switches next would pass for ours
@@ -350,7 +355,7 @@ class SwitchZone(ZoneAdapter):
         board = self._board(name, boards)
         if board is None or not states.keys() <= board.states.keys():
             raise NotFound(
-                f"{self.where}: a load balancer target or routing control of {name} was deleted meanwhile",
+                f"{self.where}: a load balancer target or routing control of {name} was deleted since failover last read it",
                 target=self.name,
             )
         if not any(one.weight and states.get(one.key, one.on) for one in board.positions):
@@ -386,7 +391,7 @@ class SwitchZone(ZoneAdapter):
         board = self._board(name, boards)
         if board is None or not board.states.keys() >= set(keys):
             raise Conflict(
-                f"{self.where}: a load balancer target or routing control of {name} was deleted meanwhile"
+                f"{self.where}: a load balancer target or routing control of {name} was deleted since failover last read it"
             )
         if self.vendor.restates and memory.of(board).pending:
             raise Conflict(
@@ -402,7 +407,10 @@ class SwitchZone(ZoneAdapter):
         boards, later = await self._read_snapshot()
         shown = self._board(name, boards)
         if later != memory or shown is None or shown.positions != board.positions:
-            said = f"{name} changed during the write: check its current routing with `failover dns discover {self.name}`"
+            said = (
+                f"the routing of {name} changed during a write that should have changed nothing: check "
+                f"the current routing with `failover dns discover {self.name}`"
+            )
             raise Conflict(f"{self.where}: {said}")
 
     def forget(self) -> None:

@@ -85,7 +85,7 @@ def parse_rrset_answer(
     proof = next((item for item in answer.authority if item.rdtype == dns.rdatatype.SOA), None)
     if proof is None:
         raise Unavailable(
-            f"{what}: an empty answer without the zone's SOA does not prove that there are no records",
+            f"{what}: cannot tell whether records exist, because the server's answer is empty and lacks the zone's SOA",
             target=target,
         )
     if proof.name != apex:
@@ -129,7 +129,8 @@ def refused_update(rcode: dns.rcode.Rcode, *, zone: str, apex: str, key: str) ->
     # Also for SERVFAIL. RFC 2136 says that nothing was changed, but a primary that forwards updates to a hidden primary
     # answers SERVFAIL as well when it only missed that one's answer.
     return OutcomeUnknown(
-        f"zone {zone}: the primary answers {dns.rcode.to_text(rcode)} to an update, which may have been made",
+        f"zone {zone}: the primary answers {dns.rcode.to_text(rcode)} to an update, so "
+        "the outcome is unknown: the update may have been made",
         target=zone,
     )
 
@@ -144,18 +145,20 @@ def translate(error: WireError, *, target: str, key: str, sent_changes: bool) ->
         unsigned = not isinstance(error.cause, dns.tsig.BadSignature | dns.tsig.BadTime | dns.tsig.BadKey)
         if unsigned and error.rcode in _KEY_RCODES:
             return LocalFault(
-                f"{target} answers {dns.rcode.to_text(error.rcode)} without a signature. Check that it serves the zone, "
-                f"that it has the key {key} with the same secret, and that both clocks are right; PowerDNS gives the reason in its log",
+                f"{target} answers {dns.rcode.to_text(error.rcode)} without a TSIG signature. Check that this name "
+                f"server serves the zone, that it has the key {key} with the same secret, and that its clock and "
+                "this machine's are right; PowerDNS gives the reason in its log",
                 target=target,
             )
         if isinstance(error.cause, dns.tsig.BadTime) and not sent_changes:
             return LocalFault(
-                f"{target}: the time in its signature is too far from this machine's clock; check both clocks",
+                f"{target}: the time in the name server's TSIG signature is too far from this machine's clock; check both clocks",
                 target=target,
             )
     if sent_changes:
         return OutcomeUnknown(
-            f"{target}: an update was sent and no usable answer came, so it may have been made: {error}",
+            f"{target}: a DNS update got no usable answer, so the outcome is "
+            f"unknown and the update may have been made: {error}",
             target=target,
         )
     return Unavailable(f"{target} gave no usable answer: {error}", target=target)

@@ -53,7 +53,9 @@ def final_entry(
 def not_proven_clause(began: DrillBegan) -> str:
     """The end of a drill's closing sentence, such as `; ledger is not proven: it has no DNS name`; "" if all are proven."""
     named, others = began.not_proven[:LISTED_MAX], [one.application for one in began.not_proven[LISTED_MAX:]]
-    clauses = [f"; {one.application} is not proven: {one.reason}" for one in named]
+    clauses = [
+        f"; the recovery of application {one.application} is not proven: {one.reason}" for one in named
+    ]
     return "".join(clauses) + (f"; also not proven: {join_abbreviated(others, LISTED_MAX)}" if others else "")
 
 
@@ -71,7 +73,10 @@ def _outcome_and_summary(
     if began.drill.how is DrillMethod.APPLICATION:
         what = f"{join_abbreviated(began.moves)} moved away from {began.domain} and back"
     elif began.drill.how is DrillMethod.TRAFFIC:
-        what = f"the clients of {join_abbreviated(began.moves)} moved away from {began.domain} and back while its replicas kept running"
+        what = (
+            f"the clients of {join_abbreviated(began.moves)} moved away from {began.domain} "
+            f"and back, and no replicas were stopped in {began.domain}"
+        )
     else:
         what = f"{began.domain} was {'drained' if began.stays else 'emptied'} and brought back"
     proven = [one.application for one in record.measured.recoveries]
@@ -80,7 +85,7 @@ def _outcome_and_summary(
     if not requests.asked:
         return (
             DrillOutcome.PASSED,
-            f"{what}; no application has a DNS name that vantages could send requests to",
+            f"{what}; no requests were measured, because no application has a DNS name that vantages could send requests to",
         )
     failed = f"{requests.failed} of {requests.asked:,} requests" if requests.failed else "no request"
     if began.not_proven and not requests.failed:
@@ -101,7 +106,10 @@ def missed_objectives(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> It
         elif one.kept is False:
             predicted = f" plus {one.predicted_s:.0f} s of predicted detection time" * bool(one.predicted_s)
             took = "may have taken" if one.at_most else "took"
-            yield f"{one.application} {took} {one.seconds:.0f} s{predicted} to recover, but its `rto` is {one.rto_s:g} s"
+            yield (
+                f"{one.application} {took} {one.seconds:.0f} s{predicted} to recover, but its "
+                f"recovery time objective (`rto`) is {one.rto_s:g} s"
+            )
     for lag in (one for one in lags if one.rpo_s is not None and not one.kept):
         behind = "unknown" if lag.seconds is None else f"{lag.seconds:.1f} s"
         yield f"the replication lag of database {lag.database} was {behind}, and its `rpo` is {lag.rpo_s:g} s"

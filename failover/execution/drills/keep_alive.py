@@ -65,7 +65,7 @@ def _why_unmeasured(heard: Sequence[KeptSeries]) -> str:
     reasons = (one.doubt or one.detail for one in heard)
     return next(
         filter(None, reasons),
-        "no vantage kept a connection open until the failback" if heard else NOT_REPORTED,
+        "no vantage held a keep-alive connection open until the failback" if heard else NOT_REPORTED,
     )
 
 
@@ -78,9 +78,11 @@ def with_more_failures(heard: KeptRequests | None, journaled: KeptRequests | Non
 def summarize_kept(kept: KeptRequests | None) -> str:
     """For a drill's headline, such as `64 of 120 requests on kept connections failed`."""
     if kept is None or kept.failed is None:
-        return "kept connections were not measured"
+        return "keep-alive connections were not measured"
     if kept.failed:
-        return f"{kept.failed:,} of {kept.asked:,} requests on kept connections failed"
+        return f"{kept.failed:,} of {kept.asked:,} requests on keep-alive connections failed"
     if kept.unmeasured:
-        return "some kept connections were not measured, and the others had no failure"
-    return "kept connections to the drilled clusters had no failure"
+        return (
+            "no request failed on the measured keep-alive connections, but some connections were not measured"
+        )
+    return "no request failed on keep-alive connections to the drilled clusters"

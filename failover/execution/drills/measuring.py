@@ -39,7 +39,8 @@ def recovery_of(application: Application, samples: Iterable[NameSample], move: M
     arrivals = {key: _recovered_at(each, move) for key, each in heard.items()}
     if waiting := sorted({vantage for (vantage, _), at in arrivals.items() if at is None}):
         return replace(
-            unknown, note=f"no request from {join_abbreviated(waiting)} has succeeded at another cluster"
+            unknown,
+            note=f"no request from vantage {join_abbreviated(waiting)} has succeeded at a cluster other than the drained ones",
         )
     seconds = round(max(at for at in arrivals.values() if at is not None) - move.began_mono, 1)
     if all(map(_resolves_to_cluster, heard.values())):
@@ -59,7 +60,7 @@ def reportable_recoveries(recoveries: Iterable[Recovery], began: DrillBegan) -> 
         if began.can_prove(one.application):
             yield one
         elif one.rto_s is not None:
-            note = "the application cannot be measured with requests, so its `rto` counts as missed"
+            note = "the application's recovery time cannot be measured with test requests, so its objective (`rto`) counts as missed"
             yield Recovery(application=one.application, rto_s=one.rto_s, note=note)
 
 
@@ -101,6 +102,7 @@ def too_many_failures(samples: Sequence[NameSample], stop_at: float) -> str:
         return ""
     last = failed[-1]
     return (
-        f"{len(failed)} of {len(known)} requests to the DNS names of {last.application} failed, from {join_abbreviated(vantages)}; "
-        f"the limit is {stop_at:g} % ({last.name.rstrip('.')}: {last.detail or 'no answer'})"
+        f"{len(failed)} of {len(known)} requests to the DNS names of {last.application} failed, as "
+        f"seen by {join_abbreviated(vantages)}; the drill's limit is {stop_at:g} % (for example "
+        f"{last.name.rstrip('.')}: {last.detail or 'no answer'})"
     )

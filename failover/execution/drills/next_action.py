@@ -121,7 +121,13 @@ def _early_stop(record: DrillRecord, sight: DrillSituation) -> DrillTurned | Non
             DrillOutcome.FAILED,
             f"the drill's drain ended in state {outcome.state}: {outcome.summary or drain.sentence}",
         )
-    return None if sight.away else turned(DrillOutcome.STOPPED, "a failback was run outside the drill")
+    return (
+        None
+        if sight.away
+        else turned(
+            DrillOutcome.STOPPED, "a failback that was not part of the drill has already returned the traffic"
+        )
+    )
 
 
 def _action_during_hold(record: DrillRecord, drain: Run, sight: DrillSituation) -> DrillAction | None:

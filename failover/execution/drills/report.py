@@ -296,8 +296,8 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
         return
     if began.drill.how is DrillMethod.PLAN:
         yield (
-            "Nothing moved: a plan does not show that pods start, DNS records "
-            "change or clients follow, nor how long that takes."
+            "Nothing moved, because this drill only made a plan. A plan does not show that pods start, "
+            "DNS records change or clients follow, nor how long that takes."
         )
         yield "The drill caused no outage, so outage detection was not tested."
         return
@@ -317,7 +317,10 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
             "their requests would fail until they had moved."
         )
     if began.drill.how is DrillMethod.TRAFFIC:
-        yield f"Nothing stopped in {began.domain}. The drill does not show that the applications work without the replicas there."
+        yield (
+            f"The replicas in {began.domain} kept running, so the drill does not show "
+            "that the applications work without those replicas."
+        )
     if began.drill.applications:
         yield (
             f"Only {join_abbreviated(began.drill.applications)} took part. The drill did not test whether "
@@ -327,8 +330,8 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
         yield f"Not moved: {sentence}."
     if switched := [one.subject for one in objectives if one.objective == "rpo"]:
         yield (
-            f"The database switchover of {join_abbreviated(switched)} was planned. The drill did not test "
-            "promoting a standby database after the writer has failed."
+            f"The drill moved database {join_abbreviated(switched)} by a planned switchover. It did not "
+            "test promoting a standby database after the writer has failed."
         )
     if proxied := [one.subject for one in objectives if one.at_most]:
         yield (
@@ -343,10 +346,16 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
     )
     kept = _keep_alive_requests(record)
     if kept is None or kept.failed is None or kept.unmeasured:
-        yield "Where keep-alive connections were not measured, requests on such connections may have failed until the failback."
+        yield (
+            "The drill says nothing about keep-alive connections that it did not measure: "
+            "their requests may have failed until the failback."
+        )
     if kept is not None and kept.failed is not None:
         yield (
             "The measured keep-alive connections used HTTP/1.1, and were opened as the drill "
             "began. Later connections, HTTP/2 and WebSockets may last longer."
         )
-        yield "Connections that clients opened to other clusters during the drill were not measured. They break if the failback empties such a cluster before they close."
+        yield (
+            "Connections that clients opened to the other clusters during the drill were not measured. Such a connection "
+            "breaks if it is still open when the failback stops the last replica in its cluster."
+        )

@@ -49,7 +49,8 @@ def drill_participants(
             if not drill.applications or any(one in asked for one in policy.applications_of(name)):
                 stays.append(
                     f"database {name} stayed in {state.writer}"
-                    + f", and {join_abbreviated(beside)} stayed with the database (`beside`)" * bool(beside)
+                    + f", and {join_abbreviated(beside)} stayed with the database, as the policy's `beside` setting requires"
+                    * bool(beside)
                 )
     moves = [one.name for one in asked if one.name not in held and inside.intersection(one.clusters)]
     return (*moves, *map(part_name, drill.databases)), tuple(stays)

@@ -75,7 +75,9 @@ def about_requests(requests: Requests) -> str:
     return "; ".join(
         (
             f"from {counted(len(requests.vantages), 'vantage')}",
-            *[f"{requests.excused:,} more failed during a planned database switchover"]
+            *[
+                f"{requests.excused:,} more requests failed during a planned database switchover, and are not counted"
+            ]
             * bool(requests.excused),
             *[f"{requests.unknown:,} could not be sent"] * bool(requests.unknown),
         )

@@ -116,7 +116,9 @@ def _common_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     if not situation.journal_ok:
         yield refuse("journal", "the journal cannot be written, so no changes are allowed")
     if situation.epoch is None or situation.now.mono >= situation.acting_until:
-        yield refuse("lease", "this controller does not hold the leader lease")
+        yield refuse(
+            "lease", "this controller may not make changes, because it does not hold the leader lease"
+        )
     if plan.policy_generation != situation.policy.generation:
         yield refuse(
             "stale-plan",
@@ -144,7 +146,7 @@ def automation_blockers(situation: GuardContext) -> Iterator[Refusal]:
     if judgement.warm_up is not None:
         warm = judgement.warm_up
         ready = f"{warm.vantages_ready} of {warm.quorum} vantages ready"
-        yield refuse("warm-up", f"automation is warming up after {warm.cause}: {ready}")
+        yield refuse("warm-up", f"automation is waiting for enough probe results after {warm.cause}: {ready}")
 
 
 # -- by application ----------------------------------------------------------------------------------------------------
@@ -234,7 +236,10 @@ def _application_refusals(
     yield from plan_shed_refusals(part, plan, situation, automatic=automatic)
     for row in part.sheds:
         if row.owner in busy:
-            sentence = f"run {busy[row.owner]} is under way for {row.owner}, which this plan would scale down to free capacity"
+            sentence = (
+                f"this plan would scale down application {row.owner} to free capacity, but run "
+                f"{busy[row.owner]} is still under way for that application"
+            )
             yield refuse("busy", sentence, busy[row.owner], application=name)
 
 
@@ -275,7 +280,7 @@ def _no_target_refusals(part: ApplicationPlan, plan: Plan) -> Iterator[Refusal]:
     if part.lost and not part.capacity_after and moves_traffic and not plan.run_kind.answers_loss:
         yield refuse(
             "no-target",
-            f"no cluster would run {part.application} afterwards, so the source cluster is left unchanged",
+            f"no cluster would run application {part.application} after this move, so the source cluster is left unchanged",
             application=part.application,
         )
 

@@ -87,8 +87,9 @@ def _rate_limit_refusals(others: tuple[OngoingOutage, ...], situation: GuardCont
             regions = ", ".join(region for _, region in recent)
             yield refuse(
                 "rate",
-                f"automation moved away from {regions} in the last {word}, and the limit is {limit} per {word}; the next "
-                f"automatic failover may start at {free:%H:%M:%S} UTC, or once a region is healthy again",
+                f"automation has reached its limit of {limit} per {word} for region failovers: it moved traffic "
+                f"away from {regions} in the last {word}; the next automatic failover may start at "
+                f"{free:%H:%M:%S} UTC, or once one of those regions is healthy again",
                 *(region for _, region in recent),
             )
 
@@ -118,8 +119,8 @@ def overload_refusals(plan: Plan, situation: GuardContext) -> dict[ApplicationNa
     return {
         application: refuse(
             "overloaded",
-            f"{', '.join(plan.sources)} took over the traffic of {', '.join(lost)} and may be overloaded "
-            "rather than lost: its control plane is not down, so its address stays in DNS",
+            f"cluster {', '.join(plan.sources)} stays in DNS, because it may be overloaded rather than lost: it took "
+            f"over the traffic of {', '.join(lost)}, and its control plane is not known to be down",
             *lost,
             application=application,
         )

@@ -37,8 +37,8 @@ def database_refusals(
     if change.action is DatabaseAction.DISCARD and (is_automatic(run.actor) or not deposed):
         yield refuse(
             "discard",
-            f"cannot discard the database writes in {change.cluster}: only an operator may discard "
-            "writes, and only those of an old writer that was replaced",
+            f"cannot discard the database writes in {change.cluster}: only a person may order "
+            "that, and only for a former primary that has been replaced",
         )
     elif change.action is DatabaseAction.FOLLOW and (
         deposed or state.member(change.cluster).look.role is not MemberRole.COPY
@@ -51,10 +51,14 @@ def database_refusals(
     elif change.action is DatabaseAction.FOLLOW and state.is_beyond_fork(change.cluster, situation.now):
         yield refuse(
             "discard",
-            f"the standby database in {change.cluster} may have writes from the old writer that {change.other} lacks",
+            f"cannot make the standby database in {change.cluster} replicate from {change.other}: the "
+            f"standby may have writes from the former primary that {change.other} lacks",
         )
     elif change.action is DatabaseAction.FENCE and run.plan.run_kind is RunKind.FENCING and not deposed:
-        yield refuse("one-writer", f"the database member in {change.cluster} no longer needs to be fenced")
+        yield refuse(
+            "one-writer",
+            f"the database member in {change.cluster} no longer needs to be fenced (stopped to prevent writes)",
+        )
     elif change.action is DatabaseAction.FENCE and run.plan.run_kind is not RunKind.FENCING:
         yield from _writer_reachable_refusals(state, run, situation)
     elif change.action is DatabaseAction.DEMOTE and change.other is not None:

@@ -98,8 +98,8 @@ def flapping_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     regions = {situation.region_of(name) for name in plan.sources}
     if away := sorted(regions_awaiting_failback(situation.history, situation) - regions):
         sentence = (
-            f"traffic has already moved away from {', '.join(away)}, and that extra "
-            f"traffic may be overloading {', '.join(sorted(regions))}"
+            f"{', '.join(sorted(regions))} may only be overloaded by the traffic that "
+            f"has already moved away from {', '.join(away)}"
         )
         yield refuse("regions-at-once", sentence, *away)
 
@@ -152,7 +152,8 @@ def quorum_refusals(name: str, verdict: Verdict, plan: Plan, situation: GuardCon
         if dissent:
             yield refuse(
                 "quorum",
-                f"{name}: still reachable from outside its region, by {', '.join(dissent)}",
+                f"{name}: the outage is not confirmed, because the cluster is still reachable "
+                f"from outside its region, by vantage {', '.join(dissent)}",
                 *(f"up={vote}" for vote in dissent),
             )
 
@@ -169,7 +170,7 @@ def stale_evidence(name: str, verdict: Verdict, situation: GuardContext) -> Iter
     if len(fresh) < quorum:
         yield refuse(
             "stale-evidence",
-            f"{name}: {len(fresh)} vantages saw it fail within the last {limit:g} s, but a quorum requires {quorum}",
+            f"{name}: only {len(fresh)} vantages saw a failure within the last {limit:g} s, but a quorum requires {quorum}",
         )
 
 
@@ -298,7 +299,8 @@ def prescale_removal_refusals(plan: Plan, situation: GuardContext) -> Iterator[R
         if verdict is not None and verdict.kind.no_longer_serves:
             yield refuse(
                 "incident",
-                f"{name} is {verdict.kind}: the replicas that were pre-scaled to replace this cluster are kept",
+                f"cluster {name} is {verdict.kind}, so the replacement replicas that "
+                "were started for it in other clusters are kept",
                 name,
             )
 
@@ -338,7 +340,10 @@ def app_failback_refusals(
         if verdict is None or name in stopped:
             continue
         if not verdict.kind.serves:
-            sentence = f"{application} is {verdict.kind} at {name}: a failback needs it to be healthy there"
+            sentence = (
+                f"application {application} is {verdict.kind} in cluster {name}: a failback "
+                "requires the application to be healthy in that cluster"
+            )
             yield refuse("not-stable", sentence, application=application)
         else:
             for refusal in _not_stable_refusals(verdict, situation, waits):
@@ -353,8 +358,11 @@ def _not_stable_refusals(verdict: Verdict, situation: GuardContext, waits: bool)
         left = (stable - lasting).total_seconds()
         yield refuse(
             "not-stable",
-            f"{verdict.subject} has been {verdict.kind} for {lasting.total_seconds():.0f} s; a failback is possible in {left:.0f} s",
+            f"{verdict.subject} has been {verdict.kind} for only "
+            f"{lasting.total_seconds():.0f} s; a failback is possible in {left:.0f} s",
         )
     if verdict.hold_down_until is not None and verdict.hold_down_until > situation.now.wall:
         until = f"{verdict.hold_down_until:%H:%M:%S} UTC"
-        yield refuse("held-down", f"{verdict.subject} flapped and is held down until {until}")
+        yield refuse(
+            "held-down", f"{verdict.subject} was flapping, so a failback to it is blocked until {until}"
+        )

@@ -81,12 +81,15 @@ def _removal_refusals(change: ObjectChange, run: Run, situation: GuardContext) -
             yield refuse("absence", sentence, application=change.application)
         return
     if row.application != change.application:
-        sentence = f"{change.object} in {cluster} belongs to {row.application}, and no operator has ordered its deletion"
+        sentence = (
+            f"cannot delete {change.object} in {cluster}: it belongs to another application, "
+            f"{row.application}, and no person has ordered its deletion"
+        )
         yield refuse("absence", sentence, application=change.application)
     ordered = situation.deletions.get(change.application)
     said = ordered is not None and ordered.orders(cluster, change.cluster_uid, row)
     if not run.plan.run_kind.removes_objects or (is_automatic(run.actor) and not said):
-        sentence = f"no operator has ordered the deletion of {change.object} in {cluster}"
+        sentence = f"cannot delete {change.object} in {cluster}: no person has ordered its deletion"
         yield refuse("absence", sentence, application=change.application)
     deletes = change.action is ObjectAction.DELETE and holds_data(change.object)
     if deletes and not (ordered is not None and ordered.with_data) and "data" not in run.plan.overrides:

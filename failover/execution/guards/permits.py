@@ -85,7 +85,9 @@ def grant_fence(intent: Intent, situation: GuardContext) -> Permit | Refusal:
     same = isinstance(change, RecordsChange) and all(one.before == one.after for one in change.change.changes)
     if not (same or isinstance(change, RaiseFence)):
         return refuse(
-            "off-plan", "this change is not part of a run, and only a fence may be changed outside a run"
+            "off-plan",
+            "this change is refused because it is not part of a run: outside a run, failover "
+            "may only update the marker that locks out former leaders",
         )
     return next(_leadership_refusals(intent.epoch, situation), None) or Permit(
         intent=intent.id,
@@ -128,7 +130,8 @@ def grant_scratch(
     """
     if application != SCRATCH:
         return refuse(
-            "own-names", f"a DNS selftest may not change the fence record of application {application}"
+            "own-names",
+            f"a DNS selftest may not change the ownership TXT record of application {application}",
         )
     if other := next((name for name in names if not is_scratch(name, zone.apex)), None):
         return refuse(
@@ -187,11 +190,14 @@ def _needs_no_verdict(run: Run, cluster: str) -> bool:
 
 def _leadership_refusals(epoch: Epoch, situation: GuardContext) -> Iterator[Refusal]:
     if situation.now.mono >= situation.acting_until:
-        yield refuse("lease", "this controller's leader lease has expired, or is about to expire")
+        yield refuse(
+            "lease",
+            "this controller may not make changes: its leader lease has expired, or is about to expire",
+        )
     if situation.epoch is None or epoch != situation.epoch:
         yield refuse(
             "epoch",
-            f"the change was prepared in leader epoch {epoch}, but the current epoch is {situation.epoch}",
+            f"leadership has changed since this change was prepared: the leader term was {epoch}, and is now {situation.epoch}",
         )
     if not situation.journal_ok:
         yield refuse("journal", "the journal cannot be written")
@@ -257,8 +263,8 @@ def _off_plan_refusals(intent: Intent, run: Run) -> Iterator[Refusal]:
         if run.state.final or change.epoch != intent.epoch or change.cluster not in touched:
             yield refuse(
                 "off-plan",
-                f"cannot raise the fence in {change.cluster} to epoch {change.epoch}: the "
-                "run has no changes to make there in that epoch",
+                f"cannot record leader term {change.epoch} in cluster {change.cluster} to lock out former "
+                "leaders: the run has nothing to change in that cluster during that term",
             )
         return
     step = run.plan.by_id.get(intent.step)
@@ -347,7 +353,7 @@ def _rate_limit_refusals(intent: Intent, situation: GuardContext) -> Iterator[Re
     ):
         return
     if rate >= 1:
-        sentence = f"{sent} changes went to {target} in the last second; the limit is {rate:g}"
+        sentence = f"the rate limit is reached: {sent} changes went to {target} in the last second; the limit is {rate:g}"
     else:
         sentence = f"the last change went to {target} {ago:.1f} s ago, and the rate limit requires {1 / rate:g} s between changes"
     yield refuse("velocity", sentence)

@@ -75,7 +75,10 @@ def capacity_floor_refusal(
             for name, least in after.starved(
                 service(reading.clients, need, had, floor=application.floor)
             ).items():
-                sentence = f"{name} would have {ready.get(name, 0)} ready replicas of {ref} for {round(100 * after.shares[name])} % of the clients, who need at least {least}"
+                sentence = (
+                    f"cluster {name} would get {round(100 * after.shares[name])} % of the clients with only "
+                    f"{ready.get(name, 0)} ready replicas of {ref}, but that traffic needs at least {least}"
+                )
                 yield refuse("capacity-floor", sentence, name, application=application.name)
                 return
 
@@ -104,16 +107,19 @@ def _below_floor_refusal(
     )
     reasons = [
         *([f"{', '.join(gone)} no longer serves"] if gone else []),
-        *(f"ready replicas in {name} are unknown ({why})" for name, why in sorted(silent.items())),
+        *(
+            f"the number of ready replicas in cluster {name} is unknown ({why})"
+            for name, why in sorted(silent.items())
+        ),
         *([f"fewer replicas than planned are ready in {', '.join(weak)}"] if weak else []),
         *([f"no DNS name sends clients to {', '.join(unreached)}"] if unreached else []),
     ]
     stale = plan.run_kind.answers_loss and not reasons and "capacity-floor" not in plan.overrides
     return refuse(
         "stale-plan" if stale else "capacity-floor",
-        f"{'; '.join(reasons) or 'the other clusters run too few replicas'}: without "
-        f"{without}, {after.capacity} ready replicas would be left for a demand of "
-        f"{after.demand}; the floor is {application.floor} % of the demand",
+        f"{'; '.join(reasons) or 'the other clusters run too few replicas'}: without {without}, only "
+        f"{after.capacity} ready replicas would be left. Clients need {after.demand} replicas, and the "
+        f"policy's `floor` requires {application.floor} % of them to be ready",
         *gone,
         *sorted(silent),
         *weak,
@@ -177,7 +183,7 @@ def _ready_count_or_reason(row: Placement, situation: GuardContext) -> int | str
     """The ready replicas as read for this removal, or why they are unknown. Older inventories do not count."""
     known = situation.readiness.ready.get((row.cluster, row.workload), "the count was not read")
     late = isinstance(known, int) and situation.now.mono >= situation.readiness.good_until
-    return "the last count is too old" if late else known
+    return "the last count of ready replicas is too old" if late else known
 
 
 def _serves(cluster: ClusterName, application: Application, situation: GuardContext) -> bool:

@@ -143,13 +143,13 @@ def _fence_refusals(change: ZoneChange, intent: Intent, situation: GuardContext)
     if before is not None and before.owner != situation.policy.fleet.name:
         yield refuse(
             "own-names",
-            f"the fence record in the DNS zone shows that another fleet, {before.owner}, manages these DNS names",
+            f"the ownership TXT record in the DNS zone shows that another fleet, {before.owner}, manages these DNS names",
         )
     if before is not None and before.epoch > intent.epoch:
         yield refuse(
             "epoch",
-            "a newer leader has written to the DNS zone: the zone's fence has epoch "
-            f"{before.epoch}, and this controller has epoch {intent.epoch}",
+            "a newer leader has taken over the DNS zone, so this controller may not change it: the zone shows "
+            f"leader term {before.epoch}, and this controller's term is {intent.epoch}",
         )
     if (after.epoch, after.owner, after.application) != (
         intent.epoch,
@@ -158,7 +158,7 @@ def _fence_refusals(change: ZoneChange, intent: Intent, situation: GuardContext)
     ):
         yield refuse(
             "epoch",
-            f"the change would write a fence record for a different epoch, fleet or application: {after.text}",
+            f"the change would write an ownership TXT record with the wrong leader term, fleet or application: {after.text}",
         )
 
 
@@ -220,7 +220,10 @@ def _value_refusals(
     kind = item.after.record_type
     what = item.after.label
     if len(item.after.weights) not in (0, len(item.after.values)):
-        yield refuse("never-empty", f"{what} would not have exactly one weight for each value")
+        yield refuse(
+            "never-empty",
+            f"the change is invalid: the record set {what} must have exactly one weight for each value",
+        )
         return
     # Resolvers never get a value of weight 0, so it counts as removed. If all weights were 0, all values would be served.
     after = {canonical_value(kind, value) for value in item.after.answered}
@@ -233,10 +236,16 @@ def _value_refusals(
     for value in sorted(after - before):
         owners = _clusters_with_endpoint(value, kind, situation)
         if not owners and not item.after.steered:  # a foreign secondary gets clients without being touched
-            yield refuse("unknown-endpoint", f"{value} in {what} is not the endpoint of any cluster")
+            yield refuse(
+                "unknown-endpoint",
+                f"cannot add {value} to the record set {what}: that address is not the endpoint of any cluster",
+            )
         elif owners and all(_is_down(entry, situation) for entry in owners):
             names = ", ".join(entry.name for entry in owners)
-            yield refuse("dead-endpoint", f"{value} in {what} belongs to {names}, which no longer serves")
+            yield refuse(
+                "dead-endpoint",
+                f"cannot add {value} to the record set {what}: that address belongs to cluster {names}, which no longer serves",
+            )
     leaving = [entry for value in before - after for entry in _clusters_with_endpoint(value, kind, situation)]
     staying = [entry for value in after for entry in _clusters_with_endpoint(value, kind, situation)]
     if (
@@ -254,16 +263,17 @@ def _value_refusals(
         if not owners:
             yield refuse(
                 "serving-member",
-                f"{what} would lose {value}, which is not the endpoint of any cluster and may still serve",
+                f"cannot remove {value} from the record set {what}: that address is not the endpoint "
+                "of any cluster in the policy, and may still serve clients",
             )
         for entry in owners:
             if not _may_remove_address(entry, item, application, run, situation):
                 verdict = situation.judgement.of_cluster(entry.name)
                 yield refuse(
                     "serving-member",
-                    f"{what} would lose {value} of {entry.name}, but that cluster is "
-                    f"{verdict.kind if verdict else VerdictKind.UNKNOWN} and is not one that this run moves traffic "
-                    "away from",
+                    f"cannot remove {value} from the record set {what}: that address belongs to cluster "
+                    f"{entry.name}, which is {verdict.kind if verdict else VerdictKind.UNKNOWN}, and this "
+                    "run is not meant to move that cluster's traffic",
                 )
 
 
