@@ -80,7 +80,10 @@ def flapping_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     for name in plan.sources:
         failure = still_failing(plan, name, situation)
         if failure is None or failure.ending:
-            yield refuse("still-serving", f"{name} no longer fails again and again (it has stopped flapping)")
+            yield refuse(
+                "still-serving",
+                f"cluster {name} no longer fails again and again, so its traffic does not need to move",
+            )
             continue
         outside = {vantage.name for vantage in fleet.outside_vantages(RegionName(situation.region_of(name)))}
         if len(outside.intersection(failure.seen_by)) < fleet.quorum:
@@ -92,7 +95,8 @@ def flapping_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
         if len(failure.seen_since(situation.now.mono - RECENT_FAILURE_S)) < fleet.quorum:
             yield refuse(
                 "stale-evidence",
-                f"{name} failed again and again, but no quorum of vantages saw a failure in the last two minutes",
+                f"cluster {name} failed again and again, but the evidence is too old to act on: no "
+                "quorum of vantages saw a failure in the last two minutes",
             )
     yield from _others_alive_refusals(plan, situation, situation.now.mono - fleet.timing.evidence_max_age_s)
     regions = {situation.region_of(name) for name in plan.sources}
