@@ -146,7 +146,10 @@ def check_removed_from_dns(lab: LabProcesses, domain: str) -> list[str]:
         for server in range(len(lab.lab.dns_ports)):
             found = _addresses_over_many_answers(lab, app.name, server)
             if not found or gone & set(found):
-                wrong.append(f"name server {server} answers {', '.join(found) or 'nothing'} for {app.name}")
+                wrong.append(
+                    f"name server {server} answers {', '.join(found) or 'nothing'} for {app.name}, "
+                    f"but should answer only with addresses outside {domain}"
+                )
     return wrong
 
 
@@ -214,11 +217,13 @@ def check_fenced_off(lab: LabProcesses) -> list[str]:
     for provider, zone in zip(lab.lab.dns, lab.lab.zone_names(), strict=True):
         stale = [item for item in refused if item.provider == provider]
         if not any(item.current is not None and item.sent.epoch < item.current.epoch for item in stale):
-            wrong.append(f"{provider} never refused a change with an older epoch than its fence")
+            wrong.append(
+                f"DNS provider {provider} should have refused a change from a former leader, but its log shows no such refusal"
+            )
         outcome, sentence = outcomes.get(zone, ("never sent", ""))
         if outcome != "FencedOff":
             wrong.append(
-                f"the fence of zone {zone} should have rejected the change that the frozen controller sent "
+                f"zone {zone} should have rejected the change that the frozen former leader sent "
                 f"after resuming, but the change ended as: {outcome} {sentence}"
             )
     return wrong
@@ -239,12 +244,13 @@ def check_owner_records(lab: LabProcesses) -> list[str]:
             as_listed(row) if provider == "clouddns" else row for row in owner_records(lab.lab, provider)
         ]
         wrong += [
-            f"{provider} is missing a DNS record that the records' owner wrote: {json.dumps(row)}"
+            f"DNS provider {provider} is missing one of the original DNS records, which another tool owns: {json.dumps(row)}"
             for row in written
             if row not in held
         ]
         wrong += [
-            f"{provider} has a DNS record that the records' owner did not write: {json.dumps(row)}"
+            f"DNS provider {provider} has an unexpected DNS record, which the tool that "
+            f"owns the records did not write: {json.dumps(row)}"
             for row in held
             if row not in written
         ]

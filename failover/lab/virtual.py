@@ -108,7 +108,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
             self.cancelled_timers -= 1
         if not calls:
             if not timers:
-                raise Deadlock("all tasks wait and no timer is set")
+                raise Deadlock("the simulation is deadlocked: all tasks wait and no timer is set")
             if timers[0] > self.mono:
                 self.mono += timers[0] - self.mono
         until = self.mono + RESOLUTION_S

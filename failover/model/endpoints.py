@@ -17,6 +17,6 @@ def has_endpoint(fleet: Fleet, cluster: ClusterName) -> bool:
 def no_endpoint_warning(cluster: ClusterName) -> str:
     """The warning for a cluster without an endpoint."""
     return (
-        f"{cluster} has no endpoint, so no probe can tell whether it serves "
-        "clients: automation moves no replicas or traffic there"
+        f"cluster {cluster} has no `endpoint` in the policy, so probes cannot tell whether it serves "
+        "clients. Automation therefore moves no replicas or traffic to this cluster"
     )

@@ -18,18 +18,21 @@ def fence_text(fence: FenceRecord | None) -> str:
 def why_fenced_off(found: FenceRecord, managed: FenceRecord) -> str:
     """Return why the fence forbids changes by this controller, or "" if changes are allowed."""
     if found.owner == UNREADABLE_OWNER:
-        return f"the fence record cannot be read: {found.plan}"
+        return f"the fence record, a TXT record that blocks changes by former leaders, cannot be read: {found.plan}"
     mine = FenceRecord.parse(managed.text)  # as the zone would give it back
     if found.owner != mine.owner:
-        return f"the fence record belongs to {found.owner}, not to {mine.owner}"
+        return (
+            "another failover installation manages these DNS records: the TXT fence "
+            f"record belongs to {found.owner}, not to {mine.owner}"
+        )
     if found.epoch > mine.epoch:
         return (
-            f"controller {found.holder} wrote epoch {found.epoch} to the fence record, "
-            f"which is newer than this controller's epoch {mine.epoch}"
+            f"a newer leader has taken over these DNS records: controller {found.holder} wrote epoch {found.epoch} "
+            f"to the TXT fence record, and this controller has the older epoch {mine.epoch}"
         )
     if found.epoch == mine.epoch and found.holder != mine.holder:
         return (
-            f"the fence record shows that another controller, {found.holder}, has "
-            f"the same epoch {mine.epoch} as this controller"
+            "two controllers claim the same leadership term: the TXT fence record shows that another "
+            f"controller, {found.holder}, has the same epoch {mine.epoch} as this controller"
         )
     return ""

@@ -88,7 +88,7 @@ class Fallback:
         if self.unknown:
             return f"cannot tell whether DNS answers for {self.name} still point to {self.cluster}: {self.unknown}"
         return (
-            f"DNS answers for {self.name} still point to {self.cluster} ({self.server}), "
-            "although that routing record should get no clients: the provider falls back to it "
-            "while it finds the other routing records unhealthy"
+            f"DNS answers for {self.name} still point to {self.cluster} ({self.server}), although "
+            "that cluster should get no clients. The DNS provider falls back to that cluster while "
+            "it considers the other routing records unhealthy"
         )

@@ -35,8 +35,8 @@ def why_unwritable(name: DNSName, held: RecordSet | None, cname: RecordSet | Non
     why = held.unwritable if held is not None else ""
     if held is None and name.steered:
         why = (
-            "the DNS name has no records, and failover creates none with `steer: true`: create "
-            "the routing records, or correct the DNS name in the policy"
+            "the DNS name has no records, and with `steer: true` failover only adjusts existing records: "
+            "create the routing records, or correct the DNS name in the policy"
         )
     elif held is None and cname is not None:
         remedy = (

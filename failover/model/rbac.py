@@ -191,7 +191,7 @@ _NAMESPACE_ESCALATIONS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
 _CLUSTER_ESCALATIONS = {
     **_NAMESPACE_ESCALATIONS,
     "run commands through every kubelet": tuple((verb, "", "nodes", "proxy") for verb in ("get", "create")),
-    "rewrite every object by a webhook": tuple(
+    "modify any object through an admission webhook": tuple(
         (verb, "admissionregistration.k8s.io", "mutatingwebhookconfigurations", "")
         for verb in ("create", "update", "patch")
     ),
@@ -216,7 +216,7 @@ def _describe_escalation(one: DelegatedRules) -> str:
     verb, *_, name = one.instead
     where = f" in namespace {one.source.namespace}" if one.source.namespace else ""
     if one.opaque and verb == "escalate":
-        return "write any rule into that aggregated role"
+        return "add any permission to that aggregated ClusterRole"
     if one.opaque:
         return f"bind the role {name} to anybody{where}" if name in ADMIN_ROLES else ""
     if verb == "bind":

@@ -185,7 +185,9 @@ class FenceRecord:
                 holder=parts["holder"],
             )
         except KeyError as error:
-            raise ValueError(f"the fence record is missing the field {error.args[0]}") from None
+            raise ValueError(
+                f"the TXT record that blocks changes by former leaders (the fence record) is missing the field {error.args[0]}"
+            ) from None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -265,7 +267,8 @@ def why_exceeds_steering(change: RecordChange) -> str:
     foreign = (one.value for one in after.members if one.foreign)
     touched = [value for value in foreign if before.weight_of(value) != after.weight_of(value)]
     return (
-        f"the change would alter the weight of the routing record for {touched[0]}, which points to no cluster"
+        f"the change would alter the weight of the routing record for {touched[0]}, but failover "
+        "may not change a record that points to no cluster of the fleet"
         if touched
         else ""
     )

@@ -149,7 +149,7 @@ async def _post(request: PagerRequest, ca_file: str) -> ReceiverAnswer:
         number = error.os_error.errno or 0
         named = isinstance(error, aiohttp.ClientConnectorDNSError)
         why = (
-            "its host name does not resolve"
+            "the receiver's host name does not resolve"
             if named
             else os.strerror(number).lower()
             if number > 0

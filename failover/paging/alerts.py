@@ -366,8 +366,9 @@ def _describe_other_outages(status: Status, region: str) -> Iterator[str]:
     others = {one["region"] for one in status["clusters"] if not one["serves"]} - {region}
     if others:
         yield (
-            f"Other regions with clusters that are not known to serve traffic: {join_abbreviated(sorted(others))}. The guard "
-            "`regions-at-once` may block automatic failover for this outage; you are notified if it does."
+            "Other regions also have clusters that are not known to serve traffic: "
+            f"{join_abbreviated(sorted(others))}. When several regions fail, the safety rule "
+            "`regions-at-once` may block automatic failover. You are notified if that happens."
         )
 
 

@@ -38,7 +38,10 @@ def message_of(
         details = (
             (over,)
             if event is MessageEvent.RESOLVED
-            else (f"{over} The message could not be delivered in time.", *details)
+            else (
+                f"{over} You receive this notification late, because it could not be delivered while the alert was active.",
+                *details,
+            )
         )
         commands = ("failover status",)
     if delivery is not None and delivery.instead_of and event is MessageEvent.FIRING:

@@ -47,8 +47,8 @@ def _describe_scope(plan: Plan, policy: Policy) -> tuple[str, ...]:
         )
     sentences = [
         (
-            f"{plan.run_kind} of {plan.domain}: {len(sources)} of {len(entries)} clusters ({share} % of the fleet) "
-            f"in {len(regions)} of {len(policy.fleet.regions())} regions ({', '.join(regions) or 'none'})"
+            f"{plan.run_kind} of {plan.domain}: affects {len(sources)} of {len(entries)} clusters ({share} % of the fleet) in "
+            f"{len(regions)} of {len(policy.fleet.regions())} regions ({', '.join(regions) or 'none'})"
         ),
         (
             f"{len(acting)} of {len(policy.applications)} applications move; "
@@ -130,7 +130,9 @@ def _single_cluster_warnings(plan: Plan, policy: Policy) -> list[str]:
             if (record.record_type, value) in owner
         }
         if len(clusters) == 1:
-            sentences.append(f"{record.label} is then served by {min(clusters)} alone")
+            sentences.append(
+                f"after this plan, DNS record {record.label} points to only one cluster, {min(clusters)}"
+            )
     return sentences
 
 

@@ -35,7 +35,9 @@ def unmet_expectations(expect: Expect, world: SimulatedWorld, recorder: ChangeRe
         return
     yield from _unmet_in_status(expect, world, status)
     log = "\n".join(world.lines)
-    yield from (f"the log does not contain {words!r}" for words in expect.said if words not in log)
+    yield from (
+        f"the log does not contain the expected text {words!r}" for words in expect.said if words not in log
+    )
     yield from (f"the log contains {words!r}" for words in expect.unsaid if words in log)
 
 
@@ -73,11 +75,14 @@ def _unmet_in_world(expect: Expect, world: SimulatedWorld, recorder: ChangeRecor
             yield f"{application} has {ready} replicas ready in serving clusters; expected at least {minimum}"
     for name, lost in recorder.lost.items():
         if expect.lost_max is not None and lost > expect.lost_max:
-            yield f"{name} loses {lost:.0%} of its requests, more than {expect.lost_max:.0%}"
+            yield f"application {name} loses {lost:.0%} of its requests, but the scenario allows at most {expect.lost_max:.0%}"
     if expect.single_writer is not None:
         there = [name for name in WRITER_CLUSTERS if world.clusters[name].workloads[BOOKS].wanted]  # type: ignore[index]
         if there != [expect.single_writer]:
-            yield f"the single-writer workload has desired replicas in {_list(there)}; expected only in {expect.single_writer}"
+            yield (
+                "the single-writer workload should run only in cluster "
+                f"{expect.single_writer}, but has desired replicas in {_list(there)}"
+            )
 
 
 def _unmet_in_status(expect: Expect, world: SimulatedWorld, status: Status) -> Iterator[str]:
@@ -89,12 +94,12 @@ def _unmet_in_status(expect: Expect, world: SimulatedWorld, status: Status) -> I
             if clusters[name]["verdict"] not in kinds:
                 yield f"{name} is {clusters[name]['verdict']}, not {' or '.join(kinds)}"
         if not names:
-            yield f"{place} has no verdict: the active policy does not contain it"
+            yield f"cannot check the health verdict of {place}: the active policy has no cluster or region of that name"
     runs = [f"{row['run_kind']} {row['state']}" for row in status["runs"]]
     if expect.runs is not None and not any("preparation" in run for run in expect.runs):
         runs = [run for run in runs if "preparation" not in run]
     if expect.runs is not None and runs != expect.runs:
-        yield f"the runs are {_list(runs)}, not {_list(expect.runs)}"
+        yield f"the runs are {_list(runs)}, but the scenario expects {_list(expect.runs)}"
     for what, wanted, found in (
         ("duplicate replicas run in", expect.duplicates, [name for name, item in clusters.items() if item["duplicates"]]),
         ("the clusters in hold-down are", expect.held_down, [name for name, item in clusters.items() if item["hold_down_until"]]),
@@ -115,7 +120,7 @@ def _unmet_in_status(expect: Expect, world: SimulatedWorld, status: Status) -> I
         if not as_expected:
             yield f"{what}: got {there!r}, expected {words!r}"
     if expect.acts is not None and status["leader"]["holder"] != expect.acts:
-        yield f"{status['leader']['holder']} is the leader, not {expect.acts}"
+        yield f"{status['leader']['holder']} is the leader, but the scenario expects {expect.acts} to lead"
 
 
 def _describe_wait(row: RunRow) -> str:
@@ -126,7 +131,7 @@ def _missing_codes(what: str, wanted: list[str], standing: Sequence[AlertRow | R
     codes = {str(item["code"]) for item in standing}
     for code in wanted:
         if code not in codes:
-            yield f"status shows no {what} {code!r}; it shows {_list(sorted(codes))}"
+            yield f"status does not show the expected {what} {code!r}; it shows {_list(sorted(codes))}"
 
 
 def _list(items: list[str]) -> str:

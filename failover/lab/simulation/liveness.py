@@ -59,19 +59,22 @@ def _without_leader(world: SimulatedWorld) -> Iterator[str]:
     if any(_can_lead(world, one) for one in world.processes):
         yield "there is no leader, although at least one controller is able to lead"
     elif running and not any(_warnings(world, one.status(), NO_LEADER) for one in running):
-        yield "no controller can lead, and status gives no reason"
+        yield "no controller can become the leader, and `failover status` does not explain why"
 
 
 def _unfinished_work(world: SimulatedWorld, status: Status) -> Iterator[str]:
     if not (_changes_are_hindered(world) or _votes_are_hindered(world)):
         yield from (
-            f"{run['id']} hangs: the run is still in progress, although no fault blocks it"
+            f"run {run['id']} hangs: the run is still in progress, although no fault blocks it"
             for run in status["runs"]
             if run["state"] == "running"
         )
         fails = any(world.was_failing_within(name, "", QUIET_PHASE_S / 2) for name in world.clusters)
         if (freeze := status["freeze"]) and not fails:
-            yield f"every cluster serves, but automation is still frozen: {freeze['sentence']}"
+            yield (
+                "automation is still frozen, although every cluster is serving again. "
+                f"Reason given for the freeze: {freeze['sentence']}"
+            )
     lost = [name for name in world.clusters if world.outage_s(name) >= QUIET_PHASE_S]
     if world.database is not None or not 0 < len(lost) < len(world.clusters):
         return  # the clients of a database wait for its writer, which has oracles of its own
@@ -79,7 +82,7 @@ def _unfinished_work(world: SimulatedWorld, status: Status) -> Iterator[str]:
         if _is_explained(world, status, application, lost):
             continue
         if dead := _dead_addresses(world, application, lost):
-            yield f"the DNS name of {application} still contains {dead}, which are down, and status gives no reason"
+            yield f"the DNS name of {application} still points to the failed clusters {dead}, and `failover status` gives no reason"
         yield from _missing_replicas(world, status, application, lost)
 
 

@@ -33,7 +33,8 @@ def read_unfixed(path: Path) -> UnfixedFindings:
         words = line.partition("#")[0].split()
         if len(words) in (1, 2):
             raise UnfixedError(
-                f"line {number} needs a seed, an invariant and the cause, such as `17 I43 no page for ...`"
+                f"line {number} must contain a seed number, the ID of the violated "
+                "invariant, and the cause, such as `17 I43 no page for ...`"
             )
         known |= {(words[0], invariant) for invariant in words[1].split(",")} if words else set()
     return UnfixedFindings(frozenset(known))

@@ -80,8 +80,8 @@ class ServedShares:
         return Refusal(
             code="capacity-floor",
             sentence=(
-                f"DNS record {label} would lose its secondary {', '.join(leaving)}, while probes of "
-                f"{', '.join(staying)} fail. The provider may have sent all clients to the secondary"
+                f"removing the secondary {', '.join(leaving)} from DNS record {label} is unsafe: probes of the remaining clusters "
+                f"{', '.join(staying)} fail, so the provider may have sent all clients to the secondary"
             ),
             evidence=tuple(staying),
             application=self.application.name,

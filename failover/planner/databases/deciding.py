@@ -127,8 +127,9 @@ def _concerns(found: DatabaseSituation, request: PlanRequest) -> bool:
 def _refuse_partial_move(found: DatabaseSituation) -> WriterDecision:
     names = ", ".join(one.name for one in found.applications)
     sentence = (
-        f"the application must be served in the same region as the writer of database {found.name}. The writer moves "
-        f"only with all of its applications ({names}), or with `failover database switch`"
+        "the application cannot move alone, because it must be served in the same region as "
+        f"the writer of database {found.name}. Move all of the database's applications "
+        f"together ({names}), or use `failover database switch`"
     )
     return replace(keep_writer(found, found.refuse("beside", sentence)), asked=False)
 
@@ -136,8 +137,8 @@ def _refuse_partial_move(found: DatabaseSituation) -> WriterDecision:
 def _refuse_keep_running(found: DatabaseSituation) -> WriterDecision:
     """A switchover stops the old writer, so `--keep-running` makes none. The applications beside the writer stay with it."""
     sentence = (
-        f"the application must be served in the same region as the writer of database {found.name}, which "
-        f"stays in {found.state.writer}; a drain without --keep-running moves both"
+        f"the application must be served in the same region as the writer of database {found.name}, which stays in "
+        f"{found.state.writer}; to move the application and the writer, drain without --keep-running"
     )
     return replace(
         keep_writer(found, replace(found.refuse(KEEPS_WRITER, sentence), overridable=False)), asked=False
@@ -235,7 +236,9 @@ def _limit_to_mode(decision: WriterDecision, request: PlanRequest) -> WriterDeci
     command = decision.command or (found.promote_command if lossy else found.switch_command)(decision.target)
     if request.by_person or request.of_drill or found.mode.rank >= Mode.APPROVE.rank:
         return replace(decision, command=command)
-    why = f"an application that uses the database has the mode {found.mode}"
+    why = (
+        f"an application that uses the database has the mode {found.mode}, which allows no automatic changes"
+    )
     refusal = found.refuse(
         NO_WRITER if lossy else "mode", f"automation does not move database {found.name}: {why}", f"why={why}"
     )

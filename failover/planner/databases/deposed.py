@@ -55,8 +55,8 @@ def plan_rejoin(found: DatabaseSituation, cluster: ClusterName, *, discards: boo
     )
     if deposed is None:
         sentence = (
-            f"the member of database {found.name} at {cluster} is not an old writer that was "
-            "replaced by a promotion, so there is nothing to discard"
+            f"there is nothing to discard in the member of database {found.name} at {cluster}: this "
+            "command applies only to an old writer that was replaced by a promotion"
         )
         return _plan(found, RunKind.REJOIN, chain.part, (), "", found.refuse("not-deposed", sentence))
     if refusal := _rejoin_refusal(found, deposed, discards=discards):
@@ -65,7 +65,8 @@ def plan_rejoin(found: DatabaseSituation, cluster: ClusterName, *, discards: boo
         chain.wait(
             AwaitedMemberState.FOLLOWS,
             cluster,
-            f"you confirm that {cluster} is a standby database again: the manual driver cannot verify this",
+            f"by running this command, you confirm that the database at {cluster} is a "
+            "standby database again: the manual driver cannot verify this",
         )
     else:
         reason = f"{cluster} becomes a standby database of {found.state.writer}, and its unreplicated writes are erased"
@@ -80,14 +81,17 @@ def _rejoin_refusal(found: DatabaseSituation, deposed: DeposedWriter, *, discard
     cluster, writer = deposed.cluster, found.state.writer
     if not discards:
         return found.refuse(
-            "discard", f"{describe_diverged_writes(found, deposed)}. Save what you need, then add --discard"
+            "discard",
+            f"{describe_diverged_writes(found, deposed)}. Rejoining erases those "
+            "writes. Save what you need, then add --discard",
         )
     if found.manual:
         return None
     if writer is None or not found.writes(writer):
         return found.refuse(
             "no-writer",
-            f"database {found.name} has no responding writer, so the data at {cluster} will not be discarded",
+            f"the old writer's data at {cluster} will not be discarded, because database "
+            f"{found.name} has no responding writer to replicate from",
         )
     if not (why := why_by_hand(found, cluster)):
         return None
@@ -104,7 +108,10 @@ def describe_diverged_writes(found: DatabaseSituation, deposed: DeposedWriter) -
         else "from an unknown period"
     )
     if written is not None and deposed.fork is not None and written > deposed.fork:
-        return f"{head} was seen to write {written - deposed.fork:,} bytes of log that the new writer lacks, with writes {since}"
+        return (
+            f"{head} wrote at least {written - deposed.fork:,} bytes of WAL that the "
+            f"new writer lacks. That WAL holds writes {since}"
+        )
     return f"{head} may have writes {since} that the new writer lacks"
 
 
@@ -139,13 +146,13 @@ def rejoin_advice(found: DatabaseSituation, cluster: ClusterName) -> tuple[str, 
     """
     member, rejoin = found.member(cluster), found.rejoin_command(cluster)
     if not why_by_hand(found, cluster):
-        return "To make it a standby database again:", rejoin
+        return "To make the old writer a standby database again:", rejoin
     if found.database.driver is Driver.AURORA_GLOBAL and member.look.configured is MemberRole.COPY:
         return "AWS rebuilds the old writer. To wait for the rebuild:", found.watch_command(cluster)
-    sentence = "The old writer must be re-cloned. This prints the commands:"
+    sentence = "The old writer must be re-cloned. To print the commands for that, run:"
     if member.look.configured is MemberRole.COPY:
         sentence = (
-            "The old writer is configured as a standby database, but is not replicating yet. If no rewind "
-            "or clone is in progress there, this prints the commands to rebuild it:"
+            "The old writer is configured as a standby database, but is not replicating yet. Unless a rewind or clone is "
+            "in progress, the old writer must be rebuilt. To print the commands for that, run:"
         )
     return sentence, f"{rejoin} --print-commands"

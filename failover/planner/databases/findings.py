@@ -72,8 +72,8 @@ def _slow_move(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
         return
     summary = f"no member of database {found.name} answers as its writer"
     sentence = (
-        f"{capitalised(summary)}, and none has for over {limit_s:.0f} s. The run that moves the writer "
-        "is still waiting: check the database member that the run waits for."
+        f"{capitalised(summary)}. This has lasted for over {limit_s:.0f} s, and the run that moves the "
+        "writer is still waiting. Check the database member that the run waits for."
     )
     yield DatabaseFinding(code=NO_WRITER, summary=summary, sentence=sentence, pages=True)
 
@@ -126,9 +126,10 @@ def _stranded_writer(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
     ):
         summary = f"the writer of {found.name} at {writer} is in a lost region"
         sentence = (
-            f"{capitalised(summary)}, although RDS reports it as available. If only your clusters have failed there, "
-            f"`{found.switch_command(copy)}` loses no data. During an AWS outage, that switchover can hang and block "
-            f"a database failover. With a failover, {found.describe_data_loss(copy)}:"
+            f"{capitalised(summary)}, although RDS reports the writer as available. If only your clusters have "
+            f"failed in that region, switch over with `{found.switch_command(copy)}`, which loses no data. During "
+            "an AWS outage, that switchover can hang and block a database failover. If you fail over with the "
+            f"following command instead, {found.describe_data_loss(copy)}:"
         )
         commands = (f"{command_for_writer(found, copy)} --override writer-answers",)
         yield DatabaseFinding(
@@ -172,13 +173,16 @@ def _old_writer_findings(found: DatabaseSituation, *, moving: bool) -> Iterator[
     for one in found.state.record.deposed:
         name = one.cluster
         if name in unfenced:
-            then = "Make sure that it stays stopped"
+            then = "Make sure that the old writer stays stopped"
             if found.database.can_fence(name) and name not in pending_fences(found) and found.writes(name):
-                then = "It still accepts writes although its settings should prevent that: delete its pods"
+                then = "The old writer still accepts writes although its settings should prevent that: delete its pods"
             elif found.database.can_fence(name):
-                then = "It will be fenced as soon as it is reachable"
-            summary = f"the old writer of {found.name} at {name} is not fenced"
-            sentence = f"{summary}. {then}; until then its region receives no traffic for this database's applications."
+                then = "The old writer will be fenced (stopped) as soon as it is reachable"
+            summary = f"the old writer of {found.name} at {name} is not fenced and may accept writes"
+            sentence = (
+                f"{summary}. {then}. Until the old writer is known to be stopped, its region "
+                "receives no traffic for this database's applications."
+            )
             commands = (found.rejoin_command(name),) if found.manual else ()
             if (
                 found.writes(name)
@@ -195,7 +199,7 @@ def _old_writer_findings(found: DatabaseSituation, *, moving: bool) -> Iterator[
             then, command = rejoin_advice(found, name)
             sentence = f"{found.name}: {describe_diverged_writes(found, one)}. The old writer no longer accepts writes."
             if found.member(name).error and found.member(name).was_fenced:
-                sentence += f" It does not answer now: {found.silence(name)}."
+                sentence += f" The old writer does not answer now: {found.silence(name)}."
             waits = moving or not (found.manual or found.writes(found.state.writer))
             yield DatabaseFinding(
                 code="copy-diverged",
@@ -239,11 +243,11 @@ def _no_writer(found: DatabaseSituation, why: str) -> Iterator[DatabaseFinding]:
     elif copy is None:
         advice = "No responding standby database can take over."
     elif stopped:
-        advice = f"If {stopped} is made the writer, no further writes are lost."
+        advice = f"Making the database member at {stopped} the writer causes no further data loss."
     else:
         advice = f"If {copy} is promoted, {found.describe_data_loss(copy)}."
     if copy is not None and (obstacle := found.member(copy).look.commit_obstacle):
-        advice += f" Commits would currently hang there: {obstacle}."
+        advice += f" Commits would currently hang if the database at {copy} became the writer: {obstacle}."
     waits = f" Automation waits: {why}." if why else ""
     commands = (command_for_writer(found, copy),) if copy is not None else ()
     if forked is not None:
@@ -283,7 +287,7 @@ def _follows_wrong_source(found: DatabaseSituation, name: ClusterName) -> bool:
 
 def _why_diverged(found: DatabaseSituation, name: ClusterName) -> str:
     beyond = _follows_wrong_source(found, name) and found.state.is_beyond_fork(name, found.now)
-    old = "it may have writes from the old writer that the current writer lacks"
+    old = "this member may have writes from the old writer that the current writer lacks"
     return found.member(name).diverged or (old if beyond and found.writes(found.state.writer) else "")
 
 
@@ -291,10 +295,10 @@ def _divergence_findings(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
     for name in (one for one in _expected_standbys(found) if _why_diverged(found, one)):
         summary = f"the member of database {found.name} at {name} is not a valid standby of the writer"
         advice = (
-            "This member may be the only one with writes that the writer has lost: "
-            "save its data, then re-clone it from the writer"
+            "This member may hold the only copy of writes that the current writer "
+            "lacks: save its data, then re-clone it from the writer"
             if found.member(name).look.system in ("", found.state.seen.system)
-            else "Correct the policy, or re-clone this member from the writer"
+            else "Correct the policy if it names the wrong database, or re-clone this member from the writer"
         )
         sentence = f"{summary}: {_why_diverged(found, name)}. {advice}."
         yield DatabaseFinding(code="copy-diverged", member=name, summary=summary, sentence=sentence)
@@ -308,7 +312,7 @@ def _lag_findings(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
             summary = f"the standby database of {found.name} at {name} is behind"
             if _follows_wrong_source(found, name) and state.writer is not None:
                 behind, commands = (
-                    f"{behind}: it is configured to replicate from {source}, which is not the writer",
+                    f"{behind}: the standby is configured to replicate from {source}, which is not the writer",
                     (found.switch_command(state.writer),),
                 )
             yield DatabaseFinding(
@@ -327,7 +331,7 @@ def _not_ready_findings(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
             and member.look.obstacle
             and not found.state.record.deposal(member.cluster)
         ):
-            summary = f"the member of database {found.name} at {member.cluster} cannot change its role"
+            summary = f"the member of database {found.name} at {member.cluster} cannot be promoted or demoted"
             sentence = f"{summary}: {member.look.obstacle}."
             yield DatabaseFinding(
                 code="member-not-ready", member=member.cluster, summary=summary, sentence=sentence
@@ -342,12 +346,12 @@ def _describe_lag(found: DatabaseSituation, name: ClusterName) -> str:
     if is_early or (lag_s is not None and lag_s <= found.usual_lag_s(name)):
         return ""
     has = (
-        f"it has replicated the writes up to {clock_text(safe, now)}, and {found.lag_rule(name)}"
+        f"the standby is known to have the writes only up to {clock_text(safe, now)}, but {found.lag_rule(name)}"
         if safe
-        else "it has not been seen replicating from the writer"
+        else "the standby has not been seen replicating from the writer"
     )
     if not found.answers_as(name, MemberRole.COPY):
-        return f"{has}. It does not answer as a standby database: {found.silence(name)}"
+        return f"{has}. This member does not answer as a standby database: {found.silence(name)}"
     return (
         f"{has}. Check "
         f"{'the WAL archive that it replays from' if found.member(name).look.from_archive else 'its replication'}"

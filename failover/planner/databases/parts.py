@@ -203,13 +203,13 @@ def _refuse_stranded_clients(
     if not left and not part.plan.held_back:
         return None
     sentence = (
-        f"the application's traffic would stay at {', '.join(left)}, because no "
-        f"cluster in the region of {decision.target} can take it"
+        f"the application's traffic would stay at {', '.join(left)}, because no cluster in the same "
+        f"region as the new database writer ({decision.target}) can take that traffic"
     )
     if (decision.target, application.name) in fleet.snapshot.away and decision.target is not None:
         sentence += (
-            ": the application was moved away from that region, and `failover failback "
-            f"region/{fleet.policy.fleet.region_of[decision.target]}` brings it back with the writer"
+            ": the application was moved away from that region earlier. To bring back the application and the database "
+            f"writer, run `failover failback region/{fleet.policy.fleet.region_of[decision.target]}`"
         )
     return next(iter(part.plan.held_back), None) or decision.situation.refuse("beside", sentence)
 
@@ -248,8 +248,8 @@ def _cautions(decision: WriterDecision) -> Iterator[str]:
         yield f"database commits will hang at {target}, so the run will end as `partial`: {obstacle}"
     if decision.way is PromotionMethod.PLANNED and (wait_s := found.state.archive_wait_s(target)):
         yield (
-            f"{target} replicates from a WAL archive: the run first waits up to "
-            f"{wait_s:g} s for a segment, while writes continue"
+            f"the standby database at {target} replicates from a WAL archive, so the run first waits up to "
+            f"{wait_s:g} s for a WAL segment to arrive. Writes continue during that wait"
         )
 
 
@@ -259,10 +259,11 @@ def _notes(decision: WriterDecision) -> tuple[str, ...]:
     assert target is not None
     if way is PromotionMethod.PLANNED and found.manual:
         return (
-            f"you confirm that {target} is the writer now, and {writer} is not: the manual driver cannot verify this",
+            f"by running this command, you confirm that the database writer is now at {target} and "
+            f"no longer at {writer}: the manual driver cannot verify this",
         )
     if way is PromotionMethod.PLANNED:
-        return (f"the writer moves to {target}: writes pause meanwhile, and none is lost",)
+        return (f"the writer moves to {target}: writes pause during the switchover, and no data is lost",)
     if (
         way is PromotionMethod.RESTORED
         and found.writes(target)
@@ -276,21 +277,23 @@ def _notes(decision: WriterDecision) -> tuple[str, ...]:
         return (
             f"{target} is the writer"
             if found.writes(target)
-            else f"{target} accepts writes again, and nothing is lost",
+            else f"the database at {target} accepts writes again, and nothing is lost",
         )
     notes = [
         f"{target} becomes the writer: {found.describe_data_loss(target)}"
         if not found.writes(target)
-        else f"only the writes at {target} are kept"
+        else f"only the writes at {target} are kept: writes that exist only on another database member are lost"
     ]
     notes += [f"the writer at {name} is stopped first" for name in decision.fences]
     for name in (one for one in decision.deposes if one not in decision.fences):
         then = (
-            "it will be fenced as soon as it is reachable"
+            "that writer will be fenced (stopped) as soon as it is reachable"
             if found.database.can_fence(name)
             else "failover cannot stop it"
         )
-        notes.append(f"the writer at {name} may still accept writes, which will be lost too; {then}")
+        notes.append(
+            f"the old writer at {name} may still accept writes, and the new writer will never receive them; {then}"
+        )
     if way is PromotionMethod.UNFENCED and found.member(target).look.streaming:
         notes.append(
             f"the standby database at {target} reports that it is still connected to its "

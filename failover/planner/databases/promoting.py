@@ -38,7 +38,8 @@ def decide_after_loss(found: DatabaseSituation, sources: Collection[ClusterName]
     ):
         command = command_for_writer(found, target)
         sentence = (
-            f"{found.name} waits for a writer: {why}. With `{command}`, {found.describe_data_loss(target)}"
+            f"database {found.name} waits for a writer to be promoted: {why}. If you run "
+            f"`{command}`, {found.describe_data_loss(target)}"
         )
         refusal = found.refuse(NO_WRITER, sentence, f"why={why}")
         return WriterDecision(situation=found, target=target, refusal=refusal, prepares=True, command=command)
@@ -65,14 +66,14 @@ def _why_not_promote(found: DatabaseSituation, writer: ClusterName, target: Clus
     if found.member(writer).our_fault:
         return f"failover cannot tell whether the writer is running: {found.member(writer).error}"
     if not found.assumed_down and (state.silent_s(now) < SILENT_S or state.may_be_electing(now)):
-        return f"its writer at {writer} may answer again in a moment"
+        return f"the writer at {writer} stopped answering only recently, and may answer again in a moment"
     if obstacle := found.member(target).look.obstacle:
         return f"the standby database at {target} cannot be promoted: {obstacle}"
     if found.assumed_down and state.archive_wait_s(target) > found.database.max_lag_s:
         return f"the standby database at {target} replicates from a WAL archive, so its lag usually exceeds maxLag"
     lag_s = state.lag_s(target, now, since_mono=_failed_mono(found, writer))
     if not found.manual and (lag_s is None or lag_s > found.database.max_lag_s):
-        return f"the standby database at {target} was not known to be within maxLag when the failure began"
+        return f"the replication lag of the standby database at {target} was unknown or above maxLag when the failure began"
     for name in found.database.clusters:
         member = found.member(name)
         harmless = member.is_fenced or member.look.configured is MemberRole.COPY
@@ -101,7 +102,7 @@ def _failed_mono(found: DatabaseSituation, writer: ClusterName) -> float | None:
 def _why_not_unfenced(found: DatabaseSituation, writer: ClusterName, target: ClusterName) -> str:
     database, now, fleet = found.database, found.now, found.policy.fleet
     if database.promote is not Promote.UNFENCED:
-        return f"its writer at {writer} cannot be fenced, and may still take writes"
+        return f"failover cannot stop the current writer at {writer}, which may still take writes"
     if writer in found.assumed_down:
         return ""
     region = fleet.region_of[writer]
@@ -116,9 +117,12 @@ def _why_not_unfenced(found: DatabaseSituation, writer: ClusterName, target: Clu
         database.after_s / 2 - found.state.silent_s(now),
     )
     if wait_s > 0:
-        return f"automation promotes {target} at {clock_text(now.wall_of(now.mono + wait_s), now)} at the earliest"
+        return (
+            f"automation promotes the standby database at {target} at "
+            f"{clock_text(now.wall_of(now.mono + wait_s), now)} at the earliest"
+        )
     if may_be_replicating(found, target):
-        return f"the standby database at {target} may still be connected to the writer"
+        return f"the standby database at {target} may still be connected to the writer, so the writer may still be running"
     return ""
 
 
@@ -224,7 +228,7 @@ def _refuse_lagging_target(found: DatabaseSituation, target: ClusterName) -> Ref
     if found.state.record.deposal(target) is not None or found.member(target).diverged:
         sentence = (
             f"the member of database {found.name} at {target} has diverged from the "
-            "writer: it lacks all that the writer has written since"
+            "writer, and lacks all writes made since they diverged"
         )
         return found.refuse("copy-behind", sentence)
     if (
@@ -234,7 +238,8 @@ def _refuse_lagging_target(found: DatabaseSituation, target: ClusterName) -> Ref
     ):
         return found.refuse(
             "copy-behind",
-            f"the standby database of {found.name} at {best} has more writes than the one at {target}",
+            f"the standby database of {found.name} at {best} has more writes than the standby "
+            f"at {target}, so promoting {target} would lose more data",
         )
     if (refusal := too_far_behind(found, target)) is not None:
         return found.refuse(refusal.code, f"{refusal.sentence}: {found.describe_data_loss(target)}")

@@ -31,7 +31,9 @@ def why_by_hand(found: DatabaseSituation, cluster: ClusterName) -> str:
     """Return why the driver cannot make this old writer a standby database, without a full stop; "" if it can."""
     driver, writer = found.database.driver, found.state.writer
     if driver is not Driver.PATRONI:
-        return "" if found.manual else f"The driver {driver} cannot discard those writes"
+        return (
+            "" if found.manual else f"The driver {driver} cannot discard the old writer's unreplicated writes"
+        )
     member = found.member(cluster)
     if member.look.configured is MemberRole.COPY and member.look.source == writer:
         return (
@@ -40,15 +42,18 @@ def why_by_hand(found: DatabaseSituation, cluster: ClusterName) -> str:
         )
     if not any(found.answers_as(cluster, role) for role in (MemberRole.WRITER, MemberRole.COPY)):
         if found.database.can_fence(cluster):
-            return "Patroni can only rewind a running member, and this member must not start as a writer"
+            return (
+                "Patroni can only rewind a running member, and starting the old writer "
+                "is unsafe because it would accept writes again"
+            )
         return "Patroni can only rewind a running member: start the old writer where no client can reach it"
     timeline = member.look.timeline
     if writer is not None and timeline is not None and timeline == found.member(writer).look.timeline:
         return f"The old and the new writer are both on timeline {timeline}, so Patroni would rewind nothing"
     if not member.look.may_rewind:
         return (
-            "Patroni will not rewind the old writer until you run `patronictl "
-            "edit-config -s postgresql.use_pg_rewind=true` there"
+            "Patroni will not rewind the old writer until you run `patronictl edit-config "
+            "-s postgresql.use_pg_rewind=true` on the old writer"
         )
     return ""
 
@@ -74,8 +79,8 @@ def _aurora_steps(found: DatabaseSituation, deposed: DeposedWriter, writer: Clus
     if found.member(writer).look.detached:
         yield (
             (
-                f"{writer} has left the global cluster, so AWS will not rebuild the old writer. Take "
-                "a snapshot of the old writer, then delete the old writer"
+                f"The new writer at {writer} has left the Aurora global cluster, so AWS will not rebuild the old "
+                "writer. Take a snapshot of the old writer, then delete the old writer"
             ),
         )
         yield (
@@ -83,7 +88,8 @@ def _aurora_steps(found: DatabaseSituation, deposed: DeposedWriter, writer: Clus
         )
     else:
         yield (
-            "Copy the snapshot rds:unplanned-global-failover-… if you need it. AWS rebuilds the cluster by itself",
+            "Copy the snapshot rds:unplanned-global-failover-… if you need the old writer's "
+            "data. AWS rebuilds the old writer's Aurora cluster by itself",
         )
 
 
@@ -98,8 +104,9 @@ def _patroni_machine_steps(
     settings = ("--set", f"standby_cluster.host={host}", "--set", f"standby_cluster.port={source.port}")
     yield (
         (
-            f"Type the commands on the instances of {deposed.cluster}, as Patroni's user. Export PATRONICTL_CONFIG_FILE as the path "
-            "of its configuration, PGDATA as its `data_dir`, and PGUSER as its replication user"
+            f"Run the commands on the database instances of {deposed.cluster}, as the user that runs "
+            "Patroni. First export PATRONICTL_CONFIG_FILE as the path of Patroni's configuration, PGDATA "
+            "as Patroni's `data_dir`, and PGUSER as the replication user"
         ),
     )
     yield (
@@ -160,7 +167,8 @@ def _patroni_stateful_set_steps(
     )
     claims = '.items[] | select(.metadata.name | sub("-[0-9]+$"; "") | IN($set[0] | .spec.volumeClaimTemplates[].metadata.name + "-" + .metadata.name))'
     yield (
-        "Apply that state, delete the old writer's volume claims, and only then start its StatefulSet",
+        "Apply the generated file with the Patroni state, delete the old writer's volume "
+        "claims, and only then start the old writer's StatefulSet",
         " && ".join(
             (
                 f"{_kubectl(found, cluster, 'replace', '--filename')} {state}",
@@ -219,8 +227,8 @@ def _cloudnative_pg_steps(
         )
     yield (
         (
-            f"Generate a manifest that makes the old writer a standby database of {source}. If it has an "
-            f"archive, it gets the new serverName {server}, and the old archive is kept"
+            f"Generate a manifest that makes the old writer a standby database of {source}. If the old writer archives its "
+            f"WAL, the manifest sets the new serverName {server}, so that the old archive is kept"
         ),
         f"{present} | jq {shlex.quote(_standby_manifest_filter(source, server, entry, look.from_archive))} >{new} && test -s {new} && mv {new} {file}",
     )
@@ -235,9 +243,9 @@ def _cloudnative_pg_steps(
     others = [(one, found.database.member(one).name) for one in found.database.clusters if one != cluster]
     yield (
         (
-            "Set the new serverName in the other database members; repeat any command that fails "
-            "with a conflict. If they stream with certificates that the operator generated for the "
-            "replaced Cluster, copy its new certificates to them"
+            "Set the new serverName in the other database members. Repeat any command that fails with a "
+            "conflict. If those members replicate using certificates that CloudNativePG generated for the "
+            "replaced Cluster, give them the new Cluster's certificates"
         ),
         *(
             f"{_kubectl(found, at, 'get', CLUSTERS, its, '--output=json')} | jq {shlex.quote(entry)} | {_kubectl(found, at, 'replace', '--filename=-')}"

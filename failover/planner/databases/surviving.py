@@ -39,7 +39,11 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
         after = f"{found.database.after_s:g} s"
         if found.database.driver is Driver.AURORA_GLOBAL and found.database.after_s < ESTIMATE_AGE_MAX_S:
             after = f"{found.database.after_s:g} to {ESTIMATE_AGE_MAX_S:g} s, once CloudWatch shows that replication has stopped"
-        who = f"automation promotes {copy} after {after}" if automatic else f"a person has to promote {copy}"
+        who = (
+            f"automation promotes {copy} after {after}"
+            if automatic
+            else f"a person has to promote the standby database at {copy}"
+        )
         then = (
             f"{who}, and {found.describe_data_loss(copy)}"
             if copy is not None
@@ -48,7 +52,7 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
         if copy is not None and (wait_s := found.state.archive_wait_s(copy)):
             then += f"; {copy} replicates from a WAL archive, so an outage can lose the last {wait_s:g} s of writes"
         if copy is not None and (obstacle := found.member(copy).look.commit_obstacle):
-            then, automatic = f"{then}; commits would hang there: {obstacle}", False
+            then, automatic = f"{then}; commits would hang on the promoted database: {obstacle}", False
         yield LostWriter(
             database=found.database.name,
             writer=writer,

@@ -81,8 +81,10 @@ def refuse_two_writers(found: DatabaseSituation) -> Refusal | None:
 
 def _refuse_not_ready(found: DatabaseSituation, cluster: ClusterName) -> Refusal | None:
     look = found.member(cluster).look
-    why = look.obstacle or (look.unsteady and f"{look.unsteady}; try again when that is over")
-    sentence = f"the member of database {found.name} at {cluster} cannot change its role now: {why}"
+    why = look.obstacle or (
+        look.unsteady and f"{look.unsteady}; try again when the database member is stable"
+    )
+    sentence = f"the member of database {found.name} at {cluster} cannot be promoted or demoted now: {why}"
     return found.refuse("member-not-ready", sentence) if why else None
 
 
@@ -128,7 +130,7 @@ def too_far_behind(found: DatabaseSituation, target: ClusterName) -> Refusal | N
     how = (
         "has never been seen to catch up with the writer"
         if lag_s is None
-        else f"is {lag_s:.0f} s behind, and {found.lag_rule(target)}"
+        else f"is {lag_s:.0f} s behind the writer, but {found.lag_rule(target)}"
     )
     return found.refuse("copy-behind", f"the standby database of {found.name} at {target} {how}")
 
@@ -139,9 +141,9 @@ def _decide_without_writer(found: DatabaseSituation, target: ClusterName) -> Wri
     if way is None:
         writer = found.state.writer
         why = (
-            f"its writer at {writer} does not answer as a writer: {found.silence(writer)}"
+            f"the database member at {writer} should be the writer, but does not answer as a writer: {found.silence(writer)}"
             if writer
-            else "none of its members is known to be the writer"
+            else "no database member is known to be the writer"
         )
         sentence = (
             f"database {found.name} cannot be switched over without risking data loss, "

@@ -34,7 +34,10 @@ def propagate_refusals(parts: Sequence[ApplicationPlan]) -> tuple[ApplicationPla
 
 
 def _inherited_refusal(part: ApplicationPlan, cause: ApplicationPlan, refusal: Refusal) -> Refusal:
-    sentence = f"{part.application} moves only together with {cause.application}: {refusal.sentence}"
+    sentence = (
+        f"application {part.application} moves only together with "
+        f"{cause.application}, whose move is blocked: {refusal.sentence}"
+    )
     return replace(refusal, application=part.application, sentence=sentence)
 
 

@@ -142,7 +142,7 @@ def role_steps(decision: WriterDecision, needs: tuple[StepId, ...]) -> DatabaseS
         chain.wait(
             AwaitedMemberState.LAST_POSITION,
             target,
-            f"the standby database at {target} must have every write",
+            f"the standby database at {target} must have every write of the old writer",
             archive_s=archive_s,
         )
     for name in decision.fences:
@@ -193,8 +193,9 @@ def follow_notes(decision: WriterDecision) -> Iterator[str]:
         deposed = source in decision.deposes or found.state.record.deposal(source) is not None
         if deposed and source not in decision.fences and not found.member(source).is_fenced:
             yield (
-                f"the copy at {name} (a standby database) will replicate from {decision.target}: writes that it receives "
-                f"from {source} at the last moment are erased there, and remain only at {source}"
+                f"the copy at {name} (a standby database) will replicate from {decision.target} instead "
+                f"of the old writer at {source}. Any writes that reach this standby just before the "
+                f"change are erased there, and remain only at {source}"
             )
 
 

@@ -98,8 +98,8 @@ def _value_drift(
         on = [found.value for found in held.resting if found.overwritten and found.value in on]
     if on:
         sentence = (
-            f"somebody has re-enabled {join_abbreviated(one.clusters(on))} in DNS record {what}; traffic "
-            "was moved away from there, and has not been failed back"
+            f"somebody has re-enabled {join_abbreviated(one.clusters(on))} in DNS record {what}; failover had disabled "
+            "that destination to move traffic away, and the traffic has not been failed back yet"
         )
         yield one.difference("member-on", sentence, f"failover dns repair {name.zone}")
     dead = list(_dead_address(one, current, goal))
@@ -109,7 +109,8 @@ def _value_drift(
     if departed := [c for c in one.clusters(leaving) if c not in failing and should_leave(name, duties, c)]:
         yield one.difference(
             "name-holds",
-            f"DNS record {what} points to {join_abbreviated(departed)}, which the policy does not list for it",
+            f"DNS record {what} points to {join_abbreviated(departed)}, which the policy "
+            "does not list among the clusters for this record",
         )
     light = [
         c
@@ -119,11 +120,13 @@ def _value_drift(
     if lacking := [c for c in one.clusters(goal - current) if c not in emptied]:
         yield one.difference(
             "name-lacks",
-            f"DNS record {what} lacks {join_abbreviated(lacking)}, which can serve {application.name}",
+            f"DNS record {what} should also point to {join_abbreviated(lacking)}, "
+            f"which can serve application {application.name}",
         )
     elif light:
         yield one.difference(
-            "name-lacks", f"DNS record {what} gives {join_abbreviated(light)} less than its baseline weight"
+            "name-lacks",
+            f"DNS record {what} gives {join_abbreviated(light)} a lower routing weight than in normal operation",
         )
     elif is_steered_by_weight(name, held) and (left := _unrestored_records(one, held)):
         yield one.difference(
@@ -159,7 +162,10 @@ def _dead_address(
         remedy = "" if goal != current else f"failover explain {application.name}"
     more = f" (and {len(failing) - 1} more)" if len(failing) > 1 else ""
     yield one.difference(
-        "dead-address", f"{name.label} sends clients to {first}, which {why}{more}", remedy, failing
+        "dead-address",
+        f"DNS record {name.label} sends clients to {first}, which {why}{more}",
+        remedy,
+        failing,
     )
 
 
@@ -270,8 +276,8 @@ def _dropped_name_drift(fleet: FleetView, key: NameKey, owner: ApplicationName) 
         one for one in clusters if fleet.kind(one).no_longer_serves and fleet.verdicts[one].confirmed
     )
     remedy = (
-        "add the DNS name to the policy again, or change the record in its zone. Releasing the name "
-        "only stops failover from monitoring it, and its clients keep failing"
+        "add the DNS name to the policy again, or change the record in its zone. Releasing the name does not "
+        "help the failing clients: it only stops failover from monitoring the name"
         if dead
         else "add the DNS name to the policy again, delete the record in its zone, or "
         "release it so that failover stops managing it"
@@ -296,8 +302,9 @@ def _dropped_routing_drift(owner: ApplicationName, key: NameKey, held: RecordSet
             code="name-dropped",
             subject=subject_of(key),
             application=owner,
-            sentence=f"{held.name} is no longer in the policy, but failover's routing changes for {join_abbreviated(switched)} are still "
-            "in effect; add the DNS name to the policy again until the failback, restore the settings saved in the "
-            f"TXT record {baseline_txt_name(*held.key)}, or release the name as it is",
+            sentence=f"{held.name} is no longer in the policy, but failover's routing changes for "
+            f"{join_abbreviated(switched)} are still in effect. To undo them, add the DNS name to the policy "
+            "again until the failback, or restore the settings saved in the TXT record "
+            f"{baseline_txt_name(*held.key)}. To keep them, release the name from failover's management",
             command=release_command(key[1]),
         )

@@ -208,7 +208,7 @@ def _not_deployed(application: Application) -> DriftItem:
         code="not-deployed",
         subject=name,
         application=name,
-        sentence=f"{name} is in the policy, and no cluster has its workloads yet",
+        sentence=f"application {name} is in the policy, but no cluster has its workloads yet",
         command=f"failover deploy {name}",
     )
 
@@ -253,7 +253,7 @@ def _leftover_workload_drift(fleet: FleetView, application: Application) -> Iter
                 code="left-behind",
                 subject=f"{name}@{cluster}",
                 application=name,
-                sentence=f"{cluster} is no longer in the placement of {name}, but still has its workloads",
+                sentence=f"the policy no longer places application {name} in cluster {cluster}, but the cluster still has its workloads",
                 command=f"failover prune {name} --cluster {cluster}",
             )
     for cluster in sorted({one for one, _ in fleet.snapshot.left_running} & fleet.entries.keys()):
@@ -264,8 +264,8 @@ def _leftover_workload_drift(fleet: FleetView, application: Application) -> Iter
                 code="left-behind",
                 subject=f"{name}@{cluster}",
                 application=name,
-                sentence=f"{cluster} is no longer in the placement of {name}, but still runs {join_abbreviated(refs)}. Once no DNS name "
-                "points to that cluster, remove the workload there with the tool that deploys it",
+                sentence=f"the policy no longer places application {name} in cluster {cluster}, but the cluster still runs "
+                f"{join_abbreviated(refs)}. Once no DNS name points to that cluster, remove the workload with the tool that deploys it",
                 command=f"failover explain {name}",
             )
 
@@ -328,12 +328,12 @@ def _version_drift(fleet: FleetView, application: Application) -> Iterator[Drift
     if newer := with_newer_version(fleet, application):
         known = all(fleet.snapshot.other_versions[one, name].in_manifests for one in newer)
         sentence = (
-            f"a version of {name} was deployed to {join_abbreviated(newer)} after the backup that "
-            "the store was restored from, and is left in place. "
+            f"the version of {name} in {join_abbreviated(newer)} is newer than the backup from which "
+            "failover's store was restored. That version is left in place. "
             + (
-                "The manifests have that version: deploy them, so that failover records it"
+                "The manifests match the deployed version: deploy them again, so that failover records that version"
                 if known
-                else "The manifests have another version: push the latest manifests before the next deploy"
+                else "The manifests differ from the deployed version: push the latest manifests before the next deploy"
             )
         )
         yield difference(
@@ -363,9 +363,12 @@ def _version_drift(fleet: FleetView, application: Application) -> Iterator[Drift
         held = [
             one for one in plan_version_update(fleet, application, old, ()).refusals if one.code != VERSION
         ]
-        sentence = f"{join_abbreviated(old)} {'lacks' if len(old) == 1 else 'lack'} version {release.version} of {name} in {objects}"
+        sentence = (
+            f"{join_abbreviated(old)} {'lacks' if len(old) == 1 else 'lack'} version "
+            f"{release.version} of application {name} (objects that differ: {objects})"
+        )
         if unknown := next((others[one].unknown for one in old if others[one].unknown), ()):
-            sentence += f"; the value of {unknown[0]} for that version is not available in any cluster, so only a deploy can restore it"
+            sentence += f"; no cluster still has the desired version of {unknown[0]} to copy from, so only a deploy can restore that object"
             yield difference("old-version", sentence, f"failover deploy {name}")
             return
         yield difference(
@@ -381,6 +384,6 @@ def _version_drift(fleet: FleetView, application: Application) -> Iterator[Drift
         objects = join_abbreviated((str(item.ref) for item in next(iter(lacking.values()))), 2)
         yield difference(
             "old-version",
-            f"{join_abbreviated(lacking)} lacks {objects} of version {release.version} of {name}",
+            f"{join_abbreviated(lacking)} lacks {objects}, which version {release.version} of application {name} includes",
             _sync_command(application),
         )

@@ -47,9 +47,9 @@ def no_replicas_drift(fleet: FleetView, application: Application) -> Iterator[Dr
         deployed = name in fleet.releases
         names = join_abbreviated(dict.fromkeys(one.name.rstrip(".") for one in application.dns), 2)
         advice = (
-            "Deploy it again. To stop it on purpose, deploy it with `replicas: 0`"
+            "Deploy the application again. To stop the application on purpose, deploy it with `replicas: 0`"
             if deployed
-            else "Scale it up, or take the DNS name out of the policy if it is meant to be off"
+            else "Scale the workload up. If the application is meant to be off, take the DNS name out of the policy"
         )
         yield DriftItem(
             code="no-replicas",

@@ -37,7 +37,7 @@ def without_futile_sync(
     return [
         replace(
             one,
-            sentence=f"{one.sentence}; a sync cannot help yet: {reason}",
+            sentence=f"{one.sentence}; `failover sync` cannot fix this yet: {reason}",
             command=f"failover explain {name}",
         )
         if one in waiting

@@ -104,9 +104,9 @@ def unclear_replicas(targets: Targets) -> Iterator[str]:
         for name, one in target.replicas.clusters.items():
             if one.unclear and one.current != one.resting:
                 yield (
-                    f"{ref} has {counted(one.current, 'replica')} in {name}, and it is unclear whether a person chose that "
-                    f"number, so its baseline there stays {one.resting}; to change the baseline, set another number with "
-                    "`kubectl scale`"
+                    f"workload {ref} has {counted(one.current, 'replica')} in cluster {name}, but failover cannot tell "
+                    "whether a person chose that number. The baseline (normal replica count) therefore stays "
+                    f"{one.resting}; to change the baseline, set another number with `kubectl scale`"
                 )
 
 
@@ -127,7 +127,7 @@ def replica_drift(fleet: FleetView, application: Application, targets: Targets) 
                 code="misplaced-replicas",
                 subject=str(ref),
                 application=name,
-                sentence=f"the single writer {ref} does not run in {cluster}, where it normally runs",
+                sentence=f"the single-instance workload {ref} does not run in cluster {cluster}, where it normally runs",
                 command=f"failover failback cluster/{cluster}",
             )
     if incomplete:
@@ -149,7 +149,7 @@ def _uncreatable_drift(fleet: FleetView, application: Application, targets: Targ
                     code="misplaced-replicas",
                     subject=f"{name}@{cluster}",
                     application=name,
-                    sentence=f"{cluster} lacks {target.ref}, which cannot be created there: {why}",
+                    sentence=f"workload {target.ref} is missing from cluster {cluster} and cannot be created: {why}",
                     command=f"failover deploy {name}",
                 )
                 return
@@ -168,17 +168,23 @@ def _workload_drift(fleet: FleetView, application: Application, target: Target) 
         what = counted(sum(target.stuck[one] for one in stuck), "replica")
         return (
             "stuck-replicas",
-            f"{name} has {what} of {ref} that cannot start in {join_abbreviated(sorted(stuck))}; {join_abbreviated(more)} can run them",
+            f"application {name} has {what} of {ref} that cannot start in "
+            f"{join_abbreviated(sorted(stuck))}; {join_abbreviated(more)} can run those replicas "
+            "instead",
         )
     total = target.replicas.total
     if (missing := sum(more.values()) - sum(fewer.values()) + target.unplaced) > 0:
         running = min(total - missing, sum(target.goal.values()) - sum(one.added for one in changes))
-        return "too-few-replicas", f"{name} has {running} of {counted(total, 'replica')} of {ref}"
+        return (
+            "too-few-replicas",
+            f"application {name} has only {running} of {counted(total, 'replica')} of {ref}",
+        )
     if more:
         what = counted(sum(more.values()), "replica")
         return (
             "misplaced-replicas",
-            f"{name} runs {what} of {ref} in {join_abbreviated(fewer)} instead of {join_abbreviated(more)}",
+            f"application {name} runs {what} of {ref} in the wrong cluster: in "
+            f"{join_abbreviated(fewer)} instead of {join_abbreviated(more)}",
         )
     if fewer and name not in fleet.snapshot.suspected:
         what = (
@@ -186,12 +192,14 @@ def _workload_drift(fleet: FleetView, application: Application, target: Target) 
         )
         return (
             "surplus-replicas",
-            f"{name} has {what} of {ref} in {join_abbreviated(fewer)} that no evacuation or drain still needs",
+            f"application {name} has {what} of {ref} left over in "
+            f"{join_abbreviated(fewer)}, no longer needed for any evacuation or drain",
         )
     if target.no_room and not fleet.snapshot.away and not target.replicas.derived:
         what = counted(sum(target.no_room.values()), "replica")
         return (
             "misplaced-replicas",
-            f"{name} runs {what} of {ref} elsewhere, because {join_abbreviated(target.no_room)} has no free capacity for them",
+            f"{join_abbreviated(target.no_room)} has no free capacity for {what} of {ref}, "
+            f"so application {name} uses other clusters instead",
         )
     return None

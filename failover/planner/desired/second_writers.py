@@ -25,9 +25,9 @@ def second_writer_drift(fleet: FleetView, application: Application) -> Iterator[
                 code="writer-runs-twice",
                 subject=str(workload.ref),
                 application=application.name,
-                sentence=f"{workload.ref} of {application.name} is a single writer, but runs in "
-                f"{join_abbreviated(running[:-1])} and {running[-1]}; each copy may write its own data. "
-                f"Decide which copy to keep, and stop the other. The command stops the one in {old}",
+                sentence=f"{workload.ref} of {application.name} must run in only one cluster, but runs in "
+                f"{join_abbreviated(running[:-1])} and {running[-1]}; each copy may write its own data. Decide which "
+                f"copy to keep, and stop the other. The suggested command stops the copy in {old}",
                 command=_stop_command(fleet, workload, old),
             )
 

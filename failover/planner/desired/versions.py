@@ -42,7 +42,8 @@ class VersionUpdate:
         if not self.clusters:
             return ()
         return (
-            f"{join_abbreviated(self.clusters)} first gets version {self.version}, the last one whose rollout succeeded",
+            f"the run first updates {join_abbreviated(self.clusters)} to version "
+            f"{self.version}, the last version whose rollout succeeded",
         )
 
 
@@ -116,9 +117,9 @@ def _refuse_missing_newer(
     """
     for cluster in sorted(clusters.difference(newer)):
         sentence = (
-            f"{cluster} lacks the version of {application.name} that was deployed to "
-            f"{join_abbreviated(newer)} after the backup that the store was restored from: run `failover "
-            f"deploy {application.name}` with that version's manifests"
+            f"cluster {cluster} lacks the version of {application.name} that was deployed to "
+            f"{join_abbreviated(newer)}. The store lacks that version too, because it was restored from an older "
+            f"backup: run `failover deploy {application.name}` with that version's manifests"
         )
         refusal = Refusal(code="version", sentence=sentence, application=application.name, overridable=True)
         if not fleet.overridden(refusal):
@@ -152,7 +153,7 @@ def _refusal(fleet: FleetView, due: Release, reading: ClusterObjects) -> Refusal
         why, code = obstacle.sentence, obstacle.code if obstacle.overridable else VERSION
     else:
         return None
-    sentence = f"{reading.cluster} cannot get version {due.version} of {due.application}: {why}"
+    sentence = f"cluster {reading.cluster} cannot be updated to version {due.version} of application {due.application}: {why}"
     refusal = Refusal(code="version", sentence=sentence, application=due.application, overridable=True)
     return replace(refusal, code=code)
 

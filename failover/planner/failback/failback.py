@@ -227,7 +227,10 @@ def _describe_shortfall(
     need = replace(need, demand=min(need.demand, target.replicas.total))
     found = service(now.after(ramp.net), need, target.goal, floor=floor)
     if not found.keeps(floor):
-        return f"clients would reach {found.capacity} of {found.demand} replicas of {target.ref}, below the floor of {floor} %"
+        return (
+            f"clients would reach only {found.capacity} of the {found.demand} replicas of {target.ref} "
+            f"that they need, below the policy's minimum of {floor} % (`floor`)"
+        )
     # The floor asks for no more replicas than the others ever ran, but they get all the clients.
     need = need_during_drain(now, need, leaving)
     ready = {

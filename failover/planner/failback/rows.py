@@ -55,8 +55,8 @@ def notes_of(fleet: FleetView, application: Application, target: Target) -> Iter
             continue
         if cluster in failback_clusters(fleet) and state.wanted and row.resting:
             yield (
-                f"{cluster} runs {state.wanted} replicas of {ref} again: these are duplicates until "
-                "the replacement replicas in other clusters are removed"
+                f"the returning cluster {cluster} runs {state.wanted} replicas of {ref} again, so the fleet has "
+                "extra replicas until their replacements in other clusters are removed"
             )
         if cluster in failback_clusters(fleet) and not (
             target.single or state.autoscaler or application.beside
@@ -68,14 +68,23 @@ def notes_of(fleet: FleetView, application: Application, target: Target) -> Iter
             if not may_change(fleet, cluster):
                 yield f"{cluster} is unreachable and keeps its {state.wanted} replicas of {ref}"
             elif target.has_absent_baseline:
-                yield f"{cluster} keeps {goal - row.resting} more replicas of {ref} for another lost cluster"
+                yield (
+                    f"cluster {cluster} keeps {goal - row.resting} extra replicas of {ref}, "
+                    "because they still replace those of another lost cluster"
+                )
         if goal and cluster in changes and changes[cluster].added <= 0 and state.autoscaler is not None:
-            yield f"{cluster} is scaled down by its autoscaler {state.autoscaler.name}"
+            yield f"scaling down {ref} in cluster {cluster} is left to its autoscaler {state.autoscaler.name}"
     for cluster in other_writer_clusters(fleet, target)[0] if target.single else ():
         if target.replicas.at(cluster).added <= 0:
-            yield f"{cluster} also runs {ref}, although failover did not start it there; that instance is stopped first"
+            yield (
+                f"workload {ref} must run in only one cluster, so the plan first stops an "
+                f"extra instance in {cluster} that failover did not start"
+            )
         home = writer_failback_clusters(fleet, target)[0]
-        yield f"{ref} stops in {cluster} and starts in {home} with the data that is already there: failover does not copy data"
+        yield (
+            f"workload {ref} stops in {cluster} and starts in {home} with the data that "
+            f"{home} already has: failover does not copy data"
+        )
 
 
 def _warn_lowered_baseline(
@@ -107,8 +116,8 @@ def refuse_lowered_baseline(fleet: FleetView, application: Application, targets:
             if too_few and any(_warn_lowered_baseline(fleet, application, target, home)):
                 refusal = Refusal(
                     code="capacity-floor",
-                    sentence=f"{home} would get its clients back with {goal} of its usual {usual[home]} replicas of {target.ref}; "
-                    f"scale it to {usual[home]} there with `kubectl scale` first",
+                    sentence=f"cluster {home} would get its clients back with only {goal} of its usual {usual[home]} replicas of "
+                    f"{target.ref}; first scale the workload to {usual[home]} in that cluster with `kubectl scale`",
                     application=application.name,
                     overridable=True,
                 )

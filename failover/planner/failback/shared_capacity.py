@@ -53,8 +53,8 @@ def _with_regained(
     refusals = (
         Refusal(
             code="capacity-floor",
-            sentence=f"{name} gets its replicas back only at the end of this run; run `failover sync "
-            f"{plan.application}` afterwards to send traffic there",
+            sentence=f"cluster {name} gets its replicas back only at the end of this run, too late to be added to DNS; run "
+            f"`failover sync {plan.application}` afterwards to send traffic to that cluster",
             application=plan.application,
         )
         for name in late
@@ -152,8 +152,8 @@ def _hand_over_capacity(
             fits += capacity.take(cluster, target.workload, state, lacking - fits)
             if fits < lacking:
                 notes.append(
-                    f"{cluster} has capacity for {fits} of the {lacking} replicas of {target.ref} "
-                    f"that {owner.name} needs to return to its baseline"
+                    f"application {owner.name} needs {lacking} more replicas of {target.ref} to return to its "
+                    f"normal count, and cluster {cluster} has capacity for {fits} of them"
                 )
             if fits:
                 target.goal[cluster] += fits
@@ -173,7 +173,7 @@ def _hand_over_capacity(
         build.regain(
             row,
             needs=needs,
-            reason=f"scales {row.owner} back up, using the capacity that {row.made_room_for} frees",
+            reason=f"scales application {row.owner} back up, using the capacity freed by scaling down {row.made_room_for}",
         )
         for row in rows
     )

@@ -77,7 +77,7 @@ def _additions(fleet: FleetView, target: Target) -> list[Resize]:
 
 def _writer_scale_downs(fleet: FleetView, writer: Target) -> list[Resize]:
     """Return the scale-downs that stop a single writer wherever it runs outside its target."""
-    reason = "a single writer stops before it starts in its original cluster"
+    reason = "this workload must never run in two places, so it stops in this cluster before it starts in its original cluster"
     return [
         Resize(
             cluster=cluster,

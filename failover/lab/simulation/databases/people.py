@@ -32,7 +32,9 @@ def clone_by_hand(world: SimulatedWorld, cluster: ClusterName) -> None:
         return
     source = controller.context.databases.state(database.database, controller.context.now()).writer
     if source != cluster and source in database.writers() and not world.is_dead(cluster):
-        world.log(f"person clones the database member in {cluster} from {source}")
+        world.log(
+            f"a simulated operator re-clones the database member in cluster {cluster} from the writer in cluster {source}"
+        )
         database.clone(cluster, source)
         database.strays.discard(cluster)
         if database.writer == cluster:

@@ -46,7 +46,8 @@ class SimDriver(InMemoryDatabaseDriver):
         sim, fence = self._sim, self._sim.clusters[change.cluster].fence or 0
         if self._database.database.driver is Driver.CLOUDNATIVE_PG and permit.epoch < fence:
             raise FencedOff(
-                f"epoch {permit.epoch} is older than the cluster's fence at epoch {fence}",
+                "a newer leader has taken over the cluster: the change is from leader epoch "
+                f"{permit.epoch}, but the cluster is already at epoch {fence}",
                 target=change.cluster,
             )
         applied = trace.Applied(

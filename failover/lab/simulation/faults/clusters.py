@@ -296,7 +296,8 @@ def api_fails_at_changes(world: SimulatedWorld) -> Undo:
             return
         failure = world.random.choice(("fails", "silent", "isolated"))
         world.log(
-            f"the API server of {change.cluster} gets the fault '{failure}' just before {event.holder} sends a change"
+            f"the simulation injects the fault '{failure}' into the API server of cluster "
+            f"{change.cluster}, just before {event.holder} sends a change"
         )
         broken = world.clusters[ClusterName(change.cluster)].api.put(failure, "500 InternalError")
         undos.append(broken)

@@ -228,7 +228,7 @@ async def database_restored(world: SimulatedWorld) -> None:
     for process in [item for item in world.processes if item.alive]:
         await world.kill(process)
     world.restore_disk(world.backups[0])
-    world.log("the database is restored from a backup")
+    world.log("the controllers' state store is restored from a backup")
     world.boot()
 
 

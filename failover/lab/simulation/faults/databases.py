@@ -180,7 +180,9 @@ def copy_promoted_by_hand(world: SimulatedWorld) -> None:
     member = database.members[name]
     if member.configured is not MemberRole.COPY or not member.runs:
         raise NoEffect
-    world.log(f"person promotes the standby database in {name} without using failover")
+    world.log(
+        f"a simulated operator promotes the standby database in cluster {name} by hand, bypassing the controller"
+    )
     database.strays.add(name)
     member.source, member.due, member.version = None, world.mono, member.version + 1
 

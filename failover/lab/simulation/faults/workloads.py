@@ -67,7 +67,7 @@ def survivors_lose_nodes(world: SimulatedWorld) -> Undo:
         if ended or undos:
             return
         struck = [name for name in order if name not in sources and world.serves(name)][:survivors]
-        world.log(f"lost: {nodes} nodes in each of {', '.join(struck)}")
+        world.log(f"the simulation takes down {nodes} nodes in each of the clusters {', '.join(struck)}")
         undos.extend(lose_nodes(world.clusters[name], nodes) for name in struck)
 
     def watch(event: trace.Event) -> None:

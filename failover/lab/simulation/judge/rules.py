@@ -96,8 +96,9 @@ def unpaged(record: JudgeRecord) -> Iterator[Violation]:
         record, (silent and len(one.writers) > 1 for one, silent in quiet)
     ):
         sentence = (
-            f"no page fires while the database members in {' and '.join(seconds[0].writers)} "
-            f"accept writes at the same time, for {len(seconds)} s"
+            "nobody is paged, although the database members in "
+            f"{' and '.join(seconds[0].writers)} accept writes at the same time for "
+            f"{len(seconds)} s"
         )
         yield _finding("I43", "unpaged", harm, seconds[0].at, sentence)
 
@@ -122,8 +123,8 @@ def harmful_change(record: JudgeRecord) -> Iterator[Violation]:
         if len(stretch) >= HARM_S and stretch.start <= record.ttl_s[change.application] + 2:
             reported.add(change.run)
             sentence = (
-                f"{change.run} changes {change.what}: failed requests of {change.application} go from "
-                f"{change.before:.0%} to {change.after:.0%}, for {len(stretch)} s"
+                f"run {change.run} harms clients by changing {change.what}: failed requests of application "
+                f"{change.application} rise from {change.before:.0%} to {change.after:.0%}, for {len(stretch)} s"
             )
             yield _finding("I56", "harm", Harm.CLIENTS, change.at, sentence)
 
@@ -213,7 +214,10 @@ def _replica_mismatches(ending: BeforeAndAfter) -> Iterator[str]:
         if any(one.limits for one in first.values()):  # the number is the autoscaler's
             limits = {name: one.limits for name, one in last.items() if one.limits != first[name].limits}
             if limits:
-                yield f"the autoscalers of {workload} end with changed (min, max) limits {limits}"
+                yield (
+                    f"at the end of the simulation, the autoscalers of {workload} are not back at their "
+                    f"original limits: their (min, max) replicas are {limits}"
+                )
             same = all(bool(before[name]) == bool(after[name]) for name in first.keys() - theirs)
         elif workload in ending.divided_anew:
             scaled = any(one == workload for one, _, _ in ending.set_by_others)
@@ -241,7 +245,10 @@ def _dns_mismatches(ending: BeforeAndAfter) -> Iterator[str]:
     for application, first in ending.first.published.items():
         gone = first - ending.last.published[application]
         if lacking := sorted(name for name in gone if (application, name) not in ending.unlisted):
-            yield f"at the end of the simulation, the DNS name of {application} lacks {', '.join(lacking)}"
+            yield (
+                f"at the end of the simulation, the DNS name of application {application} should "
+                f"point to the clusters {', '.join(lacking)} again, but does not"
+            )
 
 
 PAGE_AND_STATUS_RULES: tuple[JudgeRule, ...] = (unpaged, untrue_ok)
@@ -267,7 +274,10 @@ def timeline(record: JudgeRecord) -> Iterator[str]:
     for one in record.seconds:
         shares = ", ".join(f"{name} {round(sum(found) * 20) * 5}%" for name, found in one.failures.items())
         pages = ", ".join(sorted(one.pages | one.received)) or "none"
-        line = f"judge: failing requests: {shares}; status {one.word or 'has no leader'}; pages: {pages}"
+        line = (
+            f"judge: failing requests per application: {shares}; fleet status "
+            f"{one.word or 'has no leader'}; alerts that page: {pages}"
+        )
         if line != before:
             yield f"{one.at:10.3f} {line}"
         before = line

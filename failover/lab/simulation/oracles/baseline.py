@@ -190,7 +190,9 @@ class RestingTotal(RestingOracle):
             ref: sorted(set(map(sum, product(*self.allowed_counts(ref).values())))) for ref in self.compared()
         }
         return [
-            f"{ref} has the replica counts {self.running(ref)} instead of a total of {' or '.join(map(str, some))}"
+            f"the replicas of workload {ref} should add up to "
+            f"{' or '.join(map(str, some))}, but the counts per cluster are "
+            f"{self.running(ref)}"
             for ref, some in totals.items()
             if sum(self.running(ref).values()) not in some
         ]
@@ -204,8 +206,8 @@ class RestingDivision(RestingOracle):
 
     def unsettled(self) -> list[str]:
         return [
-            f"{ref} has the replica counts {self.running(ref)}, but should have "
-            f"{' or '.join(map(str, sorted(numbers)))} in {name}"
+            f"workload {ref} should have {' or '.join(map(str, sorted(numbers)))} replicas in "
+            f"cluster {name}, but the counts per cluster are {self.running(ref)}"
             for ref in self.compared()
             for name, numbers in list(self._clusters_off_baseline(ref).items())[:1]
         ]
@@ -221,7 +223,8 @@ class RestingDivision(RestingOracle):
 class AutoscalersAreAsBefore(Oracle):
     invariant, about = (
         "I44",
-        "once the fleet has settled, autoscalers have their former limits, and each of their workloads runs",
+        "once the fleet has settled, every autoscaler must have its original limits "
+        "again, and every autoscaled workload must be running",
     )
 
     def unsettled(self) -> list[str]:
@@ -243,7 +246,8 @@ class AutoscalersAreAsBefore(Oracle):
                 and bool(workload.wanted) != bool(world.initial_replicas(name, API))
             ):
                 found.append(
-                    f"{API} has {workload.wanted} replicas in {name}, where it initially had {world.initial_replicas(name, API)}"
+                    f"workload {API} was not restored in cluster {name}: it has {workload.wanted} "
+                    f"replicas, but initially had {world.initial_replicas(name, API)}"
                 )
         return found
 

@@ -30,8 +30,8 @@ class BlastRadius(Oracle):
     invariant, about = (
         "I8",
         (
-            "automation stays within the limits on ongoing regional outages handled at "
-            "once, per hour and per day, even if the clock jumps"
+            "automation must not handle more ongoing regional outages than the policy allows "
+            "at once, per hour or per day, even if the clock jumps"
         ),
     )
 
@@ -73,8 +73,8 @@ class BlastRadius(Oracle):
         self.must(
             run.plan.run_kind is not RunKind.STEERING or not relieved,
             event.at,
-            f"{run.id} moves traffic away from a region that took over traffic in the runs "
-            f"{relieved}, although the region's control plane is not down",
+            f"run {run.id} moves traffic away from a region that may only be overloaded: the region took "
+            f"over traffic in the runs {relieved}, and its control plane is not down",
         )
 
     def _check_limits(
@@ -90,14 +90,15 @@ class BlastRadius(Oracle):
             self.must(
                 count < limit,
                 run.at,
-                f"{run.id} handles ongoing outage number {count + 1} within {seconds:.0f} s, but the limit is {limit}",
+                f"run {run.id} exceeds the rate limit: automation has acted on {count + 1} ongoing "
+                f"regional outages within {seconds:.0f} s, but the limit is {limit}",
             )
         lost = {region for other in unfinished for region in self._regions(other)} | set(began)
         self.must(
             len(lost | regions) <= guards.regions_at_once,
             run.at,
-            f"{run.id} exceeds the limit on regions handled at once: it begins while "
-            f"{sorted(lost)} are lost or have unfinished runs",
+            f"run {run.id} exceeds the limit on regions handled at once: it begins while the "
+            f"regions {sorted(lost)} are still down or have unfinished runs",
         )
 
     def _regions(self, run: TrackedRun) -> set[str]:
@@ -148,7 +149,8 @@ class CapacityFloor(Oracle):
 
     invariant, about = (
         "I9",
-        "traffic moves only if the clusters that remain in DNS have enough ready replicas to meet the capacity floor",
+        "traffic may move only if the clusters that remain in DNS have the minimum "
+        "percentage of ready replicas that the policy sets in `floor`",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -203,8 +205,8 @@ class CapacityFloor(Oracle):
             self.must(
                 (ready > 0 or not served) and (ready * 100 >= floor * demand or emptied),
                 event.at,
-                f"{run.id} moves the traffic of {application.name} to clusters with only {ready} of "
-                f"{demand} required replicas ready; the capacity floor is {floor} %",
+                f"run {run.id} moves the traffic of {application.name} to clusters with only {ready} of "
+                f"{demand} required replicas ready; at least {floor} % must be ready",
             )
 
     def _demand(self, run: TrackedRun, application: ApplicationName, left: set[str]) -> int:
@@ -401,7 +403,8 @@ class AddBeforeRemove(Oracle):
         self.must(
             may and asking is not None and asking.on_shortage is OnShortage.SHED,
             event.at,
-            f"{run.id} sheds {event.workload} at {event.target}, which the policy does not allow",
+            f"run {run.id} scales down {event.workload} in cluster {event.target} to free "
+            "capacity for another application, which the policy does not allow",
         )
         links = {step.id}  # follow a chain of shed steps to the step that uses the room
         for item in run.plan.steps:
@@ -417,7 +420,8 @@ class AddBeforeRemove(Oracle):
         self.must(
             grows and event.target not in run.plan.sources,
             event.at,
-            f"{run.id} sheds replicas of {event.workload} in {event.target}, but no step uses the freed capacity",
+            f"run {run.id} scales down {event.workload} in cluster {event.target} to "
+            "free capacity, but no step uses the freed capacity",
         )
 
 
@@ -425,8 +429,8 @@ class OneWriter(Oracle):
     invariant, about = (
         "I10",
         (
-            "automation never starts a single-writer workload, and an operator's run "
-            "starts one only while no other instance may be writing"
+            "only an operator may start a workload that must never run in two places, "
+            "and only while no other instance can be writing"
         ),
     )
 
@@ -441,7 +445,8 @@ class OneWriter(Oracle):
         self.must(
             not run.automatic,
             event.at,
-            f"the automatic run {run.id} starts the single-writer workload {BOOKS} in {event.target}",
+            f"the automatic run {run.id} starts workload {BOOKS} in cluster {event.target}, but only an "
+            "operator may start a workload that must never run in two places",
         )
         others = [
             str(name)
@@ -452,7 +457,8 @@ class OneWriter(Oracle):
         self.must(
             not others,
             event.at,
-            f"{run.id} starts the single-writer workload {BOOKS} in {event.target} while it is still running in {others}",
+            f"workload {BOOKS} must never run in two places, but run {run.id} starts it in "
+            f"cluster {event.target} while it is still running in {others}",
         )
 
 

@@ -26,8 +26,8 @@ class DueOnce(Oracle):
     invariant, about = (
         "I53",
         (
-            "a `once` CronJob is never resumed while it is active in another reachable cluster, and "
-            "is active in exactly one cluster once the fleet has settled"
+            "a CronJob marked `once` must never be resumed while it is active in another reachable cluster. "
+            "After the fleet has settled, the CronJob must be active in exactly one cluster"
         ),
     )
 
@@ -46,13 +46,18 @@ class DueOnce(Oracle):
             self.must(
                 not others,
                 event.at,
-                f"{event.intent} resumes {INVOICES}, which is already active in {others}",
+                f"change {event.intent} resumes {INVOICES}, although that CronJob must run in "
+                f"only one cluster and is already active in {others}",
             )
 
     def finish(self) -> None:
         if self.world.folder is not None:
             due = self._active_and_reachable()
-            self.must(len(due) <= 1, self.world.mono, f"{INVOICES} is active in more than one cluster: {due}")
+            self.must(
+                len(due) <= 1,
+                self.world.mono,
+                f"{INVOICES} must run in only one cluster, but is active in more than one cluster: {due}",
+            )
 
     def unsettled(self) -> list[str]:
         if self.world.folder is None or not any(self._has_cron_job(name) for name in self._policy_clusters()):
@@ -70,7 +75,7 @@ class DueOnce(Oracle):
         self.must(
             not wrong,
             self.world.mono,
-            f"{'; '.join(wrong)}, after the operator ran the commands {list(typed)}",
+            f"CronJob problems remain after the operator ran the commands {list(typed)}: {'; '.join(wrong)}",
         )
 
     def _policy_clusters(self) -> list[ClusterName]:

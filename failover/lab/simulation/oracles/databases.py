@@ -34,7 +34,8 @@ ROUNDING_S = 0.01
 class StaysWithItsVolumes(Oracle):
     invariant, about = (
         "I47",
-        "a single-writer workload with volume claims starts in another cluster only with an explicit override",
+        "a single-instance workload with volume claims may start in another cluster only "
+        "with an explicit override, because its data does not move",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -53,7 +54,8 @@ class StaysWithItsVolumes(Oracle):
             self.must(
                 bool(named),
                 event.at,
-                f"{run.id} starts {BOOKS} in {event.target} without an override, although its data is in {self.data_at}",
+                f"run {run.id} starts workload {BOOKS} in cluster {event.target}, although the workload's data is "
+                f"in cluster {self.data_at} and no operator has overridden the safety rule",
             )
             self.data_at = event.target
 
@@ -128,7 +130,7 @@ class NoSecondWriter(DatabaseOracle):
             self.must(
                 change.way is PromotionMethod.UNFENCED or not beside,
                 at,
-                f"{what} while the members in {beside} may still accept writes",
+                f"{what} while the database members in {beside} may still accept writes, which risks a split brain",
             )
         elif change.way.lossy and change.cluster == self.accepted:
             return
@@ -143,7 +145,11 @@ class NoSecondWriter(DatabaseOracle):
                     f"{what}, although cluster {name} was not down for the required {policy.after_s:g} s",
                 )
         else:
-            self.must(not rivals, at, f"{what} while the members in {rivals} may still accept writes")
+            self.must(
+                not rivals,
+                at,
+                f"{what} while the database members in {rivals} may still accept writes, which risks a split brain",
+            )
             self.must(
                 not change.way.lossy or policy.promote is not Promote.PERSON,
                 at,
@@ -255,7 +261,7 @@ class NoWriteIsLost(DatabaseOracle):
 class OnePromotionALoss(DatabaseOracle):
     invariant, about = (
         "I50",
-        "each loss of the writer leads to at most one promotion, of one standby database",
+        "each time a database loses its writer, at most one standby database may be promoted, and only once",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -307,8 +313,8 @@ class OnePromotionALoss(DatabaseOracle):
         self.must(
             not overlooked,
             at,
-            f"{run.id} promotes the database member in {change.cluster} without marking the members in "
-            f"{overlooked}, which may still accept writes, as former writers",
+            f"run {run.id} promotes the database member in cluster {change.cluster}, but overlooks the members in "
+            f"{overlooked}: they may still accept writes, and were not marked as former writers",
         )
 
 
@@ -364,8 +370,8 @@ class NothingIsErased(DatabaseOracle):
     invariant, about = (
         "I52",
         (
-            "only an operator's `rejoin --discard` makes a database member replicate "
-            "from a source that lacks the member's writes"
+            "a database member must not lose writes by replicating from a source that "
+            "lacks them, unless an operator runs `rejoin --discard`"
         ),
     )
 
@@ -375,7 +381,8 @@ class NothingIsErased(DatabaseOracle):
             self.must(
                 not run.automatic,
                 at,
-                f"the automatic run {run.id} discards the writes of the database member in {change.cluster}",
+                f"the automatic run {run.id} discards the writes of the database member in "
+                f"cluster {change.cluster}, which only an operator may do",
             )
             database.strays.discard(change.cluster)
         elif change.action in (DatabaseAction.DEMOTE, DatabaseAction.FOLLOW) and change.other is not None:
@@ -406,8 +413,8 @@ class DatabaseIsWhole(DatabaseOracle):
     invariant, about = (
         "I44",
         (
-            "the commands that `status` suggests leave one writer, standby databases that "
-            "replicate from it, and `beside` applications served in its region"
+            "after the commands that `status` suggests, the database must have one writer that all standby databases "
+            "replicate from. Applications with `beside: true` must be served in the writer's region"
         ),
     )
 
@@ -425,7 +432,8 @@ class DatabaseIsWhole(DatabaseOracle):
             wanted = policy.dns.leading_to(policy.member(writer))
             if records[wanted.key].values != wanted.values:
                 wrong.append(
-                    f"{wanted.name} points to {records[wanted.key].values}, but the writer is in {writer}"
+                    f"the database's DNS name {wanted.name} points to "
+                    f"{records[wanted.key].values} instead of the writer in cluster {writer}"
                 )
         for name in (
             one for application in world.policy.applications if application.beside for one in application.dns
@@ -435,8 +443,9 @@ class DatabaseIsWhole(DatabaseOracle):
             ):
                 if world.region_of(cluster) != world.region_of(writer) or not world.ready(cluster, WEB):
                     wrong.append(
-                        f"{name.name} points to {cluster} ({world.ready(cluster, WEB)} ready replicas), but must "
-                        f"point only to ready replicas in the region of the writer ({writer})"
+                        f"DNS name {name.name} must point only to clusters that have ready replicas and are in "
+                        f"the same region as the database writer in {writer}. It points to cluster {cluster}, "
+                        f"which has {world.ready(cluster, WEB)} ready replicas"
                     )
         return wrong
 
@@ -445,7 +454,7 @@ class DatabaseIsWhole(DatabaseOracle):
         self.must(
             not wrong,
             self.world.mono,
-            f"{'; '.join(wrong)}, after the operator ran the commands {list(typed)}",
+            f"database problems remain after the operator ran the commands {list(typed)}: {'; '.join(wrong)}",
         )
 
 

@@ -29,8 +29,8 @@ class Settling(Oracle):
     invariant, about = (
         "I44",
         (
-            "once all faults have ended, at most ten commands that `status` suggests restore the "
-            "DNS records and deployed versions of a fresh installation"
+            "once all faults have ended, the commands that `status` suggests must make the DNS records and "
+            "deployed versions match a fresh installation. This may take at most ten commands"
         ),
     )
 
@@ -79,11 +79,11 @@ def _describe_drift(world: SimulatedWorld, left_out: Collection[ObjectRef]) -> I
         if outgrown := _over_capacity_clusters(world):
             whole, found = whole - (outgrown - found), found & listed
         if whole and found != whole:
-            yield f"the DNS name of {application.name} points to {sorted(found)}, not {sorted(whole)}"
+            yield f"the DNS name of {application.name} points to the clusters {sorted(found)}, but should point to {sorted(whole)}"
     for one in (SETTINGS, TOKEN, WEB_DEPLOYMENT) if world.folder is not None else ():
         versions = {_version(world, name, one) for name in world.clusters} - {""}
         if len(versions) > 1 and one not in left_out:
-            yield f"the clusters have {len(versions)} versions of {one}"
+            yield f"the clusters have {len(versions)} versions of object {one}, but should all have the same version"
 
 
 def _over_capacity_clusters(world: SimulatedWorld) -> set[ClusterName]:

@@ -32,7 +32,11 @@ class NeverEmpty(Oracle):
                 self.must(name in found and bool(found[name].values), event.at, f"DNS name {name} is empty")
             for held in event.routed.values():
                 on = any(one.weight and one.check != OFF_CHECK for one in held.records)
-                self.must(on or not event.by, event.at, f"every routing record of {held.name} is disabled")
+                self.must(
+                    on or not event.by,
+                    event.at,
+                    f"every routing record of DNS name {held.name} is disabled, but at least one must stay enabled",
+                )
         if isinstance(event, trace.Applied) and event.kind == "records" and event.change is not None:
             run = self.runs.of_intent(event.intent)
             if run is None or not run.unplanned:
@@ -51,8 +55,8 @@ class NeverEmpty(Oracle):
             self.must(
                 cluster in run.plan.sources,
                 event.at,
-                f"{run.id} removes {cluster} from {after.name}, although the run is not "
-                "meant to move traffic away from that cluster",
+                f"run {run.id} removes cluster {cluster} from DNS name {after.name}, although the "
+                "run is not meant to move traffic away from that cluster",
             )
 
 
@@ -94,8 +98,8 @@ class NoStalePlan(Oracle):
     invariant, about = (
         "I15",
         (
-            "a DNS change replaces only the value that was read; a step is done only when the "
-            "name servers serve the change; a drain waits for the old TTL"
+            "a DNS change may replace only the value that the controller read, and is done only when the "
+            "name servers serve it. A drain must then wait for the old TTL to expire"
         ),
     )
     sees_reads = True

@@ -79,7 +79,8 @@ class DrillsEndAtHome(Oracle):
             self.must(
                 not changed,
                 at,
-                f"drill {ended.id} ended as {ended.outcome} without a page, but left these changes (before, after): {changed}",
+                f"drill {ended.id} ended as {ended.outcome} and paged nobody, although it did not "
+                f"restore the fleet. Values before and after the drill: {changed}",
             )
 
     def _check_page(self, ended: DrillEnded, at: float) -> None:

@@ -79,7 +79,8 @@ class EvidenceOracle(Oracle):
 class NoDataIsNotDown(EvidenceOracle):
     invariant, about = (
         "I1",
-        "a quorum saw a recent failure of every cluster that is declared down; missing data is not enough",
+        "a cluster may be declared down only if a quorum of vantages recently saw it "
+        "fail; missing probe results do not count as failures",
     )
 
     def see(self, event: trace.Event) -> None:
@@ -114,7 +115,7 @@ class EvidenceIsFresh(EvidenceOracle):
     INTERMITTENT_S = 150.0
     invariant, about = (
         "I2",
-        "every automatic change cites probe results that exist and have not expired",
+        "every automatic change must be justified by probe results that exist and have not expired",
     )
     WRITE_DELAY_S = 1.0
     """An intent may reach the disk this many seconds after its controller was thawed, though decided before."""
@@ -178,8 +179,8 @@ class QuorumWithoutDissent(EvidenceOracle):
     invariant, about = (
         "I3",
         (
-            "a cluster is declared down only if a quorum of configured vantages saw "
-            "the failure and no vantage has a fresh vote for up"
+            "a cluster may be declared down only if a quorum of the configured vantages "
+            "saw it fail, and no vantage currently reports it as up"
         ),
     )
 
@@ -326,7 +327,10 @@ class NeverRemoveWhatIsBack(MayLookDead):
                 cluster = self.world.cluster_at(value)
                 if cluster is not None:
                     self._check_removal(
-                        event, f"{run.id} changes {item.after.name} to remove {cluster}", cluster, change
+                        event,
+                        f"run {run.id} removes cluster {cluster} from DNS name {item.after.name}",
+                        cluster,
+                        change,
                     )
 
     def _check_removal(self, event: trace.Event, what: str, cluster: str, change: ZoneChange) -> None:
@@ -342,7 +346,8 @@ class NeverRemoveWhatIsBack(MayLookDead):
         self.must(
             gone or self.looked_dead_within(cluster, event.at, window),
             event.at,
-            f"{what}, which has been serving for at least {window:.1f} s; vantages whose latest probe failed: {names}",
+            f"{what}, although that cluster has been serving for at least {window:.1f} "
+            f"s; vantages whose latest probe failed: {names}",
         )
 
     def _saw_failure(self, event: trace.Event, vantage: str, cluster: str, change: ZoneChange) -> bool:
@@ -360,7 +365,8 @@ class NeverRemoveWhatIsBack(MayLookDead):
 class AHeartThatBeatsIsNotDown(EvidenceOracle):
     invariant, about = (
         "I4",
-        "a cluster that sends heartbeats is isolated, not down, and is never evacuated",
+        "a cluster that fails its probes but still sends heartbeats must count as "
+        "isolated rather than down, and must never be evacuated",
     )
 
     def see(self, event: trace.Event) -> None:

@@ -144,7 +144,8 @@ class Preconditioned(Oracle):
 class UnknownIsNotFailed(Oracle):
     invariant, about = (
         "I19",
-        "after an unknown outcome, the controller reads the target before it retries or reports a failure",
+        "if the controller does not know whether a change took effect, it must read the "
+        "current state before it retries or reports a failure",
     )
     sees_reads = True
 
@@ -177,7 +178,10 @@ class UnknownIsNotFailed(Oracle):
         found = self.unknown.get((run, step))
         if found is not None:
             self.must(
-                found[1], at, f"{what} after an unknown outcome, without reading {found[0]} again first"
+                found[1],
+                at,
+                f"{what} after an attempt with an unknown outcome, but the controller did not first "
+                f"read {found[0]} to see whether that attempt took effect",
             )
             self.unknown.pop((run, step), None)
 
@@ -199,7 +203,8 @@ class NoJournalNoAction(Oracle):
             self.must(
                 journaled is not None and journaled[1] <= event.at,
                 event.at,
-                f"{event.target} accepted {event.intent}, which was not journaled, while the store was failing",
+                f"{event.target} accepted change {event.intent} during a failure of the store, "
+                "although the change was not recorded in the journal",
             )
 
 
@@ -281,7 +286,8 @@ class UnfinishedIsNotFinished(Oracle):
 class OneActingEpoch(Oracle):
     invariant, about = (
         "I22",
-        "no target accepts a change from an older leader epoch, or a change sent after the leader's lease expired",
+        "clusters and DNS zones must not accept a change from a leader that has been "
+        "replaced, or whose leadership had expired when it sent the change",
     )
 
     DELIVERY_MAX_S = 3.0
@@ -301,14 +307,15 @@ class OneActingEpoch(Oracle):
         self.must(
             event.epoch >= self.highest.get(key, 0),
             event.at,
-            f"{event.target} accepted a change from leader epoch {event.epoch} after a "
-            f"change from the newer epoch {self.highest.get(key, 0)}",
+            f"{event.target} accepted a change from a former leader (epoch {event.epoch}), although it had "
+            f"already accepted a change from a newer leader (epoch {self.highest.get(key, 0)})",
         )
         late = event.at - event.leased_until
         self.must(
             late < self.DELIVERY_MAX_S,
             event.at,
-            f"{event.intent} was applied {late:.1f} s after its lease had expired",
+            f"change {event.intent} was applied too late: {late:.1f} s after the "
+            "leadership of the controller that sent it had expired",
         )
         self.highest[key] = max(event.epoch, self.highest.get(key, 0))
 
@@ -335,7 +342,8 @@ class ReturnDeletesNothing(Oracle):
 class DoubtWaits(Oracle):
     invariant, about = (
         "I28",
-        "when vantages or fences show that a restored store is out of date, automation waits for an operator",
+        "automation must wait for an operator if the store was restored from a backup, and "
+        "vantages, clusters or DNS zones show that the backup is out of date",
     )
     sees_reads = True
 
@@ -396,7 +404,8 @@ class OneRecordAChange(Oracle):
             self.must(
                 bool(intent.actor and intent.evidence and intent.rules),
                 event.at,
-                f"the journaled change {name} is missing its actor, evidence or checked rules",
+                f"the journal entry for change {name} does not record who made the change, on "
+                "what evidence, or which safety rules were checked",
             )
             if isinstance(intent.change, ScaleChange):
                 self.must(

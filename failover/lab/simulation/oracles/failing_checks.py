@@ -19,7 +19,10 @@ SummedShares = defaultdict[str, Fraction]
 class NoClientsToFailingClusters(Oracle):
     """Compares each cluster's share of a DNS name before and after a change. Traffic that already fails may be sent anywhere."""
 
-    invariant, about = "I55", "a planned move sends no more clients to a cluster where the application fails"
+    invariant, about = (
+        "I55",
+        "a planned move must not increase the traffic to a cluster where the application fails",
+    )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)

@@ -232,8 +232,8 @@ class WarmUpFirst(EvidenceOracle):
         self.must(
             ready >= self.quorum,
             event.at,
-            f"{run.id} starts or continues {event.at - since:.1f} s into the warm-up, when only "
-            f"{ready} vantages have reported enough new probe results",
+            f"run {run.id} starts or continues too early: the controller has collected new probe results for "
+            f"{event.at - since:.1f} s, and only {ready} vantages have reported enough of them, fewer than a quorum",
         )
 
 

@@ -55,7 +55,8 @@ class OnlyAfterTenBadMinutes(Oracle):
             self.must(
                 level >= self.NEIGHBOUR_S,
                 at,
-                f"{run.id} moves traffic away from {cluster}, which a quorum saw fail for only {level:.0f} s in ten minutes",
+                f"run {run.id} moves traffic away from cluster {cluster} on too little evidence: a quorum of "
+                f"vantages saw the cluster fail for only {level:.0f} s in ten minutes",
             )
             well = [item.vantage for item in seen if item.share < self.WELL and self._has_vote(item.vantage)]
             self.must(
@@ -66,7 +67,8 @@ class OnlyAfterTenBadMinutes(Oracle):
         self.must(
             worst >= self.FAILED_S,
             at,
-            f"{run.id} was triggered by only {worst:.0f} s of failure in ten minutes",
+            f"run {run.id} was triggered by only {worst:.0f} s of failure in ten "
+            "minutes, which is too little to justify moving traffic",
         )
         homes = {self.world.region_of(name) for name in run.plan.sources}
         for other in self.world.clusters:
@@ -76,8 +78,8 @@ class OnlyAfterTenBadMinutes(Oracle):
                 self.must(
                     usual <= worst * self.ELSEWHERE,
                     at,
-                    f"{run.id} moves traffic away from a flapping region, although {other} in "
-                    f"another region also failed for {usual:.0f} s",
+                    f"run {run.id} moves traffic away from a flapping region, which requires stable other regions, "
+                    f"but cluster {other} in another region also failed for {usual:.0f} s",
                 )
 
     def _failure_stats(self, holder: str, cluster: str) -> Iterator[_VantageFailureStats]:
@@ -103,7 +105,8 @@ class OnlyAfterTenBadMinutes(Oracle):
             self.must(
                 change.cluster not in run.plan.sources,
                 at,
-                f"{run.id} changes replicas in {change.cluster}, which still serves some clients",
+                f"run {run.id} changes replicas in the flapping cluster {change.cluster}, which "
+                "must be left unchanged because it still serves some clients",
             )
 
 

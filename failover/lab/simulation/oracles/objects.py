@@ -31,7 +31,8 @@ def changed_object(event: trace.Event) -> tuple[Mapping[str, Any] | None, Mappin
 class OnlyOurs(Oracle):
     invariant, about = (
         "I31",
-        "only objects that failover created or adopted are changed, and no field that another manager has set",
+        "failover may change only the objects that it created or adopted, and must "
+        "not change a field that another field manager has set",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -45,7 +46,8 @@ class OnlyOurs(Oracle):
             self.must(
                 not gone or (event.target, gone) in self.ours,
                 event.at,
-                f"{event.intent} deletes {event.workload} in {event.target}, which is not managed by failover",
+                f"change {event.intent} deletes {event.workload} in cluster {event.target}, "
+                "although that object is not managed by failover",
             )
         found = changed_object(event)
         if found is None or not isinstance(event, trace.Applied):
@@ -57,7 +59,8 @@ class OnlyOurs(Oracle):
             self.must(
                 (event.target, uid) in self.ours or "not-ours" in said,
                 event.at,
-                f"{event.intent} changes {event.workload} in {event.target}, which is not managed by failover",
+                f"change {event.intent} modifies {event.workload} in cluster {event.target}, "
+                "although that object is not managed by failover",
             )
         adopts = "not-ours" in said and (event.target, uid) not in self.ours
         self.ours.add((event.target, uid))
@@ -71,7 +74,7 @@ class OnlyOurs(Oracle):
         self.must(
             after["data"].get(field) == value,
             event.at,
-            f"{event.intent} changes the field {field} of {event.workload} in "
+            f"change {event.intent} modifies the field {field} of {event.workload} in cluster "
             f"{event.target}, although another field manager owns that field",
         )
 
@@ -334,7 +337,8 @@ class NoClusterWaitsForAnother(Oracle):
             self.must(
                 not others,
                 event.at,
-                f"the deletion step {step.id} waits for steps in other clusters: {', '.join(sorted(others))}",
+                f"the deletion step {step.id} must not depend on other clusters, but "
+                f"waits for steps in {', '.join(sorted(others))}",
             )
 
 
@@ -363,7 +367,8 @@ class LeavingStopsNothing(Oracle):
         self.must(
             not later or (not fewer and event.after is not None),
             event.at,
-            f"{event.intent} stops {event.workload} in {event.target}, which has left the fleet",
+            f"change {event.intent} stops {event.workload} in cluster {event.target}, but "
+            "workloads must keep running in a cluster that has left the fleet",
         )
 
 

@@ -132,7 +132,7 @@ class PagesArrive(Oracle):
                 self.must(
                     place in fired,
                     one.at,
-                    f"page {place[1]} was resolved at notifier {place[0]} before it was sent",
+                    f"notifier {place[0]} received the resolution of page {place[1]} before the page itself",
                 )
         for key in sorted(self.due - {name for _, name in self.forgotten}):
             self.must(key in {name for _, name in fired}, world.mono, f"page {key} was never delivered")
@@ -140,7 +140,7 @@ class PagesArrive(Oracle):
             self.must(
                 (notifier, key) in self.forgotten,
                 world.mono,
-                f"page {key} was never resolved at notifier {notifier}",
+                f"notifier {notifier} never received the message that page {key} was resolved",
             )
 
 

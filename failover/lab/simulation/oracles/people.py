@@ -79,7 +79,7 @@ class PauseWins(Oracle):
                 self.must(
                     run is not None and not run.automatic,
                     event.at,
-                    f"the plan of {event.entry.run} is extended while automation is paused",
+                    f"the plan of run {event.entry.run} is extended with more steps, although automation is paused",
                 )
 
 
@@ -87,8 +87,8 @@ class OverridesAreNamed(Oracle):
     invariant, about = (
         "I24",
         (
-            "automation never overrides a guard; a guard that an operator overrides does not refuse the "
-            "command, and is recorded in the plan and in every journaled change"
+            "only an operator may override a safety rule. An overridden rule must not block the command, and "
+            "the override must be recorded in the plan and in every journaled change"
         ),
     )
 
@@ -99,7 +99,7 @@ class OverridesAreNamed(Oracle):
             self.must(
                 not in_vain,
                 event.at,
-                f"the {event.verb} command is refused by the guards {in_vain}, although it overrides them",
+                f"the {event.verb} command is refused by the guards {in_vain}, although the operator has overridden those guards",
             )
         if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, IntentRecorded):
             intent = event.entry.entry.intent
@@ -110,12 +110,12 @@ class OverridesAreNamed(Oracle):
                 self.must(
                     not intent.overrides,
                     event.at,
-                    f"the automatic change {intent.id} overrides the guards {intent.overrides}",
+                    f"the automatic change {intent.id} overrides the guards {intent.overrides}, which only an operator may do",
                 )
             self.must(
                 set(intent.overrides) == set(run.plan.overrides),
                 event.at,
-                f"the overrides journaled for {intent.id} differ from those in the run's plan",
+                f"the guard overrides that the journal records for change {intent.id} differ from those in the run's plan",
             )
 
 
@@ -156,7 +156,11 @@ class DryRunChangesNothing(Oracle):
                 f"{event.entry.run} executes a what-if plan",
             )
         if isinstance(event, trace.CommandAnswered) and event.verb == "plan":
-            self.must("run" not in event.answer, event.at, "a request for a plan started a run")
+            self.must(
+                "run" not in event.answer,
+                event.at,
+                "a request that should only have shown a plan started a run",
+            )
 
     def _match_requests(self, event: trace.Event) -> None:
         """Match operators' runs with their `start` commands. A `start` that failed or was interrupted names no run."""
@@ -251,7 +255,8 @@ class FailbackWhenStable(Oracle):
             self.must(
                 event.at - since >= stable_s * 0.9 or self.misled_at >= since,
                 event.at,
-                f"{run.id} fails back to {name} only {event.at - since:.1f} s after the cluster began to serve",
+                f"run {run.id} fails back to cluster {name} too early: only "
+                f"{event.at - since:.1f} s after the cluster began to serve",
             )
 
 
@@ -447,7 +452,11 @@ class HomeIsRestored(Oracle):
             and not self._is_idle_standby(value, application)
             and not self._has_empty_baseline(run, value, application)
         )
-        self.must(not missing, at, f"{run.id} is done, but did not restore {', '.join(missing)}")
+        self.must(
+            not missing,
+            at,
+            f"the failback run {run.id} is marked done, but did not restore these DNS addresses: {', '.join(missing)}",
+        )
 
 
 def _as_written(policy: Policy) -> Policy:
@@ -478,7 +487,7 @@ class ConfigurationIsTransactional(Oracle):
                 written = in_force.get(policy.generation)
                 known, whole = written is not None, written == policy or written == _as_written(policy)
                 what = f"{process.holder} uses policy {policy.generation}"
-                self.must(known, event.at, f"{what}, which was never applied to the fleet")
+                self.must(known, event.at, f"{what}, but that policy version was never applied to the fleet")
                 self.must(whole or not known, event.at, f"{what}, but with changed content")
         if not isinstance(event.entry.entry, RunOpened):
             return
@@ -494,7 +503,8 @@ class ConfigurationIsTransactional(Oracle):
         self.must(
             not strange,
             event.at,
-            f"{run} moves traffic away from the clusters {strange}, which its policy does not contain",
+            f"run {run} moves traffic away from the clusters {strange}, although they "
+            "are not in the policy that the run was planned with",
         )
 
 
@@ -524,7 +534,7 @@ class OneRunAnApplication(Oracle):
         self.must(
             run.at >= opened,
             event.at,
-            f"{run.id} changes {step.application} after being superseded by {other}",
+            f"run {run.id} still changes application {step.application} after being superseded by run {other}",
         )
         if run.at >= opened:
             self.latest[step.application] = (run.at, run.id)

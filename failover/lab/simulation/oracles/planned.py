@@ -25,8 +25,8 @@ class NoEmptyPlan(Oracle):
     invariant, about = (
         "I11",
         (
-            "a plan places each lost replica outside the clusters that the run "
-            "moves away from, or lists the replica as unplaced"
+            "a plan must either assign each lost replica to a cluster that is not being evacuated "
+            "or drained, or report that it could not place the replica"
         ),
     )
     sees_reads = True
@@ -80,13 +80,13 @@ class NoEmptyPlan(Oracle):
                 self.must(
                     bool(change.after.answered),
                     event.at,
-                    f"{run.id} would leave the DNS name {change.after.name} without a target",
+                    f"run {run.id} would leave the DNS name {change.after.name} pointing to nothing",
                 )
             self.must(
                 part.lost <= part.replaced + part.unplaced,
                 event.at,
-                f"{run.id}: {part.application} loses {part.lost} replicas, but the plan places "
-                f"only {part.replaced} and lists {part.unplaced} as unplaced",
+                f"the plan of run {run.id} does not account for all {part.lost} lost replicas of "
+                f"{part.application}: it places only {part.replaced} and lists {part.unplaced} as unplaced",
             )
             if not found_after_crash(event) and run.plan.run_kind is not RunKind.SUSPENSION:
                 self._check_sums(run, part, event.at)
@@ -155,8 +155,9 @@ class NoEmptyPlan(Oracle):
         self.must(
             least <= part.lost <= most + books + others,
             at,
-            f"{run.id}: the plan counts {part.lost} lost replicas of {part.application}, but {ref} has "
-            f"{least} to {most} desired replicas in {list(run.plan.sources)}",
+            f"the plan of run {run.id} miscounts the lost replicas of {part.application}: it "
+            f"counts {part.lost}, but workload {ref} has {least} to {most} desired replicas in "
+            f"the affected clusters {list(run.plan.sources)}",
         )
 
     def _moved_before(self, run: TrackedRun, part: ApplicationPlan) -> bool:
@@ -247,7 +248,8 @@ class Velocity(Oracle):
 class ShareOfTheFleet(Oracle):
     invariant, about = (
         "I12",
-        "one change moves at most the allowed share of a workload's replicas in the fleet",
+        "a single scale change must not add or remove more than the allowed "
+        "percentage of a workload's replicas across all clusters",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -292,7 +294,7 @@ class NothingGoesOnDoubt(Oracle):
 
     invariant, about = (
         "I10",
-        "a planned run removes no replicas while a cluster that it relies on does not answer",
+        "a planned run may remove replicas only while every cluster that the run relies on is reachable",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:

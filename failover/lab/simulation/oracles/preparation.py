@@ -51,7 +51,8 @@ class OnSuspicionOnlyAdds(Oracle):
         self.must(
             event.kind == "scale" or creates,
             event.at,
-            f"the pre-scaling run {run.id} changes more than replicas in {event.target}: {event.kind} {event.workload}",
+            f"the pre-scaling run {run.id} may only add replicas and missing objects, but makes "
+            f"another change in {event.target}: {event.kind} {event.workload}",
         )
         if run.plan.prepares and isinstance(event.after, int) and isinstance(event.seen, int):
             self.must(
@@ -135,8 +136,8 @@ class PreparedForNothingGoes(Oracle):
                 self.must(
                     any(when > at and str(ref) == workload for when, ref, _, _ in scaled),
                     self.world.mono,
-                    f"{cluster} still runs the replicas of {workload} that the pre-scaling run {name} "
-                    f"added, after the operator ran the commands {list(typed)}",
+                    f"the extra replicas of {workload} from the pre-scaling run {name} were not removed from "
+                    f"cluster {cluster}, even after the operator ran the commands {list(typed)}",
                 )
 
     def _applications(self, run: TrackedRun) -> set[str]:

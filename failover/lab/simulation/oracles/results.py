@@ -70,13 +70,21 @@ class ZeroMeansReached(Oracle):
             return
         what = f"the {event.plan.title} exits with 0"
         run = self.runs.by_id.get(event.run)
-        self.must(run is None or run.closed == "done", event.at, f"{what}, but its run is not done")
+        self.must(
+            run is None or run.closed == "done",
+            event.at,
+            f"{what}, but the run that the command started did not end as `done`",
+        )
         if event.plan.run_kind.about_applications and event.plan.run_kind is not RunKind.SYNC:
             self._check_objects(event, what)
         elif event.plan.run_kind in (RunKind.EVACUATION, RunKind.DRAIN, RunKind.FAILBACK):
             for part in event.plan.applications:
                 whole = part.left_out is None and not part.held_back and not part.unplaced
-                self.must(whole, event.at, f"{what}, but has not moved all of {part.application}")
+                self.must(
+                    whole,
+                    event.at,
+                    f"{what}, but the command has not moved all replicas and traffic of application {part.application}",
+                )
 
     def _check_objects(self, event: trace.CommandSucceeded, what: str) -> None:
         folder, rows = event.command.folder, [row for part in event.plan.applications for row in part.objects]
@@ -87,7 +95,7 @@ class ZeroMeansReached(Oracle):
         self.must(
             pending != set(self.world.clusters),
             event.at,
-            f"{what}, but its changes are still pending in every cluster",
+            f"{what}, but no cluster has received the command's changes yet",
         )
         staying = {(row.cluster, row.object) for row in rows if not row.applied and row.detail}
         if folder is None:

@@ -41,7 +41,12 @@ class OnlyTheSteeredField(Oracle):
         after = event.routed[steered.name].records
         if event.by:
             same = [one.key for one in before] == [one.key for one in after]
-            self.must(same, event.at, f"{event.by} created, renamed or deleted a record of {steered.name}")
+            self.must(
+                same,
+                event.at,
+                f"{event.by} created, renamed or deleted a routing record of {steered.name}, but may "
+                "change only the weights and health checks of those records",
+            )
             for old, new, own in zip(before, after, steered.records, strict=False):
                 self.must(
                     new in _allowed_versions(steered, old, new, own),
@@ -66,7 +71,8 @@ class OwnersRecordsReturn(Oracle):
 
     invariant, about = (
         "I46",
-        "after all failbacks, the routing records of a DNS name with `steer: true` have the values that their owner set",
+        "after all failbacks, routing records that another tool owns (`steer: "
+        "true`) must again have the values which that tool set",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -110,7 +116,11 @@ class OwnersRecordsReturn(Oracle):
         if self.world.steered is not None:
             after = ", ".join(f"`{one}`" for one in typed) or "no command"
             wrong = list(drift_from_owner(self.world))
-            self.must(not wrong, self.world.mono, f"{'; '.join(wrong)}, after the operator ran {after}")
+            self.must(
+                not wrong,
+                self.world.mono,
+                f"routing records are still not restored after the operator ran {after}: {'; '.join(wrong)}",
+            )
 
 
 def drift_from_owner(world: SimulatedWorld) -> Iterator[str]:
@@ -130,8 +140,8 @@ def drift_from_owner(world: SimulatedWorld) -> Iterator[str]:
     )
     if held.remembered and held.records == steered.records:
         yield (
-            "the routing records are restored, but the zone still has their saved "
-            f"baseline values: {', '.join(held.remembered)}"
+            "the routing records are restored, but failover's backup of their original values "
+            f"was not removed from the zone: {', '.join(held.remembered)}"
         )
 
 

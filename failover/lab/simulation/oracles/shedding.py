@@ -14,7 +14,8 @@ from .base import UNPLANNED, Oracle, Runs, TrackedRun
 class ShedsForTheEarlier(Oracle):
     invariant, about = (
         "I9",
-        "no replica stays unplaced while a lower-priority application could be scaled down to free capacity",
+        "a plan must not leave replicas without a cluster if scaling down a "
+        "lower-priority application would free capacity for them",
     )
 
     SINGLE_CLUSTER_FAULTS = ("api-429", "api-answers-lost", "api-conflict-storm")
@@ -120,6 +121,6 @@ class ShedsForTheEarlier(Oracle):
             self.must(
                 not part.unplaced or kept <= 1,  # its name must not lead to an empty cluster
                 at,
-                f"{run.id} leaves {part.unplaced} replicas of {shop.name} unplaced, although "
-                f"{row.cluster} keeps {kept} replicas of the lower-priority {API}",
+                f"run {run.id} finds no capacity for {part.unplaced} replicas of {shop.name}, although it could scale down "
+                f"the {kept} replicas of the lower-priority workload {API} in cluster {row.cluster}",
             )

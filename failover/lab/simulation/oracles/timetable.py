@@ -19,8 +19,8 @@ class TimetableIsKept(Oracle):
     invariant, about = (
         "I29",
         (
-            "the controller uses the stored policy, every due schedule produces a result, "
-            "and a time window is applied or `status` says why not"
+            "the controller must use the stored policy, and record a result for every schedule that is due. Each "
+            "time window of the policy must take effect, or `status` must say why not"
         ),
     )
     sees_reads = True
@@ -61,7 +61,7 @@ class TimetableIsKept(Oracle):
                 self.must(
                     event.at - since <= limits[key],
                     event.at,
-                    f"{key[0]}: {key[1]} (since simulation time {since:.0f} s)",
+                    f"{key[0]}: {key[1]}. This has lasted too long, since simulation time {since:.0f} s",
                 )
 
     def _pending_tasks(self) -> Iterator[tuple[tuple[str, str], float]]:
@@ -76,7 +76,13 @@ class TimetableIsKept(Oracle):
         if self._in_window():
             row = controller.calendar.rows()[-1]
             if row["result"] != "applied" and not row["sentence"]:
-                yield (process.holder, "the time window is not applied, and status gives no reason"), WINDOW_S
+                yield (
+                    (
+                        process.holder,
+                        "a time window of the policy has not taken effect, and `failover status` gives no reason",
+                    ),
+                    WINDOW_S,
+                )
 
     def _in_window(self, grace_s: float = 0.0) -> bool:
         """True during the time window, which opens at the same minute of every hour. Computed independently of the controller's

@@ -15,7 +15,8 @@ class PublishedClustersAreWhole(Oracle):
 
     invariant, about = (
         "I40",
-        "no run leaves a cluster in DNS that lacks a workload of a `together` application",
+        "a run may leave a cluster in the DNS name of an application with `together: true` "
+        "only if that cluster runs all of the application's workloads",
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:

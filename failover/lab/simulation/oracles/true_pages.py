@@ -61,7 +61,10 @@ class PagesAreTrue(Oracle):
         self.held_at |= dict.fromkeys(self._facts(), event.at)
         for one in self.world.receivers.received[self.judged :]:
             if _is_page(one.message):
-                sentence = f"the page {one.message.key} is untrue, or requires no operator action: {one.message.title}"
+                sentence = (
+                    f"the page {one.message.key} should not have been sent, because it is untrue "
+                    f"or requires no operator action: {one.message.title}"
+                )
                 self.must(self._is_accurate(one.message, one.at), one.at, sentence)
         self.judged = len(self.world.receivers.received)
 
@@ -211,7 +214,8 @@ class OnePageALoss(Oracle):
             self.must(
                 got >= count,
                 world.mono,
-                f"region {region} was lost {count} times, with failbacks in between, but paged only {got} times",
+                f"region {region} had {count} separate outages with failbacks in between, and "
+                f"each should have paged, but only {got} pages were sent",
             )
         if self.faults in self.PLAIN and len(self.losses) == 1:
             excused = frozenset() if self._automation_can_handle(*self.losses) else LEFT_TO_PEOPLE
