@@ -247,7 +247,7 @@ def _plan_failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
         refusals = (
             Refusal(
                 code="nothing-to-fail-back",
-                sentence=f"nothing to fail back: no finished run that moved anything off {fleet.request.domain} is awaiting failback",
+                sentence=f"nothing to fail back: {fleet.request.domain} has no finished evacuation, drain or traffic move left to undo",
                 overridable=False,
             ),
         )
@@ -401,8 +401,8 @@ def _refuse_unreachable_sources(fleet: FleetView) -> tuple[Refusal, ...]:
     refusal = Refusal(
         code="source-unreachable",
         sentence=(
-            f"a drain needs the source's API server, and {', '.join(silent)} does not answer or has no "
-            "recent inventory; `failover evacuate` works without the API server"
+            f"cannot drain cluster {', '.join(silent)}: its API server does not answer, or its workloads have "
+            "not been read recently; `failover evacuate` works without the API server"
         ),
         evidence=tuple(f"{cluster}={fleet.kind(cluster)}" for cluster in silent),
         overridable=True,
@@ -473,7 +473,9 @@ def _reasons(
     sources = ", ".join(f"{cluster} {word} {fleet.kind(cluster)}" for cluster in sorted(fleet.sources))
     reasons = [f"{request.run_kind} of {request.domain}: {sources or 'no clusters'}"]
     if request.failing_percent < 100:
-        reasons.append(f"{request.failing_percent} % of the requests to these clusters fail, again and again")
+        reasons.append(
+            f"these clusters fail again and again: {request.failing_percent} % of the requests to them fail"
+        )
     if request.run_kind is RunKind.REBALANCE:
         moves = request.moves or fleet.policy.guards.rebalance_moves
         reasons = [f"rebalance of {request.domain}: at most {moves} replicas may move"]
@@ -498,7 +500,9 @@ def _reasons(
     if shed:
         given = sum(row.before - row.after for row in shed)
         owners = ", ".join(sorted({str(row.owner) for row in shed}))
-        reasons.append(f"{given} replicas of lower-priority applications are shed to free capacity: {owners}")
+        reasons.append(
+            f"{given} replicas of lower-priority applications are stopped to free capacity: {owners}"
+        )
     unplaced = sum(part.unplaced for part in acting)
     if unplaced:
         reasons.append(f"{unplaced} replicas cannot be replaced")

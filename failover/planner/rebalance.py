@@ -182,7 +182,7 @@ def _keep_needed_replicas(
 def _traffic_share_reason(change: Shift) -> str:
     if change.more < 0:
         return (
-            f"gives {-change.more} to other clusters: the remaining replicas are "
+            f"gives only {-change.more} of its replicas to other clusters: the rest are "
             "needed for this cluster's share of the traffic"
         )
     return "each cluster keeps the replicas needed for its share of the traffic"
@@ -254,8 +254,8 @@ def _refuse_unready_clusters(fleet: FleetView, application: Application) -> Refu
     if emptied := join_abbreviated(emptied_by_lost_move(fleet, application)):
         forgotten = Refusal(
             code="not-serving",
-            sentence=f"a move that is missing from the journal has emptied {emptied}; run `failover "
-            f"sync {application.name}` first to restore the replicas",
+            sentence=f"cluster {emptied} was emptied by an earlier run that is missing from the journal; run "
+            f"`failover sync {application.name}` first to restore the replicas",
             application=application.name,
             overridable=True,
         )
@@ -470,7 +470,9 @@ def _steps(
 ) -> tuple[Step, ...]:
     build = Builder(application=application.name)
     grow = build.grow(
-        change.resize(f"takes {change.more} for a better placement") for change in changes if change.more > 0
+        change.resize(f"takes {change.more} of the workload's replicas to rebalance the clusters")
+        for change in changes
+        if change.more > 0
     )
     ready = build.wait_ready(
         "balanced",
@@ -488,7 +490,7 @@ def _steps(
     if records:
         records.append(build.wait_for_old_ttl(records, needs=(ready.id,)))
     surplus = (
-        change.resize(f"removes {-change.more} that run elsewhere now")
+        change.resize(f"removes {-change.more} replicas that now run in other clusters")
         for change in changes
         if change.more < 0
     )

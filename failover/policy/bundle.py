@@ -76,8 +76,8 @@ def secrets_in(policy: Policy, manifests: Iterable[Manifests]) -> Iterator[str]:
         for item in one.objects:
             if item.secret and item.varied:
                 yield (
-                    f"{one.application} has an override for {item.ref}, and every viewer could read it "
-                    "in the policy: keep the Secret's values in its manifest"
+                    f"application {one.application} overrides values of {item.ref} in the policy, where every "
+                    "viewer could read them: keep the Secret's values in its manifest"
                 )
 
 

@@ -91,7 +91,8 @@ def _format_problems(bundle: Bundle) -> Iterator[str]:
             yield f"{name} is larger than {BYTES_MAX >> 20} MiB"
     for one in bundle.manifests:
         yield from (
-            f"the manifest of {item.ref} of {one.application} is not in the format that `failover policy push` produces"
+            f"the manifest of {item.ref} in application {one.application} is not in "
+            "the format that `failover policy push` produces"
             for item in one.objects
             if not _is_well_formed(item)
         )
@@ -156,7 +157,7 @@ def _confinement_violations(policy: Policy, confinement: Confinement) -> Iterato
         if not confinement.secrets:
             yield f"cannot use the file {file.removeprefix(f'{NO_SECRETS_FOLDER}/')}: the controller runs without --secrets"
         elif not Path(file).is_absolute() or not Path(os.path.realpath(file)).is_relative_to(inside):
-            yield f"cannot use the file {file}, which is outside the controller's --secrets {confinement.secrets}"
+            yield f"cannot use the file {file}, which is outside the controller's --secrets folder {confinement.secrets}"
     for entry in policy.fleet.clusters:
         for program in set(entry.access.exec_allowed) - set(confinement.programs):
-            yield f"cannot use the program {program}: the controller runs without --allow-exec for it"
+            yield f"cannot use the program {program}: the controller's --allow-exec option does not list this program"

@@ -161,11 +161,11 @@ def _rename_consequence(
     sentence, refusal = f"cluster {old} is renamed to {new}, which counts as a new cluster", None
     if held := [one for one in moves if old in (*one.sources, *one.stand_ins)]:
         sentence = (
-            f"cluster {old} is renamed to {new} during {held[0]}, which recorded the cluster as {old}: keep "
-            f"that name until {'the run has ended' if held[0].run else 'the failback'}"
+            f"cluster {old} cannot be renamed to {new} during {held[0]}, which recorded the old name: keep the "
+            f"name {old} until {'the run has ended' if held[0].run else 'the failback'}"
         )
         evidence = (
-            *(f"{old} and {new} both have {mark}" for mark in marks),
+            *(f"{old} and {new} appear to be the same cluster: both have {mark}" for mark in marks),
             *(f"{old} is {_role_of(old, one)} of {one}" for one in held),
         )
         refusal = Refusal(code="renamed-in-move", sentence=sentence, evidence=evidence)
@@ -213,8 +213,8 @@ def _workload_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
                     code="workload-leaves",
                     subject=str(workload.ref),
                     cause=f"application/{name}",
-                    sentence=f"{workload.ref} of {name} is no longer protected: the workload keeps running, "
-                    "but its replicas will not be replaced after an outage",
+                    sentence=f"workload {workload.ref} of application {name} is no longer protected: the workload keeps "
+                    "running, but its replicas will not be replaced after an outage",
                 )
 
 
@@ -236,7 +236,10 @@ def _dns_name_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
             and not change.new_zones[zone].adopt
         ):
             code = "name-needs-adoption"
-            sentence = f"{what} moves from application {old} to {new}, and is not protected until you run `failover dns adopt {zone}`"
+            sentence = (
+                f"DNS name {what} moves from application {old} to {new}, and is not "
+                f"protected until you run `failover dns adopt {zone}`"
+            )
         else:
             continue
         yield Consequence(code=code, subject=subject_of(key), cause=f"application/{old}", sentence=sentence)
@@ -251,8 +254,8 @@ def _describe_monitoring(change: _TwoPolicies, key: NameKey) -> str:
         return "The DNS name is no longer monitored, because failover has never written or adopted it"
     if kind == RecordType.STEERED:
         return (
-            "`failover status` reports the DNS name while one of its routing records still differs "
-            f"from the baseline, until you run `{release_command(name)}`"
+            "`failover status` keeps reporting the DNS name while any of its routing records differs from "
+            f"its normal setting. To stop these reports, run `{release_command(name)}`"
         )
     return f"`failover status` keeps monitoring the DNS name until you run `{release_command(name)}`"
 
@@ -261,7 +264,7 @@ def _zone_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
     for zone in sorted(change.old_zones.keys() - change.new_zones.keys()):
         managed = sorted({name for at, name, _ in change.owners if at == zone})
         unwatched = (
-            f": the records that failover has written there for {join_abbreviated(managed)} are no longer monitored"
+            f": the records that failover has written in this zone for {join_abbreviated(managed)} are no longer monitored"
             if managed
             else ""
         )
@@ -269,7 +272,7 @@ def _zone_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
             code="zone-leaves",
             subject=zone,
             cause=f"zone/{zone}",
-            sentence=f"zone {zone} leaves the policy, and is no longer read{unwatched}",
+            sentence=f"DNS zone {zone} is removed from the policy, so failover no longer reads it{unwatched}",
         )
 
 
@@ -309,13 +312,13 @@ def _describe_cluster_change(change: _TwoPolicies, move: OngoingMove, name: Clus
         lost = (
             "return traffic or replicas to that cluster"
             if name in move.sources
-            else "remove the replicas that were added there"
+            else "remove the replicas that were added to that cluster"
         )
         return f"{who} is removed from the policy, so a failback will not {lost}"
     if _cluster_identifiers(old) != _cluster_identifiers(new):
         return f"{who} gets a different endpoint or kubeconfig context"
     if moved := [str(one) for one in new.domains() if one not in old.domains()]:
-        return f"{who} is in {join_abbreviated(moved)} from now on"
+        return f"{who} now belongs to a different failure domain: {join_abbreviated(moved)}"
     return ""
 
 
@@ -330,13 +333,13 @@ def _describe_application_change(change: _TwoPolicies, move: OngoingMove, name: 
             if move.run
             else "will not be included in the failback"
         )
-        return f"{name} leaves the policy, and {stays}"
+        return f"application {name} is removed from the policy, and {stays}"
     keys = ((one.zone, absolute_name(one.name), one.record_type.value) for one in old.dns)
     if gone := sorted({key[1] for key in keys if key not in change.new_names}):
-        return f"{name} no longer lists {join_abbreviated(gone)}, whose records stay as they are now"
+        return f"application {name} no longer lists the DNS name {join_abbreviated(gone)}, so its records stay as they are now"
     if _placement_changed(old, new):
         follows = "the run keeps its original plan" if move.run else "the failback will use the new placement"
-        return f"the placement of {name} changes, and {follows}"
+        return f"the placement of application {name} changes, and {follows}"
     return ""
 
 

@@ -78,7 +78,8 @@ def parse_cron(cron: str) -> dict[str, str]:
     if nth := _NTH_WEEKDAY.fullmatch(parts[4]):
         if parts[2] != "*":
             raise CronError(
-                f"{cron[:60]!r} cannot combine a day of the month with {parts[4]}; write * for the day"
+                f"cron expression {cron[:60]!r} cannot combine a day of the month with the "
+                f"weekday {parts[4]}; write * for the day of the month"
             )
         parts[2], parts[4] = f"{7 * int(nth[2]) - 6}-{7 * int(nth[2])}", nth[1]
     minute, hour, day, month, weekday = (
@@ -170,7 +171,7 @@ def _parse_list_item(piece: str, field: _Field) -> list[int]:
         last = max(first, field.last)
     step = int(match[2])
     if step == 0:
-        raise CronError(f"{piece!r} has a step of 0")
+        raise CronError(f"{piece!r} has a step of 0, but a cron step must be at least 1")
     if step > last - first:
         raise CronError(f"{piece!r} has a step of {step}, which is too large for the range {first} to {last}")
     return [_normalize_sunday(value, field) for value in range(first, last + 1, step)]

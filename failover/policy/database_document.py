@@ -41,7 +41,8 @@ class MemberDocument(Document):
     )
     host: HostName | None = Field(
         None,
-        description="Host name or address of the database member. Required with `dns`, and for `patroni`, whose standby databases replicate from the primary's `host`.",
+        description="Host name or address of the database member. Required if `dns` is set. Also required for "
+        "`patroni`, because standby databases replicate from the primary's `host`.",
     )
     port: Port = Field(5432, description="`patroni`: the port at `host`.")
     urls: list[OneLine] = Field(
@@ -51,8 +52,9 @@ class MemberDocument(Document):
     )
     stateful_set: Name | None = Field(
         None,
-        description="`patroni`: the StatefulSet of this database member. Fencing stops its pods. Without "
-        "`urls`, their REST API is reached through the API server's proxy.",
+        description="For `patroni`: the StatefulSet of this database member. To fence the member, failover "
+        "stops the StatefulSet's pods. If `urls` is unset, failover reaches Patroni's REST API "
+        "in these pods through the API server's proxy.",
     )
     api_port: Port = Field(8008, description="`patroni` without `urls`: port of the REST API in the pods.")
     api_scheme: Literal["http", "https"] = Field(
@@ -86,7 +88,10 @@ class DatabaseSpec(Document):
     )
     max_lag: Duration = Field(
         MAX_LAG_S,
-        description="Replication lag limit, at least 5s. A standby database that lags more raises a warning, and is excluded from switchovers and automatic promotion. If unset, a standby fed from an archive may also lag by `archive_timeout` plus 60 s, except for an automatic promotion.",
+        description="Replication lag limit, at least 5s. A standby database that lags more raises a warning, "
+        "and is excluded from switchovers and automatic promotion. If this field is unset, a "
+        "standby fed from a WAL archive may also lag by `archive_timeout` plus 60 s. That "
+        "allowance does not apply to automatic promotion.",
     )
     rpo: Duration | None = Field(
         None,
@@ -94,11 +99,15 @@ class DatabaseSpec(Document):
     )
     promote: Literal["person", "when-fenced", "unfenced"] = Field(
         "person",
-        description="Who promotes a standby database when the primary is lost. `person`: only you. `when-fenced`: automation, once the old primary is confirmed stopped. `unfenced`: also once the primary's region has been down for `after`, which accepts two writers (two primaries at once).",
+        description="Who promotes a standby database when the primary is lost. `person`: only you. `when-fenced`: "
+        "automation, once the old primary is confirmed stopped. `unfenced`: automation, even without "
+        "that confirmation, once the primary's region has been down for the time in `after`. `unfenced` "
+        "accepts two writers (two primaries at once).",
     )
     after: Duration | None = Field(
         None,
-        description="Required with `promote: unfenced`: how long the primary's region must be down. At least 30s.",
+        description="How long the primary's region must be down before automation promotes a standby "
+        "database. At least 30s. Required with `promote: unfenced`.",
     )
     fence: Literal["best-effort"] | None = Field(
         None,
@@ -106,7 +115,7 @@ class DatabaseSpec(Document):
         "reject changes from a controller that is no longer the leader.",
     )
     dns: WriterNameDocument | None = Field(
-        None, description="A DNS name that follows the writer: it points to the current primary."
+        None, description="A DNS name that failover keeps pointed at the database's current primary."
     )
     global_cluster: Name | None = Field(
         None, description="Required for `aurora-global`: identifier of the global cluster."

@@ -32,7 +32,9 @@ API_VERSION = "failover/v1alpha1"
 class Metadata(Document):
     """Names a document."""
 
-    name: Name = Field(description="Unique among the documents of its kind.")
+    name: Name = Field(
+        description="Name of this document. Must be unique among the documents of the same kind."
+    )
 
 
 class PlacementDocument(Document):
@@ -43,7 +45,8 @@ class PlacementDocument(Document):
 
     cluster: Name | None = Field(None, description="One cluster.")
     domain: OneLine | None = Field(
-        None, description="Every cluster of a domain, such as `region/eu-west`. `fleet` selects all clusters."
+        None,
+        description="Selects every cluster of a failure domain, such as `region/eu-west`. `fleet` selects all clusters.",
     )
     labels: Labels | None = Field(None, description="Every cluster that has all of these labels.")
     weight: int = Field(
@@ -71,7 +74,10 @@ class SpreadDocument(Document):
         description="Kind of failure domain to spread the replicas over."
     )
     at_least: int = Field(
-        0, ge=0, le=1000, description="Number of domains that must hold a replica. 0: no limit."
+        0,
+        ge=0,
+        le=1000,
+        description="Minimum number of failure domains that must run a replica. 0 means no minimum.",
     )
     at_most: int | None = Field(
         None,
@@ -116,7 +122,10 @@ class WorkloadDocument(Document):
     )
     volumes: Literal["local", "shared", "replicated"] = Field(
         "local",
-        description="`shared` or `replicated`: a single writer's data is available in all its clusters, so you may move the workload. `local`: the workload stays in place, because elsewhere it would start with empty or outdated volumes.",
+        description="Whether the data of a single writer (a workload that must never run twice) exists in its "
+        "other clusters. `shared` or `replicated`: the data is available in all its clusters, so "
+        "you may move the workload. `local`: the workload stays in place, because elsewhere it "
+        "would start with empty or outdated volumes.",
     )
     requests: Amounts = Field(
         {},
@@ -136,7 +145,8 @@ class WorkloadDocument(Document):
     spread: list[SpreadDocument] = Field([], description="Limits for each failure domain.")
     strategy: Literal["balance", "most-free", "pack", "cost"] = Field(
         "balance",
-        description="Which clusters of a group get more replicas: `balance` by weight, `most-free` by weight and free capacity, `pack` the fullest, `cost` the cheapest.",
+        description="How replicas are divided among equally preferred clusters. `balance` divides by weight, and `most-free` by "
+        "weight and free capacity. `pack` prefers the fullest cluster, and `cost` the cheapest.",
     )
     standby: int = Field(
         0,
@@ -155,10 +165,13 @@ class WindowDocument(Document):
     timezone: OneLine = Field("UTC", description="IANA time zone of `cron`, such as `Asia/Kolkata`.")
     duration: Duration = Field(description="How long the window lasts, 1m to 7d.")
     weights: dict[OneLine, Annotated[int, Field(ge=0, le=1000)]] = Field(
-        {}, description="Weight of each cluster, by cluster or domain. `weights` or `groups` is required."
+        {},
+        description="Placement weights during this time window, keyed by cluster or "
+        "failure domain. `weights` or `groups` is required.",
     )
     groups: dict[OneLine, Annotated[int, Field(ge=0, le=9)]] = Field(
-        {}, description="Group of each cluster, by cluster or domain."
+        {},
+        description="Order of preference (`group`) of the clusters during this time window, keyed by cluster or failure domain.",
     )
 
 
@@ -194,7 +207,8 @@ class DNSDocument(Document):
     )
     clusters: list[Name] = Field(
         [],
-        description="Clusters that may be published, in order of preference. Default: those of the placements.",
+        description="Clusters that this DNS name may point to, in order of preference. "
+        "Default: the clusters in the application's placements.",
     )
     steer: Steer = Field(
         False,
@@ -202,8 +216,8 @@ class DNSDocument(Document):
     )
     external_dns: Literal["create-only"] | None = Field(
         None,
-        description="Declares that the external-dns instance that has marked this DNS name as its own runs with "
-        "`--policy=create-only`, so it will not revert failover's changes.",
+        description="Set this if external-dns owns this DNS name but runs with "
+        "`--policy=create-only`, and therefore will not revert failover's changes.",
     )
 
 
@@ -211,7 +225,7 @@ class OverrideDocument(Document):
     """Overrides values of one object of `manifests` in some clusters. If several overrides set the same field, the last one wins."""
 
     where: OneLine = Field(
-        description="Cluster or domain whose clusters get the values, such as `provider/aws`."
+        description="The cluster or failure domain that this override applies to, such as `provider/aws`."
     )
     object: OneLine = Field(
         description="The object, as `Kind/namespace/name`, or `Kind/name` if it has no namespace."
@@ -235,8 +249,9 @@ class ApplicationSpec(Document):
         100,
         ge=0,
         le=100,
-        description="Percent of the demand that must be ready elsewhere before a planned change moves clients. After a loss they "
-        "move earlier: once the share of missing replicas is below the share of failing clients.",
+        description="Percent of the needed replicas that must be ready in other clusters before a planned change "
+        "moves traffic. In an outage, traffic moves earlier: as soon as the percentage of missing "
+        "replicas is lower than the percentage of failing clients.",
     )
     on_shortage: Literal["partial", "hold", "shed"] | None = Field(
         None,
@@ -244,7 +259,8 @@ class ApplicationSpec(Document):
     )
     traffic: Literal["after-capacity", "first"] = Field(
         "after-capacity",
-        description="When DNS changes in an evacuation: once enough replicas are ready elsewhere, or at once.",
+        description="When an evacuation changes DNS: `after-capacity` waits until enough replicas "
+        "are ready elsewhere, and `first` changes DNS at once.",
     )
     moves_on_after: Duration = Field(
         90.0,
@@ -252,17 +268,18 @@ class ApplicationSpec(Document):
     )
     connection_drain: Duration = Field(
         0.0,
-        description="How long a planned move waits, after the old TTL, before it stops the last replicas in a cluster. Set it "
-        "above the longest time for which your ingress keeps a connection open. A move after a loss never waits.",
+        description="How long a planned move waits for open connections to close before it stops a cluster's last "
+        "replicas. The wait starts when the old DNS TTL has expired. Set it above your ingress's "
+        "maximum connection age. A move after an outage never waits.",
     )
     manifests: OneLine | None = Field(
         None,
-        description="Folder beside this file with the Kubernetes objects that the application needs: plain YAML or JSON, a "
-        "Kustomize folder or a Helm chart. All folders inside it belong to it.",
+        description="Folder beside this file with the Kubernetes objects that the application needs: plain YAML or "
+        "JSON, a Kustomize folder or a Helm chart. Subfolders are included.",
     )
     namespace: Name | None = Field(
         None,
-        description="Namespace for objects of `manifests` that name none. It is created if it is missing.",
+        description="Namespace for objects in `manifests` that do not specify a namespace. The namespace is created if it is missing.",
     )
     values: list[OneLine] = Field(
         [],
@@ -276,13 +293,15 @@ class ApplicationSpec(Document):
     )
     together: bool | None = Field(
         None,
-        description="Keeps workloads that may run in the same clusters together: a cluster runs at "
-        "least one replica of each, or none of them. Default: true with `manifests`. Use "
-        "`false` for a service mesh or queue workers.",
+        description="If true, a cluster runs either at least one replica of every workload, or no workload at "
+        "all. Applies to workloads that may run in the same clusters. Default: true with "
+        "`manifests`. Use `false` for a service mesh or queue workers.",
     )
     replicas: Literal["divided", "each"] | None = Field(
         None,
-        description="`divided`: a workload's replica count is a total, split among the clusters. `each`: every serving cluster runs that count. Default: `each` if a manifest omits replicas, or sets 1 in an application with other workloads; otherwise `divided`.",
+        description="`divided`: a workload's replica count is a total, split among the clusters. `each`: every serving "
+        "cluster runs that count. The default is `divided`, except in two cases: the manifest omits "
+        "`replicas`, or it sets `replicas: 1` and the application has other workloads.",
     )
     placement: list[PlacementDocument] = Field(
         [],
@@ -291,12 +310,12 @@ class ApplicationSpec(Document):
         "`manifests`, unless `workloads` names the clusters.",
     )
     overrides: list[OverrideDocument] = Field(
-        [], max_length=1000, description="Values of the manifests that differ in some clusters."
+        [], max_length=1000, description="Overrides values in the manifests for specific clusters."
     )
     workloads: list[WorkloadDocument] = Field(
         [],
-        description="Workloads that exist in the clusters, and where their replicas may run. For a "
-        "workload of `manifests`, these rules replace `placement`.",
+        description="The application's workloads, and the clusters where each may run. If a listed workload is also "
+        "in `manifests`, its entry here overrides the application's `placement`.",
     )
     ignore_workloads: list[NamePattern] = Field(
         [],
@@ -310,12 +329,14 @@ class ApplicationSpec(Document):
     )
     probe: Probe | None = Field(
         None,
-        description="Checks the application itself at each cluster. If this probe fails, the "
-        "cluster is removed only from this application's DNS names.",
+        description="A health probe of the application itself, sent to each cluster. A cluster that fails this probe is "
+        "removed from this application's DNS names. Other applications are not affected.",
     )
     check: bool = Field(
         True,
-        description="Whether vantages check that the application serves clients, at each cluster and through DNS (docs/guides/checks.md). With `false`, the application is `unverified` and failing requests do not page. A `probe` is still sent.",
+        description="Whether vantages check that the application serves clients, at each cluster and through DNS "
+        "(docs/guides/checks.md). With `false`, the application is shown as `unverified`, and failing requests "
+        "do not page you. This setting does not disable the application's `probe`.",
     )
     failback_steps: list[Annotated[int, Field(ge=1, le=100)]] = Field(
         [10, 50, 100],
@@ -337,11 +358,14 @@ class ApplicationSpec(Document):
         description="Recovery time objective: `3m` means that clients are served elsewhere within three minutes of a loss. Drills and real incidents are measured against this value. Needs `dns`.",
     )
     windows: list[WindowDocument] = Field(
-        [], max_length=1000, description="Time windows in which different weights or groups apply."
+        [],
+        max_length=1000,
+        description="Time windows in which the clusters have different placement weights or a different order of preference.",
     )
     team: TeamDocument | None = Field(
         None,
-        description="Enables `failover app deploy` for the admins that are limited to this application, and sets their limits.",
+        description="Lets the application's team (admins whose access is limited to this application) "
+        "run `failover app deploy`, and limits what they may deploy.",
     )
 
     @property

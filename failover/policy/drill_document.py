@@ -41,10 +41,13 @@ class DrillSpec(Document):
     domains: list[OneLine] = Field(
         min_length=1,
         max_length=1000,
-        description="Domains such as `region/eu-west`. Each drill tests the next one in turn.",
+        description="Failure domains to test, such as `region/eu-west`. Each run of the drill tests the next domain in the list.",
     )
     how: Literal["plan", "application", "region", "traffic"] = Field(
-        description="`plan` changes nothing: it plans for the loss, and checks permissions, credentials and standbys live. `application` moves `applications` away and back. `region` drains the domain, waits, and fails back. `traffic` moves only traffic away and back, and keeps the domain's replicas running, like `drain --keep-running`."
+        description="What the drill does. `plan` changes nothing: it plans for the loss, and runs live checks of "
+        "permissions, credentials and standbys. `application` moves the listed `applications` away and back. "
+        "`region` drains the failure domain, waits, and fails back. `traffic` moves only traffic away and "
+        "back, and keeps the replicas running, like `drain --keep-running`."
     )
     applications: list[Name] = Field(
         [],
@@ -55,9 +58,12 @@ class DrillSpec(Document):
     databases: list[Name] = Field(
         [],
         max_length=100,
-        description="Databases that the drill switches over. Other databases stay in place, as do applications that run `beside` them.",
+        description="Databases that the drill switches over. Other databases do not move. Applications that must run in "
+        "the same region as those other databases (`beside`) do not move either.",
     )
-    hold: Duration = Field(600.0, description="How long the domain stays drained.")
+    hold: Duration = Field(
+        600.0, description="How long the drill keeps the failure domain drained before it fails back."
+    )
     stop_at: Percent = Field(
         f"{STOP_AT:g}%",
         validate_default=True,

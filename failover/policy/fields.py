@@ -221,7 +221,7 @@ API_VERSION_PATTERN = r"^[a-z0-9][-a-z0-9.]*/[a-z0-9]+$"
 KEY_PATTERN = r"^[A-Za-z][A-Za-z0-9]*$"
 PATTERN_HINTS = {
     NAME_PATTERN: "name: use lower-case letters, digits, - and . (at most 63 characters)",
-    KIND_PATTERN: "kind: write it as its manifest does, such as CloneSet",
+    KIND_PATTERN: "kind: write the kind as in the workload's manifest, such as CloneSet",
     API_VERSION_PATTERN: "group and version, such as apps.kruise.io/v1alpha1",
     KEY_PATTERN: "key of `spec`: write `size` for `.spec.size`. Nested fields are not supported",
 }

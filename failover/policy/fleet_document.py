@@ -32,7 +32,9 @@ else:
 class Probe(Document):
     """A data-plane probe: it does what a client would do."""
 
-    kind: ClientProbe = Field("https", description="An HTTPS request, an HTTP request, or a TCP connection.")
+    kind: ClientProbe = Field(
+        "https", description="How to probe: with an HTTPS request, an HTTP request, or a TCP connection."
+    )
     port: Port = Field(443, description="TCP port.")
     server_name: HostName | None = Field(
         None, description="TLS server name (SNI). Default: the endpoint's `hostname`."
@@ -55,7 +57,9 @@ class ClusterProbe(Probe):
 
     address: AddressOrName | None = Field(
         None,
-        description="Address or host name to probe. Default: those of `endpoint`. If the endpoint answers only while an application runs, give an address that always answers, such as that of `failover join --responder`.",
+        description="Address or host name to probe. Default: the cluster's `endpoint`. If the endpoint answers "
+        "only while an application runs, give an address that always answers. For example, "
+        "`failover join --responder` starts pods that answer probes.",
     )
 
 
@@ -66,11 +70,17 @@ class HoldDown(Document):
         3,
         ge=2,
         le=100,
-        description="Number of changes between serving and not serving within `window` that starts a hold-down.",
+        description="How many times a cluster must change between up and down within `window` to count as "
+        "flapping. A flapping cluster temporarily receives no replicas (hold-down).",
     )
-    window: Duration = Field(600.0, description="Time window in which `changes` are counted.")
+    window: Duration = Field(
+        600.0,
+        description="Time window in which a cluster's changes between up and down are counted to detect flapping.",
+    )
     base: Duration = Field(
-        300.0, description="Length of the first hold-down. Each further one is twice as long."
+        300.0,
+        description="How long a flapping cluster receives no replicas the first time "
+        "(hold-down). Each further hold-down is twice as long.",
     )
     max: Duration = Field(21600.0, description="Longest hold-down.")
 
@@ -79,11 +89,16 @@ class ObjectiveDocument(Document):
     """How well a data plane must serve. A cluster that misses it is `DEGRADED`: that is reported, and nothing moves."""
 
     errors_percent: float = Field(
-        7.0, gt=0, le=100, description="Percent of the probes that may fail or be slower than `latency`."
+        7.0,
+        gt=0,
+        le=100,
+        description="Percent of the probes that may fail or be slower than `latency` before the cluster counts as `DEGRADED`.",
     )
-    window: Duration = Field(60.0, description="Time over which probes are counted.")
+    window: Duration = Field(
+        60.0, description="Time window over which the percentage of failed or slow probes is measured."
+    )
     latency: Duration | None = Field(
-        None, description="An answer that takes longer counts as an error. Default: no limit."
+        None, description="A probe that takes longer than this counts as an error. Default: no limit."
     )
 
 
@@ -112,19 +127,23 @@ class TimingDocument(Document):
         None, description="How long a quorum must see an outage before automation acts. At most 1h."
     )
     inventory_interval: Duration | None = Field(
-        None, description="Time between two inventories of a cluster's nodes and workloads."
+        None, description="How often the controller reads each cluster's nodes and workloads (the inventory)."
     )
     inventory_max_age: Duration | None = Field(
         None,
-        description="A cluster whose inventory is older than this gets no replicas. At least twice `inventoryInterval`.",
+        description="A cluster gets no new replicas if its nodes and workloads were last read "
+        "longer ago than this. At least twice `inventoryInterval`.",
     )
     lease: Duration | None = Field(
-        None, description="How long a controller leads without renewing its lease."
+        None,
+        description="How long a controller remains the leader without renewing its leader-election lease.",
     )
-    lease_renew: Duration | None = Field(None, description="Time between two renewals of the lease.")
+    lease_renew: Duration | None = Field(
+        None, description="How often the leading controller renews its leader-election lease."
+    )
     lease_margin: Duration | None = Field(
         None,
-        description="Safety margin before the lease expires, in which the leader sends no changes. "
+        description="The leader stops sending changes this long before its leader-election lease expires. "
         "`leaseRenew` plus `leaseMargin` must be shorter than `lease`.",
     )
     stable: Duration | None = Field(
@@ -132,9 +151,11 @@ class TimingDocument(Document):
     )
     hold_down: HoldDown | None = Field(
         None,
-        description="When a flapping cluster is put in hold-down (receives no replicas), and for how long.",
+        description="When a cluster counts as flapping, and how long it then receives no replicas.",
     )
-    objective: ObjectiveDocument | None = Field(None, description="When a data plane counts as `DEGRADED`.")
+    objective: ObjectiveDocument | None = Field(
+        None, description="Limits on probe errors and latency above which a cluster counts as `DEGRADED`."
+    )
 
 
 class Probes(Document):
@@ -202,8 +223,9 @@ class ClusterFacts(DomainFacts):
 
     endpoint: EndpointDocument = Field(
         EndpointDocument(),
-        description="How clients reach the cluster. Without an address or a host name, probes cannot check whether the cluster "
-        "serves: it then gets replicas when you run `failover deploy`, but never from automation.",
+        description="How clients reach the cluster. Without an address or a host name, probes cannot "
+        "check whether the cluster serves. Automation never moves replicas to such a cluster, "
+        "but `failover deploy` still places replicas in it.",
     )
     access: Access = Field(description="How the controller reaches the cluster's API server.")
     fence: Literal["policy", "best-effort"] | None = Field(
@@ -212,7 +234,9 @@ class ClusterFacts(DomainFacts):
         "admission policy of `failover rbac --fence`. `best-effort`: by `resourceVersion` alone. Must be set, to "
         "either value, if an application in mode `auto` is placed in the cluster.",
     )
-    probe: ClusterProbe = Field(ClusterProbe(), description="How vantages check the cluster's data plane.")
+    probe: ClusterProbe = Field(
+        ClusterProbe(), description="How vantages check that the cluster serves clients."
+    )
     heartbeat_sha256: TokenDigests = Field(
         None,
         validate_default=True,
@@ -233,7 +257,9 @@ class ClusterDocument(ClusterFacts, Named):
 class ClusterSpec(ClusterFacts):
     """A cluster of the fleet in a document of its own, as `failover join` writes it."""
 
-    provider: Name = Field(description="The cluster's provider, which may also appear in the Fleet.")
+    provider: Name = Field(
+        description="Name of the cluster's provider. This may be a provider that the Fleet document already lists."
+    )
     region: Name = Field(description="The cluster's region. A region name belongs to only one provider.")
     datacenter: Name | None = Field(
         None, description="The cluster's datacenter. Default: the name of the region."
@@ -283,13 +309,13 @@ class VantageDocument(Document):
     name: Name = Field(description="Unique in the fleet.")
     region: Name | None = Field(
         None,
-        description="Region of the fleet in which the vantage runs. The vantage does not vote on the "
-        "data plane of that region. Default: outside every region.",
+        description="Region of the fleet in which the vantage runs. A vantage does not vote on whether clusters "
+        "in its own region serve clients. Default: outside every region.",
     )
     controller: bool = Field(
         False,
-        description="Whether this vantage is a controller. At least one vantage must be a controller. If there are "
-        "several, `run --vantage` tells each controller which vantage it is.",
+        description="Whether a controller sends this vantage's probes. At least one vantage must be a controller. With "
+        "several controllers, give each its vantage name with `failover run --vantage`.",
     )
     token_sha256: TokenDigests = Field(
         None,
@@ -348,7 +374,7 @@ class FleetSpec(Document):
     witnesses: list[Name] = Field(
         [],
         description="Clusters that run a controller but no applications, as added by `failover join "
-        "--witness`. No placement selects them, and they need no endpoint.",
+        "--witness`. These clusters never receive replicas, and need no endpoint.",
     )
     vantages: list[VantageDocument] = Field(
         min_length=1,

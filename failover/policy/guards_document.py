@@ -14,8 +14,9 @@ class GuardsSpec(Document):
         1,
         ge=1,
         le=100,
-        description="Maximum number of regions that may be evacuated or have their traffic moved away, and still be "
-        "unhealthy, at the same time. Default with four or more regions: half of them.",
+        description="Maximum number of regions that may be failed over at the same time. A region "
+        "counts while it is still unhealthy after an evacuation or a traffic move. Default "
+        "with four or more regions: half of the regions.",
     )
     per_hour: int = Field(
         1,
@@ -28,15 +29,16 @@ class GuardsSpec(Document):
         2,
         ge=1,
         le=1000,
-        description="Like `perHour`, but for 24 hours. Default with six or more regions: half of them.",
+        description="Maximum number of regions that automation may fail over from in 24 hours, counted as for "
+        "`perHour`. Default with six or more regions: half of the regions.",
     )
     correlated_limit: int | None = Field(
         None,
         ge=1,
         le=1000,
-        description="Maximum number of regions that may start to fail at once, meaning less than two probe "
-        "intervals plus a timeout apart. If more fail, all automation freezes. Default: 1 with "
-        "up to 5 regions, otherwise 34 % of the regions.",
+        description="Maximum number of regions that may start to fail simultaneously. If more fail, all automation stops (a "
+        "freeze). Failures count as simultaneous if they start less than two probe intervals plus one timeout "
+        "apart. Default: 1 with up to 5 regions, otherwise 34 % of the regions.",
     )
     changes_per_second: float | None = Field(
         None,
@@ -54,11 +56,14 @@ class GuardsSpec(Document):
         50,
         ge=1,
         le=100_000,
-        description="Maximum number of replicas that one rebalance, or one time window, may move.",
+        description="Maximum number of replicas that one rebalance may move, including a "
+        "rebalance started by an application's time window.",
     )
     add_replicas: Literal["on-suspicion", "on-verdict"] = Field(
         "on-suspicion",
-        description="When replacement replicas start in `mode: auto`: while a loss is still being confirmed (pre-scaling, in free capacity only), or after confirmation. Unneeded replicas are removed after 10 minutes.",
+        description="Whether `mode: auto` starts replacement replicas while an outage is still being "
+        "confirmed, or only after confirmation. The early start (pre-scaling) uses only free "
+        "capacity. Unneeded replicas are removed after 10 minutes.",
     )
     soak: Duration = Field(
         60.0,

@@ -61,17 +61,18 @@ def connection_sentences(plan: Plan) -> list[str]:
     """Says what happens to open connections wherever the plan stops the last replica of a workload."""
     if plan.keep_running:
         sentence = (
-            f"open connections: nothing stops in {join_abbreviated(plan.sources)}, so existing connections "
-            "keep working. Their clients move when they reconnect. Replicas, single writers and "
-            "the writers of databases stay where they are"
+            f"open connections: nothing stops in {join_abbreviated(plan.sources)}, so existing "
+            "connections keep working. Clients move when they reconnect. Replicas, single-writer "
+            "workloads and database primaries stay where they are"
         )
         starts = (
             one for one in plan.scales if one.field is ScaleField.REPLICAS and one.after and not one.before
         )
         if standbys := sorted({one.cluster for one in starts}):
             sentence += (
-                f". The failback stops the replicas that start in {join_abbreviated(standbys)}. That breaks the connections opened there "
-                "meanwhile, unless the ingress closes them within `connectionDrain` (docs/guides/connections.md)"
+                ". The later failback stops the replicas that this plan starts in "
+                f"{join_abbreviated(standbys)}. Connections to those replicas then break, unless the ingress "
+                "closes the connections within `connectionDrain` (docs/guides/connections.md)"
             )
         return [sentence] if plan.steps else []
     waits, groups = connection_waits(plan), dict[float | None, list[ScaleStep]]()
@@ -88,15 +89,22 @@ def _describe_stops(plan: Plan, stops: Sequence[ScaleStep], wait_s: float | None
     clusters = join_abbreviated(sorted({one.cluster for one in stops}))
     if wait_s is None:
         return (
-            f"open connections: the single writer {join_abbreviated(dict.fromkeys(str(one.workload) for one in stops))} stops in {clusters} "
-            "before it starts elsewhere. Its connections break then, and `connectionDrain` does not delay that"
+            "open connections: workload "
+            f"{join_abbreviated(dict.fromkeys((str(one.workload) for one in stops)))} must never run twice, "
+            f"so it stops in {clusters} before it starts elsewhere. Its connections break when it stops, "
+            "without a wait for `connectionDrain`"
         )
-    stop = f"open connections: the last replicas of {join_abbreviated(dict.fromkeys(one.application for one in stops))} in {clusters} stop"
+    stop = (
+        "open connections: the last replicas of application "
+        f"{join_abbreviated(dict.fromkeys((one.application for one in stops)))} in cluster "
+        f"{clusters} stop"
+    )
     if wait_s:
         return (
-            f"{stop} after a wait of {exact_duration(wait_s)} for connections to close. Requests on a connection that is still "
-            f"open then fail until the client reconnects, so limit the age of connections at the ingress to "
-            f"some seconds less than {exact_duration(wait_s)} (docs/guides/connections.md)"
+            f"{stop} after a wait of {exact_duration(wait_s)} for connections to close. If a connection "
+            "is still open after the wait, its requests fail until the client reconnects. To avoid "
+            "that, limit the age of connections at the ingress to a few seconds less than "
+            f"{exact_duration(wait_s)} (docs/guides/connections.md)"
         )
     remedy = (
         "limit the age of connections at the ingress, and set `connectionDrain` or --connection-drain above that age"

@@ -28,7 +28,7 @@ class EarlyPlan:
         if not _is_complete_plan(self.plan) or any(
             state.writer in self.plan.sources for state in snapshot.databases.values()
         ):
-            return "the plan depends on the latest capacity or on a database"
+            return "the earlier plan cannot be reused, because it depends on the latest free capacity or on a database's state"
         if policy is not self.policy:
             return "the policy has changed"
         if _health(before, policy) != _health(snapshot, policy):
@@ -45,7 +45,7 @@ class EarlyPlan:
         ):
             return "a cluster's inventory has changed"
         if _baselines_and_writers(before) != _baselines_and_writers(snapshot):
-            return "baseline replicas or a database's writer have changed"
+            return "baseline replica counts have changed, or a database has a different primary"
         others = (field.name for field in fields(Snapshot) if field.name not in COMPARED_SEPARATELY)
         return next(
             (

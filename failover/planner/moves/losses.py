@@ -168,8 +168,8 @@ def _placement_request(
     notes.update(dict.fromkeys(describe_stuck(workload.ref, waiting)))
     if loss.unknown:
         notes[
-            f"no inventory shows how many replicas of {workload.ref} ran in a source cluster; the number "
-            "of replacement replicas is based on the workload's recorded demand"
+            f"the replica count of {workload.ref} could not be read in a cluster that it is leaving; the number of "
+            "replacement replicas is based on how many replicas the workload was recorded to need"
         ] = None
     closed = (
         single and loss.replicas > 0 and (not may_move_writers(fleet) or stays_with_its_data(fleet, workload))
@@ -177,7 +177,8 @@ def _placement_request(
     if single and loss.replicas and (running := _runs_elsewhere(fleet, workload)):
         where = ", ".join(running)
         notes[
-            f"{workload.ref} is a single writer and already runs in {where}; no second instance is started"
+            f"workload {workload.ref} must never run twice (single writer) and already "
+            f"runs in {where}; no second instance is started"
         ] = None
         closed = True
     return PlacementRequest(
@@ -293,7 +294,7 @@ def candidates(
             why = fleet.unread(rule.cluster, workload.ref) or fleet.creations.impossible.get(
                 (rule.cluster, application.name)
             )
-            remedy = why or "the object does not exist there; create it with 0 replicas"
+            remedy = why or "the workload does not exist in that cluster; create it with 0 replicas"
             notes[f"{rule.cluster} cannot take {workload.ref}: {remedy}"] = None
             continue
         if state.unscalable:

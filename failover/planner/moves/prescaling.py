@@ -115,7 +115,9 @@ def end_prescaling(snapshot: Snapshot, policy: Policy, runs: Sequence[tuple[RunI
         verdicts=verdicts,
         applications=applications,
         steps=steps,
-        reasons=(f"{request.domain} serves again: the replicas that were pre-scaled elsewhere are removed",),
+        reasons=(
+            f"{request.domain} serves again: the replicas that were added elsewhere during its suspected outage are removed",
+        ),
         assumptions=assumptions_of(policy.generation, verdicts, steps, frozenset(sources)),
         undoes=tuple(run for run, _ in runs),
         resting=baseline_rows(fleet, applications, steps),
@@ -180,7 +182,7 @@ def _unreachable_refusal(application: ApplicationName, clusters: Iterable[Cluste
     names = ", ".join(sorted(clusters))
     return Refusal(
         code="control-plane",
-        sentence=f"{names} cannot be changed now, so the pre-scaled replicas there keep running",
+        sentence=f"cluster {names} cannot be changed now, so the replicas that were added to it for a suspected outage keep running",
         application=application,
         overridable=False,
     )

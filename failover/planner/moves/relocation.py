@@ -164,9 +164,9 @@ def _refuse_overload(
             return Refusal(
                 code="capacity-floor",
                 sentence=(
-                    f"{name} would run {move.served.ready.get(name, 0)} replicas of {move.workload.ref} for "
-                    f"{round(100 * move.served.shares[name])} % of the clients, who need at least {least}; a "
-                    "drain cannot start until there is enough capacity"
+                    f"cluster {name} would serve {round(100 * move.served.shares[name])} % of the clients with "
+                    f"only {move.served.ready.get(name, 0)} replicas of {move.workload.ref}, but needs at least "
+                    f"{least}; a drain cannot start until there is enough capacity"
                 ),
                 evidence=(f"cluster={name}", f"served={float(move.served.served):.0%}"),
                 application=application.name,
@@ -182,7 +182,7 @@ def _warn_without_dns(fleet: FleetView, application: Application, steps: tuple[S
         return ()
     if fleet.request.run_kind is not RunKind.DRAIN:
         return (no_dns_warning(application.name),)
-    first = f"take {', '.join(sorted(fleet.sources))} out of its load balancer"
+    first = f"take cluster {', '.join(sorted(fleet.sources))} out of the application's load balancer"
     return (
         (
             f"this drain moves no clients of {application.name}, which has no `dns` in the "
@@ -194,7 +194,8 @@ def _warn_without_dns(fleet: FleetView, application: Application, steps: tuple[S
 def _writers_kept(fleet: FleetView, moves: Iterable[Move]) -> list[str]:
     """Names the single writers that `--keep-running` leaves in the sources."""
     return [
-        f"the single writer {move.workload.ref} keeps running in {source}"
+        f"workload {move.workload.ref} must never run twice (single writer), so "
+        f"it is not moved and keeps running in {source}"
         for move in moves
         if move.single and fleet.request.keep_running
         for source in running_sources(fleet, move)
@@ -231,19 +232,24 @@ def _single_writer_refusal(
         staying = refusal_for_data(fleet, application, (move.workload for move in singles))
         return staying or _unless_overridden(fleet, _writer_behind_probe(fleet, application, singles))
     names = ", ".join(str(move.workload.ref) for move in singles)
-    why = "automation never moves single writers, because the old writer may still run behind a network partition"
+    why = (
+        "automation never moves such a workload, because the old pod may still run behind a network partition"
+    )
     by_volume = ", ".join(
         str(move.workload.ref) for move in singles if move.workload.writers is not Writers.SINGLE
     )
     if by_volume:
-        why += f"; {by_volume} mounts a volume that only one node may write, and `writers: many` in the policy overrides that"
+        why += (
+            f"; {by_volume} counts as a single writer because it mounts a volume that only one node "
+            "may write (to override this, set `writers: many` in the policy)"
+        )
     if any(has_local_data(fleet, move.workload) for move in singles):
-        why += "; in another cluster it starts with empty volumes or old data"
+        why += "; in another cluster the workload would start with empty volumes or old data"
     if any(move.bound for move in singles):
-        why += "; a Service selects it, so the rest of the application stays with it"
+        why += "; a Service selects this workload, so the rest of the application stays in the same cluster"
     refusal = Refusal(
         code="single-writer",
-        sentence=f"{names} is a single writer: {why}",
+        sentence=f"workload {names} is a single writer and must never run twice: {why}",
         evidence=tuple(f"workload={move.workload.ref}" for move in singles),
         application=application.name,
         overridable=True,
@@ -261,8 +267,8 @@ def _bound_to_running_writer(
     return Refusal(
         code=KEEPS_WRITER,
         sentence=(
-            f"clients are served only where the single writer {names} runs, and it cannot move without being stopped; "
-            "a drain without --keep-running moves it"
+            f"clients are served only in the cluster that runs workload {names}. That workload must never run twice, "
+            "so it has to stop before it moves; to move it, drain without --keep-running"
         ),
         evidence=tuple(f"workload={move.workload.ref}" for move in singles),
         application=application.name,
@@ -280,8 +286,9 @@ def _writer_behind_probe(
                 return Refusal(
                     code="single-writer",
                     sentence=(
-                        f"{move.workload.ref} is a single writer and answers the health probe of {source}, which would "
-                        "look down without it; point the cluster's probe at another Service"
+                        f"workload {move.workload.ref} must stop before it moves (single writer), but it "
+                        f"answers the health probe of {source}. Stopping it would make the cluster look "
+                        "down; point the cluster's probe at another Service"
                     ),
                     evidence=(f"workload={move.workload.ref}",),
                     application=application.name,
@@ -298,7 +305,7 @@ def _uncounted_clusters(without_traffic: frozenset[ClusterName], targets: Eligib
         if (refusal := targets.get(cluster)) is not None
     ]
     return (
-        f"; replicas in {', '.join(uncounted)} do not count: no DNS name sends clients there"
+        f"; replicas in {', '.join(uncounted)} do not count as capacity: no DNS name sends clients to them"
         if uncounted
         else ""
     )
@@ -330,8 +337,8 @@ def _refuse_unknown_demand(
         return Refusal(
             code="capacity-floor",
             sentence=(
-                f"the demand for {unseen[0].workload.ref} is unknown: a source cluster has no "
-                "inventory, and no required replica count was recorded"
+                f"cannot tell how many replicas of {unseen[0].workload.ref} are needed: a cluster that the workload "
+                "is leaving has not been read, and no required replica count was recorded"
             ),
             evidence=tuple(f"workload={move.workload.ref}" for move in unseen),
             application=application.name,
@@ -354,7 +361,7 @@ def _refuse_no_target(
             code="no-target",
             sentence=(
                 f"no eligible cluster runs {stranded[0].workload.ref} or has capacity for its "
-                f"{stranded[0].loss.replicas} lost replicas; its clients stay where they are{uncounted}"
+                f"{stranded[0].loss.replicas} lost replicas, so its traffic is not moved{uncounted}"
             ),
             evidence=tuple(f"workload={move.workload.ref}" for move in stranded),
             application=application.name,
@@ -382,8 +389,8 @@ def _refuse_below_floor(
     evidence = tuple(f"{move.workload.ref}: capacity={move.capacity} demand={move.demand}" for move in short)
     worst = short[0]
     sentence = (
-        f"the remaining clusters would carry {worst.capacity} of {worst.demand} replicas of {worst.workload.ref}, "
-        f"below the floor of {application.floor} %"
+        f"the remaining clusters would run only {worst.capacity} of the {worst.demand} replicas that "
+        f"{worst.workload.ref} needs, below the required minimum of {application.floor} % (`floor`)"
     )
     why = (
         "a drain cannot start until there is enough capacity"
@@ -418,8 +425,8 @@ def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...
             )
         if move.below_floor(application.floor):
             notes.append(
-                f"{move.workload.ref} is left with {move.capacity} of {move.demand} replicas, below the floor "
-                f"of {application.floor} %; its traffic moves anyway"
+                f"workload {move.workload.ref} is left with {move.capacity} of {move.demand} needed replicas, below "
+                f"the minimum of {application.floor} % (`floor`); its traffic moves anyway"
             )
         if move.single and has_local_data(fleet, move.workload):
             notes += (empty_volume_warning(move.workload, one.cluster) for one in move.additions)
@@ -427,17 +434,21 @@ def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...
             for source in running_sources(fleet, move):
                 if not fleet.control_is_up(source):
                     notes.append(
-                        f"{source} is unreachable: the old writer of {move.workload.ref} may still run there"
+                        f"cluster {source} is unreachable and may still run the old instance of "
+                        f"{move.workload.ref}, a workload that must never run twice"
                     )
     if lost := sum(move.capacity_lost for move in moves):
         total = lost + sum(move.capacity for move in moves if move.capacity_lost)
         notes.append(
-            f"{lost} of the {total} replicas of workloads with `replicas: each` are not replaced: "
-            f"{round(100 * lost / total)} % of their capacity is lost"
+            f"workloads with a fixed count per cluster (`replicas: each`) lose {lost} of their {total} replicas, "
+            f"which are not replaced: {round(100 * lost / total)} % of their capacity is lost"
         )
     away = [source for source in sorted(fleet.sources) if not fleet.control_is_up(source)]
     if away and any(move.loss.replicas or move.capacity_lost for move in moves):
-        notes.append(f"{', '.join(away)} cannot be changed; its old replicas run as duplicates if it returns")
+        notes.append(
+            f"cluster {', '.join(away)} cannot be scaled down now; if the cluster returns, its old "
+            "replicas will run in addition to those in the other clusters"
+        )
     return tuple(notes)
 
 

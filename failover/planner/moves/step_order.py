@@ -83,8 +83,8 @@ class StepOrder:
     def notes(self) -> list[str]:
         """Sentences about replicas that a drain leaves running."""
         return [
-            f"{move.workload.ref} answers the probe of {source}, so it keeps running "
-            "there: otherwise the cluster would look down"
+            f"workload {move.workload.ref} keeps running in {source}, because it answers that "
+            "cluster's health probe: otherwise the cluster would look down"
             for move in self.moves
             for source in running_sources(self.fleet, move)
             if self.is_drain
@@ -132,15 +132,15 @@ class StepOrder:
         steps: list[Step] = [
             self.build.shed(
                 row,
-                reason=f"scales {row.owner} down by {row.before - row.after} to free capacity for {row.made_room_for}",
+                reason=f"scales application {row.owner} down by {row.before - row.after} to free capacity for {row.made_room_for}",
             )
             for row in _merge_sheds(self.sheds)
         ]
         for case, cluster, total in self.placed_elsewhere:
             state = case.candidates[cluster][1]
             reason = (
-                f"restarts {total - state.wanted} of the replicas of "
-                f"{case.application.name} that were removed elsewhere to free capacity"
+                f"replaces {total - state.wanted} replicas of application {case.application.name} "
+                "that were removed from another cluster to free capacity"
             )
             step = self.build.scale(Resize.of(cluster, state, total, reason), Phase.CAPACITY)
             steps.append(replace(step, owner=case.application.name))
@@ -236,7 +236,9 @@ class StepOrder:
         for move in self.moves:
             if not move.single or not move.additions:
                 continue
-            stops = self._stops(move, "a single writer stops before it starts elsewhere")
+            stops = self._stops(
+                move, "the workload must never run twice, so it stops before it starts elsewhere"
+            )
             reachable = (row for row in stops if self.fleet.control_is_up(row.cluster))
             steps += self.build.move_writer(reachable, self._additions(move), needs)
         return steps

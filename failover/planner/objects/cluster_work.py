@@ -166,7 +166,7 @@ def _apply_reason(fleet: FleetView, row: ObjectRow, *, outdated: bool) -> str:
         case ObjectSyncStatus.DIFFERS:
             return f"the object differs from its manifest: {row.detail}"
         case ObjectSyncStatus.SAME if outdated and row.object.kind != "Namespace":
-            return "the object already matches this version, but is recorded as another version"
+            return "the object already matches the version being deployed, and is applied again to update its recorded version"
         case ObjectSyncStatus.NOT_OURS if _use_override(fleet, ADOPT):
             return "the existing object is adopted, so that failover manages it"
         case ObjectSyncStatus.CONFLICT if _use_override(fleet, FORCE):

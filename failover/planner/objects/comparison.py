@@ -102,7 +102,7 @@ def rows_of(
         ):
             standing, detail = (
                 ObjectSyncStatus.DIFFERS,
-                "it was created for this application, which adopts it",
+                "the object was created for this application, so the application adopts it",
             )
         rows.append(
             ObjectRow(
@@ -146,13 +146,16 @@ def _detail(application: ApplicationName, standing: ObjectSyncStatus, state: Obj
     if standing is ObjectSyncStatus.CONFLICT:
         return join_abbreviated(f"{item.field} belongs to {item.manager}" for item in state.conflicts)
     if standing is ObjectSyncStatus.NOT_OURS and state.ref.kind == "Namespace":
-        return f"it existed already; `failover deploy {application} --adopt` sets {join_abbreviated(state.differs or ())}"
+        return (
+            f"the namespace existed already; `failover deploy {application} --adopt` adopts it "
+            f"and sets the fields {join_abbreviated(state.differs or ())}"
+        )
     if standing is ObjectSyncStatus.NOT_OURS:
         if state.application == application:
-            why = "it has failover's label but is not recorded in the journal, possibly because the journal was lost"
+            why = "the object has failover's label but is not recorded in the journal, possibly because the journal was lost"
         else:
             why = f"it belongs to {state.application}" if state.application else "failover did not create it"
-        return f"{why}; `failover deploy {application} --adopt` adopts it{_describe_adoption(state)}"
+        return f"{why}; `failover deploy {application} --adopt` adopts the object{_describe_adoption(state)}"
     return join_abbreviated(state.differs or ())
 
 

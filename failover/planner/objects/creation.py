@@ -170,8 +170,8 @@ def _missing_objects(
         return (
             lacking,
             (
-                f"the namespace is missing in {seen.cluster}, and {unknown[0]} cannot be "
-                "recreated because its state or contents are unavailable"
+                f"cannot recreate {unknown[0]} in cluster {seen.cluster}, where its namespace is "
+                "missing: the object's state or contents are unavailable"
             ),
         )
     if lacking and foreign and not adopts:

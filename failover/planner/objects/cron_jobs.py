@@ -131,7 +131,10 @@ def _plan_move(
         return CronJobMove(ref=ref, held=f"{ref} stays suspended: {by_hand}")
     if home is None:
         leaves = not fleet.sources.isdisjoint(due) and fleet.request.run_kind in LEAVING_RUNS
-        sentence = f"{ref} stays in {join_abbreviated(due)}: no other cluster that serves {release.application} can take it"
+        sentence = (
+            f"{ref} stays in cluster {join_abbreviated(due)}: no other cluster that serves "
+            f"application {release.application} can run this CronJob"
+        )
         return CronJobMove(ref=ref, held=sentence, lacks=True) if leaves else CronJobMove(ref=ref)
     unsure = [name for name, state in states.items() if name != home and (state is None or state.due)]
     silent = [name for name in unsure if not fleet.control_is_up(name)]
@@ -140,8 +143,8 @@ def _plan_move(
     back = [name for name in lost if (name, release.application) in fleet.snapshot.away and fleet.fresh(name)]
     if home not in due and (open_ := [name for name in silent if name not in lost or name in back]):
         sentence = (
-            f"{ref} may still be enabled in {join_abbreviated(open_)}, whose API server is not known to "
-            "be up, so the CronJob is not resumed in another cluster"
+            f"{ref} is not resumed in another cluster, because the CronJob may still be enabled in "
+            f"{join_abbreviated(open_)}, whose API server is not known to be up"
         )
         # A plan that leaves other clusters than its home lacks nothing by that.
         concerned = any(name in fleet.sources for name in unsure)
@@ -155,7 +158,9 @@ def _suspended_by_hand(fleet: FleetView, states: dict[ClusterName, CronJobState 
     where = [name for name, state in states.items() if state and state.suspended and state.by_others]
     if not where or (fleet.request.run_kind is RunKind.SYNC and fleet.request.by_person):
         return ""
-    return f"somebody has suspended it in {join_abbreviated(where)}; run `failover sync` to resume it"
+    return (
+        f"somebody has suspended the CronJob in {join_abbreviated(where)}; run `failover sync` to resume it"
+    )
 
 
 def _is_cluster_lost(fleet: FleetView, release: Release, cluster: ClusterName) -> bool:
@@ -236,7 +241,7 @@ def _steps(
                 cluster=cluster,
                 object=ref,
                 needs=(suspends.id,),
-                reason=f"the Job of {ref} in {cluster} must end",
+                reason=f"any running Job of {ref} in cluster {cluster} must end before the CronJob resumes elsewhere",
             )
     if move.resumes:
         grown = (one for one in part.steps if isinstance(one, ScaleStep) and one.after > one.before)
@@ -273,17 +278,20 @@ def _sort_by_dependencies(steps: Sequence[Step]) -> tuple[Step, ...]:
 
 def _describe_move(fleet: FleetView, move: CronJobMove) -> str:
     if not move.resumes:
-        return f"{move.ref} stays enabled in {move.home}, and is suspended in {join_abbreviated(move.leaves)}"
+        return (
+            f"{move.ref} stays enabled in cluster {move.home}, and is suspended in "
+            f"{join_abbreviated(move.leaves)} so that the CronJob does not run twice"
+        )
     sentence = f"{move.ref} will run only in {move.home}"
     if move.leaves:
-        sentence += f": it is suspended in {join_abbreviated(move.leaves)} first"
+        sentence += f": the CronJob is suspended in {join_abbreviated(move.leaves)} first"
         states = (_state(fleet, name, move.ref) for name in move.leaves)
         forbids = not fleet.unplanned and any(one and one.forbids_overlap for one in states)
         sentence += ", and any Job running there must finish" * forbids
     if move.despite:
         sentence += (
-            f"; it could run twice if {join_abbreviated(move.despite)} is only cut off by a partition, "
-            "and is suspended there once that cluster is reachable"
+            f"; the CronJob could run twice if cluster {join_abbreviated(move.despite)} is still running behind a network "
+            "partition. The CronJob is suspended in that cluster once the cluster is reachable"
         )
     return sentence
 
@@ -313,7 +321,8 @@ def pending_suspensions(fleet: FleetView, application: Application) -> Applicati
                         object=ref,
                         suspend=True,
                         others=(home,),
-                        reason=f"suspends {ref} in {cluster}, because it is already enabled in {home}",
+                        reason=f"suspends {ref} in cluster {cluster}, because the CronJob must run in "
+                        f"only one cluster and is already enabled in {home}",
                     )
                 )
     notes = tuple(one.reason for one in steps)

@@ -94,8 +94,8 @@ def _refusal(fleet: FleetView, application: Application, with_release: Collectio
     )
     if newer and is_older:
         sentence = (
-            f"this deploy would roll back a version of {name} that was deployed to "
-            f"{join_abbreviated(newer)} after the backup that the store was restored from"
+            f"this deploy would roll back application {name} in {join_abbreviated(newer)}: the store was restored "
+            "from a backup, and a newer version was deployed after that backup was taken"
         )
         refusal = Refusal(code="version", sentence=sentence, application=name, overridable=request.by_person)
         return None if fleet.overridden(refusal) else refusal
@@ -299,8 +299,8 @@ def _replacement_warnings(fleet: FleetView, rows: Sequence[ObjectRow]) -> Iterat
     replaced = {row.object for row in rows if row.applied and row.standing is ObjectSyncStatus.REFUSED}
     if pods := sorted(str(ref) for ref in replaced if ref.workload or ref.kind == "DaemonSet"):
         yield (
-            f"{join_abbreviated(pods)}: replaced in one cluster at a time, which runs none of these "
-            "pods from the deletion until the new pods are ready"
+            f"{join_abbreviated(pods)}: deleted and recreated in one cluster at a time. In each "
+            "cluster, the workload is down until its new pods are ready"
         )
     for name in fleet.request.replace:
         named = [row for row in rows if is_named(row.object, [name])]
@@ -313,7 +313,10 @@ def _replica_set_warnings(steps: Iterable[Step]) -> list[str]:
     changed = (one for one in steps if isinstance(one, ObjectStep) and one.action is ObjectAction.APPLY)
     kept = sorted({str(step.object) for step in changed if step.uid and step.object.kind == "ReplicaSet"})
     return (
-        [f"{join_abbreviated(kept)}: its pods stay as they are; delete them to start new ones"]
+        [
+            f"{join_abbreviated(kept)}: a ReplicaSet does not update its running "
+            "pods; delete the pods to start the new version"
+        ]
         if kept
         else []
     )
@@ -348,9 +351,9 @@ def _pending_notes(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> list[s
     if reading.taken_mono is not None:
         return [
             (
-                f"{join_abbreviated(pending)} cannot be updated in {reading.cluster}: the cluster did not answer for "
-                "these objects, or the controller lacks their contents. For a pushed Secret, run "
-                "`failover deploy` from the manifests' folder to send its values"
+                f"{join_abbreviated(pending)} cannot be updated in {reading.cluster}: the cluster did not answer "
+                "requests for these objects, or the controller lacks their contents. To send a Secret's values to "
+                "the controller, run `failover deploy` from the manifests' folder"
             )
         ]
     lacks = counted(len(pending), "object")

@@ -73,18 +73,23 @@ class ReplicaDivision:
     def meaning(self) -> str:
         """Describes the desired count, for example `9 across all clusters`."""
         if self.written is None:
-            return "as many as its autoscaler wants"
+            return "as many as the workload's autoscaler requests"
         if self.each:
             return f"{self.written} in each cluster"
         if self.waits_for:
-            return f"{self.written} across all clusters, but {self.total} until a later deploy can change {join_abbreviated(self.waits_for)}"
+            return (
+                f"{self.written} across all clusters, but {self.total} replicas run until a later "
+                f"deploy can scale cluster {join_abbreviated(self.waits_for)}"
+            )
         if self.standby:
             return (
-                f"{self.written} across all clusters, plus one to answer API server calls "
-                "in each cluster that would otherwise have none"
+                f"{self.written} across all clusters, plus one replica in each cluster that would "
+                "have none, because the API server calls this workload"
             )
         raised = (
-            f", raised to {self.total} so that each cluster has one" if self.total > self.written > 0 else ""
+            f", raised to {self.total} so that each cluster has a replica"
+            if self.total > self.written > 0
+            else ""
         )
         return f"{self.written} across all clusters{raised}"
 
@@ -306,8 +311,8 @@ def _placement_request(
     found = {name: one for name, one in found.items() if name in homes or not homes}
     left_behind = [name for name in runs_in if name not in item.before]
     told = (
-        f"{workload.ref} is a single writer and may still run in {name}; no second instance is "
-        f"started. `failover evacuate {name} --override single-writer` moves it"
+        f"workload {workload.ref} must never run twice and may still run in cluster {name}; no second instance is "
+        f"started. To move the workload anyway, run `failover evacuate {name} --override single-writer`"
         for name in left_behind[: 1 if more else 0]
     )
     return PlacementRequest(
@@ -319,7 +324,9 @@ def _placement_request(
         notes=(
             *told,
             *(
-                [f"{workload.ref} starts only where its volumes are: {join_abbreviated(homes)}"]
+                [
+                    f"workload {workload.ref} starts only in a cluster that has its volumes: {join_abbreviated(homes)}"
+                ]
                 * bool(homes and more)
             ),
         ),
@@ -509,9 +516,11 @@ def notes_of(
     ]
     if by_default:
         yield (
-            f"each serving cluster runs its own {join_abbreviated((item.workload.ref.name for item in by_default), 3)} "
-            "(`replicas: each`, the default for one replica). If a workload such as a scheduler must run only "
-            "once in the fleet, list it under `workloads` with `writers: single`"
+            "each serving cluster runs its own instance of "
+            f"{join_abbreviated((item.workload.ref.name for item in by_default), 3)}, because "
+            "`replicas: each` is the default for workloads with one replica. If a workload such as a "
+            "scheduler must run only once in the fleet, list it under `workloads` with `writers: "
+            "single`"
         )
     after = {(name, item.workload.ref): number for item in divisions for name, number in item.after.items()}
 

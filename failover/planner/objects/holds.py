@@ -105,7 +105,10 @@ def held_back(
         fleet, application, release, changed, lacking, one_by_one=bool(fleet.request.replace)
     ):
         if first is not None:
-            sentence = f"it comes after {first} in the rollout, and gets the version once {first} accepts it (or with `--all-at-once`)"
+            sentence = (
+                f"this cluster comes after {first} in the rollout, and waits until {first} "
+                "accepts the version (`--all-at-once` does not wait)"
+            )
             later = [Refusal(code="earlier-cluster", sentence=sentence)]
             holds |= {name: _refusal(application, name, later) for name in wave if name not in holds}
         first = first or next((name for name in wave if name in causes), None)
@@ -164,7 +167,7 @@ def _object_refusal(
 ) -> Refusal | None:
     ref, overrides = item.ref, fleet.request.overrides
     if state.readiness is not None and state.readiness.progress is Progress.TERMINATING:
-        sentence = f"{ref}: {state.readiness.detail}; deploy again once it is gone"
+        sentence = f"{ref}: {state.readiness.detail}; deploy again once the object's deletion has finished"
         return Refusal(code="terminating", sentence=sentence)
     if row.standing is ObjectSyncStatus.NOT_OURS and ADOPT not in overrides:
         if ref.kind == "Namespace" or (state.differs == () and not state.refused):
@@ -176,7 +179,10 @@ def _object_refusal(
         return None
     if state.immutable and item.traits.serves and row.standing is ObjectSyncStatus.REFUSED:
         remedy = "give the new workload another name, and prune the old one afterwards"
-        sentence = f"{ref} needs to be replaced, but cannot be deleted while {item.traits.serves[0]} calls it: {remedy}"
+        sentence = (
+            f"workload {ref} must be recreated to change an immutable field, but cannot be "
+            f"deleted while {item.traits.serves[0]} calls it: {remedy}"
+        )
         return Refusal(code="refused", sentence=sentence)
     if row.standing is ObjectSyncStatus.REFUSED or (
         row.standing is ObjectSyncStatus.NOT_OURS and state.refused
@@ -204,7 +210,10 @@ def _webhook_refusals(
         elif all(rule.cluster != cluster for rule in workload.placement):
             why = ", but its placement leaves this cluster out: add the cluster to the placement"
         elif is_single_writer(fleet, workload) and len(release.clusters) > 1:
-            why = " in every cluster, but counts as a single writer: list it under `workloads` with `writers: many`"
+            why = (
+                " in every cluster, but is limited to one cluster as a single writer: list "
+                "the workload under `workloads` with `writers: many`"
+            )
         else:
             continue
         yield Refusal(code="no-server", sentence=f"{item.ref} serves {item.traits.serves[0]}{why}")

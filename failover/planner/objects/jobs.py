@@ -87,7 +87,9 @@ def _outcome(row: OwnedObject, reading: ClusterObjects | None) -> Progress:
 
 
 def _unproven_job_refusal(ref: ObjectRef) -> Refusal:
-    return Refusal(code="job-unproven", sentence=f"{ref} was not seen to succeed", overridable=True)
+    return Refusal(
+        code="job-unproven", sentence=f"failover could not confirm that {ref} succeeded", overridable=True
+    )
 
 
 def _unknown_outcome_refusal(application: ApplicationName, ref: ObjectRef, cluster: ClusterName) -> Refusal:

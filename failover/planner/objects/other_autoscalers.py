@@ -39,7 +39,7 @@ def kept_by_autoscalers(
         if scalers:
             cluster, scaler = next(iter(scalers.items()))
             head = (
-                f"{ref} keeps its replicas in {join_abbreviated(scalers)}: "
+                f"workload {ref} is not scaled down in {join_abbreviated(scalers)}, because "
                 f"{autoscaler_text(ref.namespace, scaler.name)} would undo a scale-down"
             )
             managed = _is_managed(scaler, ref.namespace, readings.get(cluster))

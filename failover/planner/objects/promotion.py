@@ -70,8 +70,8 @@ def held_until_promoted(
             one for one in empty if trying and readings[one].taken_mono is not None and changes(one, holders)
         ):
             sentence = (
-                f"{name} has no replicas of {ref}, so it keeps its version until the new version is "
-                f"promoted in {join_abbreviated(trying)}. The controller then updates {name}"
+                f"cluster {name} has no replicas of {ref} on which to test the new version. The controller updates "
+                f"{name} after the new version is promoted in {join_abbreviated(trying)}"
             )
             found[name] = Refusal(code="unpromoted", sentence=sentence, application=release.application)
     return found

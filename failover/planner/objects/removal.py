@@ -79,12 +79,15 @@ def _part(fleet: FleetView, name: ApplicationName, fates: DecisionsByCluster) ->
         if not owned:
             continue
         if reading.cluster not in fleet.entries:
-            notes.append(f"{reading.cluster} has left the fleet: {counted(len(owned), 'object')} stay there")
+            notes.append(
+                f"cluster {reading.cluster} has left the fleet, so failover does not delete the "
+                f"application's {counted(len(owned), 'object')} in that cluster"
+            )
             continue
         if reading.cluster not in fates:
             notes.append(
-                f"{reading.cluster} cannot be read now: {counted(len(owned), 'object')} "
-                "there will be removed once it is back and stable"
+                f"cluster {reading.cluster} cannot be read now: {counted(len(owned), 'object')} "
+                "will be removed once the cluster is reachable and stable"
             )
             rows += [
                 ObjectRow(cluster=reading.cluster, object=row.ref, standing=ObjectSyncStatus.OWED)
@@ -179,8 +182,9 @@ def _refusal_if_operator_goes(name: ApplicationName, fates: DecisionsByCluster) 
         for fate in own:
             if fate.data and fate.action is None and fate.state.finalizers and not holds_data(fate.owned.ref):
                 sentence = (
-                    f"{fate.owned.ref} in {cluster} would stay, because {fate.detail}, and its finalizer "
-                    f"{fate.state.finalizers[0]} may need a workload that would be deleted: `--with-data` deletes both"
+                    f"{fate.owned.ref} in {cluster} would be kept, because {fate.detail}. Its finalizer "
+                    f"{fate.state.finalizers[0]} may need a workload that this command deletes, so a later deletion "
+                    "could hang. `--with-data` deletes both the object and the workload"
                 )
                 return Refusal(code="data", sentence=sentence, application=name, overridable=True)
     return None
@@ -209,7 +213,10 @@ def _refusal_if_behind(fleet: FleetView, name: ApplicationName, rows: list[Objec
     ]
     if not facts:
         return None
-    sentence = f"pods of an earlier version may need these objects: {join_abbreviated(facts, 2)}; run `failover deploy {name}` first"
+    sentence = (
+        "pods of an earlier version may still need the objects to be deleted: "
+        f"{join_abbreviated(facts, 2)}; run `failover deploy {name}` first"
+    )
     return _needed_refusal(fleet, name, sentence)
 
 
@@ -218,7 +225,11 @@ def _refusal_if_unread(fleet: FleetView, name: ApplicationName, rows: list[Objec
     unread = {one for reading in _inventories_with_deletions(fleet, rows) for one in reading.removal.unread}
     if not unread:
         return None
-    sentence = f"the manifests of {join_abbreviated(sorted(unread), 3)} cannot be read, and may name these objects: see `failover validate`"
+    sentence = (
+        "the objects to be deleted may still be needed by application "
+        f"{join_abbreviated(sorted(unread), 3)}, whose manifests cannot be read: see `failover "
+        "validate`"
+    )
     return _needed_refusal(fleet, name, sentence)
 
 

@@ -20,8 +20,8 @@ from failover.model.objects import (
 from failover.model.plan import ObjectRow, RunKind
 from failover.planner.objects.deletion_safety import owners_of_data, why_it_stays
 
-NOT_LISTED = Listing(unknown=("no list of its objects is available",))
-KEPT_BY_CHART = "it has the annotation `helm.sh/resource-policy: keep`"
+NOT_LISTED = Listing(unknown=("the objects that it contains could not be listed",))
+KEPT_BY_CHART = "the object has the annotation `helm.sh/resource-policy: keep`"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -96,7 +96,7 @@ def _decide_for_object(
         detail = f"handed over to application {heir}, whose manifests include it"
         return replace(fate, action=ObjectAction.RELEASE, heir=heir, detail=detail)
     if row.adopted:
-        return replace(fate, detail="it was adopted, not created by failover")
+        return replace(fate, detail="the object was adopted, not created by failover")
     if state.keep and kind is RunKind.PRUNE:
         return replace(
             fate,
@@ -114,7 +114,7 @@ def _with_claim(fate: RemovalDecision, claims: dict[str, ContainedObject]) -> Re
     claim = claims.get(fate.owned.uid)
     if claim is None or fate.is_gone or fate.data:
         return fate
-    return replace(fate, data=True, detail=f"it owns {claim.ref}, which holds data")
+    return replace(fate, data=True, detail=f"the object owns {claim.ref}, which holds data")
 
 
 def _keep_if_in_use(
@@ -128,5 +128,5 @@ def _keep_if_in_use(
         return fate
     why = why_it_stays(reading.removal.contents.get(ref, NOT_LISTED), going, with_data=with_data)
     if not why and ref in reading.removal.tenants:
-        why = f"the manifests of {reading.removal.tenants[ref]} need it"
+        why = f"the manifests of application {reading.removal.tenants[ref]} need this object"
     return replace(fate, action=None, detail=why) if why else fate

@@ -181,8 +181,11 @@ def describe_waves(
     if not soak_s:
         return f"the new version goes to {order}; each wave starts once the previous wave has rolled out"
     if not any(watched[name].running or watched[name].objects or watched[name].daemons for name in waves[0]):
-        fact = f"the application runs nothing in {' and '.join(waves[0])}, so there is nothing to observe"
-        return f"the new version goes to {order}, with {soak_s:g} s between waves; {fact} (`--all-at-once` does not wait)"
+        fact = f"the application runs nothing in {' and '.join(waves[0])}, so the first wave does not test the new version"
+        return (
+            f"the new version rolls out to {order}, with a wait of {soak_s:g} s between "
+            f"waves (`--all-at-once` skips the wait); {fact}"
+        )
     return (
         f"the new version goes to {order}; each wave starts once the previous wave has "
         f"served for {soak_s:g} s (`--all-at-once` does not wait)"

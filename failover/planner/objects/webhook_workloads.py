@@ -85,7 +85,7 @@ def keep_webhook_replicas(
         else row
         for row in part.placements
     )
-    notes = (f"{ref} keeps a replica in {cluster}: {KEEP_REASON}" for cluster, ref in places)
+    notes = (f"workload {ref} keeps a replica in cluster {cluster}: {KEEP_REASON}" for cluster, ref in places)
     return (
         replace(part, placements=rows, notes=(*part.notes, *notes)),
         tuple(replace(step, needs=_bypass_dropped(step.needs, dropped)) for step in kept),

@@ -14,7 +14,7 @@ def target_refusals(fleet: FleetView) -> dict[ClusterName, Refusal | None]:
     return {
         name: Refusal(
             code="source",
-            sentence=f"{name} is a source of this plan: replicas are being moved out of it",
+            sentence=f"this plan moves replicas out of cluster {name}",
             overridable=False,
         )
         if name in fleet.sources
@@ -31,7 +31,7 @@ def application_down_refusal(
         return None
     refusal = Refusal(
         code="application-down",
-        sentence=f"clients do not reach {application.name} in {cluster} although it runs there",
+        sentence=f"application {application.name} runs in {cluster}, but clients do not reach it in that cluster",
         application=application.name,
         overridable=True,
     )
@@ -153,7 +153,7 @@ def _hold_down_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
         return None
     return Refusal(
         code="held-down",
-        sentence=f"{entry.name} flapped and stays ineligible until {until:%Y-%m-%d %H:%M:%S}Z",
+        sentence=f"{entry.name} flapped between up and down, so it gets no new replicas until {until:%Y-%m-%d %H:%M:%S}Z",
         evidence=(f"until={until.isoformat()}",),
         overridable=True,
     )

@@ -80,6 +80,7 @@ def new_nodes_note(counts: Sequence[Mapping[ClusterName, int]]) -> tuple[str, ..
     total = sum(number for one in counts for number in one.values())
     verb = "replica relies" if total == 1 else "replicas rely"
     sentence = (
-        f"{total} {verb} on new nodes in {', '.join(clusters)} (assumedFree), which take minutes to start"
+        f"{total} {verb} on new nodes that an autoscaler is expected to add in "
+        f"{', '.join(clusters)} (`assumedFree`). New nodes take minutes to start"
     )
     return (sentence,) if total else ()

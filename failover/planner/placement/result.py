@@ -267,7 +267,7 @@ def _placements(
             )
         reason, bound, change = _explain_count(fleet, case, rule, state, after, placed, targets)
         if rule.cluster in case.candidates and case.loss.replicas and after < rule.min_replicas:
-            reason = f"{reason}; {rule.min_replicas - after} below its minimum of {rule.min_replicas}"
+            reason = f"{reason}; the replica count is {rule.min_replicas - after} below this cluster's minimum of {rule.min_replicas}"
         rows.append(
             Placement(
                 workload=workload.ref,
@@ -303,7 +303,7 @@ def _explain_count(
         return f"keeps {state.wanted}: {refusal.sentence}", refusal.code, ""
     if case.closed:
         return (
-            f"keeps {state.wanted}: the workload is a single writer, so no second instance is started",
+            f"keeps {state.wanted}: the workload must never run twice (single writer), so no second instance is started",
             "single-writer",
             "",
         )
@@ -313,17 +313,25 @@ def _explain_count(
     why = placed.solution.why(case.key, rule.cluster)
     if after < state.wanted:
         takers = ", ".join(_shed_beneficiaries(case, rule.cluster, placed))
-        return f"gives up {state.wanted - after} to free capacity for {takers}", "shed", why.would_change
+        return (
+            f"gives up {state.wanted - after} of its replicas to free capacity for {takers}",
+            "shed",
+            why.would_change,
+        )
     added = after - state.wanted
     what = f"keeps {state.wanted}, takes {added}" if added else f"keeps {state.wanted}"
     if added and after <= case.least:
         return (
-            f"{what}: every cluster that serves the application must run at least {case.least}",
+            f"{what}: every cluster that serves the application must run at least {case.least} of this workload's replicas",
             "together",
             "",
         )
     if new := placed.on_new_nodes.get(case.key, {}).get(rule.cluster):
-        return f"{what}, {new} of them on new nodes", "new-nodes", "free capacity on existing nodes"
+        return (
+            f"{what}, with {new} of these replicas on new nodes",
+            "new-nodes",
+            "free capacity on existing nodes",
+        )
     if (
         placed.spares_new_nodes
         and not added

@@ -129,7 +129,8 @@ def plan_ramp(
             ways.append(_with_former_ttl(fleet, application, way))
             if publishes_one(name) and len(application.failback_steps) > 1 and fleet.sources:
                 notes.append(
-                    f"{what} points to only one cluster at a time, so its traffic returns in one step"
+                    f"DNS name {what} points to only one cluster at a time, so its traffic "
+                    "fails back in one step rather than gradually"
                 )
     if held_back and fleet.sources:
         return Ramp(refusal=held_back[0])
@@ -254,20 +255,21 @@ def _switching_notes(fleet: FleetView, application: Application, way: _RecordRam
         and way.home.intersection(way.stages[-1].answered)
     ):
         notes.append(
-            f"{held.label} has {held.routing} records, which can only be on or off: its clients return in one stage"
+            f"DNS name {held.label} has {held.routing} records, which can only be on or off, so "
+            "its traffic fails back in one step rather than gradually"
         )
     if way.stages and held.steered:
         notes.append(shares_sentence(fleet, application, way.stages[-1]))
     notes += [
-        f"{member.value} returns to {held.label} without a health check: its health check "
-        f"{one.deleted_check} was deleted. Attach another health check to the record"
+        f"the record for {member.value} is restored in {held.label} without a health check, because its health "
+        f"check {one.deleted_check} was deleted. Attach another health check to the record"
         for member in held.members
         for one in member.records
         if one.deleted_check and member.value in way.home
     ]
     own = cluster_values(fleet, held)
     return notes + [
-        f"{value} is a standby record in {held.label}, so no clients return to it"
+        f"the record for {value} in DNS name {held.label} is only a standby, so the failback sends it no traffic"
         for value, clusters in own.items()
         if held.is_standby(value)
         and fleet.sources.issuperset(clusters)
@@ -362,9 +364,9 @@ def _describe_stage(way: _RecordRamp, after: RecordSet, share: int) -> str:
     if after.has_dials:
         dials = ", ".join(f"{value} to {after.weight_of(value):g} %" for value in sorted(way.home))
         return (
-            f"{after.label} sets the traffic dial of {dials}"
+            f"{after.label} sets the Global Accelerator traffic dial of {dials}"
             if dials
-            else f"{after.label} returns to its baseline traffic dials"
+            else f"the Global Accelerator traffic dials of {after.label} return to their baseline values"
         )
     if after.by_place:
         return f"{after.label} routes clients to the returning clusters by location"
@@ -372,7 +374,10 @@ def _describe_stage(way: _RecordRamp, after: RecordSet, share: int) -> str:
         how = ", by weight" if is_weighted(after) else ""
         return f"{after.label} sends {share} % of clients to the returning clusters{how}"
     count = len(values_of(way.name, after) & way.home)
-    return f"{after.label} publishes {count} of {len(way.home)} returning addresses, {share} % of all published addresses"
+    return (
+        f"DNS name {after.label} publishes {count} of the {len(way.home)} addresses of the "
+        f"returning clusters, which makes up {share} % of all published addresses"
+    )
 
 
 def _key(way: _RecordRamp) -> tuple[str, str, str]:

@@ -79,7 +79,7 @@ def plan_traffic(
         before = current_set(fleet, name)
         for value in foreign_values(fleet, name, before):
             notes[
-                f"{name.label} contains {value}, which belongs to no cluster; that value is left unchanged"
+                f"DNS name {name.label} contains {value}, which belongs to no cluster; that value is left unchanged"
             ] = None
         after = _next_set_healthy_first(fleet, application, name, may_join, serves, carry)
         if after is None:
@@ -236,8 +236,8 @@ def unreadable_zone_note(fleet: FleetView, application: Application, name: DNSNa
     if not others:
         return None
     return (
-        f"zone {name.zone} could not be read: {name.label} changes at "
-        f"{', '.join(others)} only; run `failover dns repair {name.zone}` when the zone is back"
+        f"zone {name.zone} could not be read, so DNS name {name.label} is changed only in zone "
+        f"{', '.join(others)}; run `failover dns repair {name.zone}` when {name.zone} is readable again"
     )
 
 
@@ -365,7 +365,9 @@ def _refuse_no_serving_cluster(
     held = ", ".join(before.answered) if before else "nothing"
     return Refusal(
         code="empty-record-set",
-        sentence=(f"{name.label} would be left without a serving cluster, so it keeps its values ({held})"),
+        sentence=(
+            f"DNS name {name.label} keeps its values ({held}), because the change would leave it without a serving cluster"
+        ),
         evidence=(f"left={','.join(sorted(after)) or '-'}",),
         application=application,
         overridable=False,

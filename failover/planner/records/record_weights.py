@@ -225,11 +225,14 @@ def shares_sentence(fleet: FleetView, application: Application, held: RecordSet)
     """Describes the resulting shares, for example `shop.example. then sends its clients: 60 % to south-1, 40 % to west-1`."""
     shares = client_shares(fleet, application, held)
     if held.by_place and len(shares) > 1:
-        return f"{held.label} then sends its clients to {', '.join(shares)} by client location: the shares are unknown"
+        return (
+            f"after this change, {held.label} sends its clients to {', '.join(shares)} by "
+            "client location, so the traffic shares are unknown"
+        )
     told = ", ".join(f"{round(100 * share)} % to {value}" for value, share in shares.items())
     assumed = (
         ", assuming that latency routing divides clients in proportion to the previous replica counts"
         if held.routing is Routing.LATENCY and len(shares) > 1
         else ""
     )
-    return f"{held.label} then sends its clients: {told}{assumed}"
+    return f"after this change, {held.label} splits its traffic: {told}{assumed}"

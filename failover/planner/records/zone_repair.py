@@ -67,7 +67,9 @@ def plan_zone_run(fleet: FleetView) -> Plan:
         verdicts=verdicts,
         applications=tuple(part.plan for part in parts),
         steps=steps,
-        reasons=(f"{request.run_kind} of zone {zone}: {count} record sets of {len(acting)} applications",),
+        reasons=(
+            f"{request.run_kind} of DNS zone {zone} covers {count} record sets of {len(acting)} applications",
+        ),
         assumptions=assumptions_of(fleet.policy.generation, verdicts, steps, frozenset(sources)),
         overrides=tuple(sorted(set(request.overrides))),
     )
@@ -127,7 +129,8 @@ def _why_not_adopted(fleet: FleetView, application: Application, name: DNSName) 
     if refusal is not None:
         return refusal.sentence
     return (
-        f"{name.label} is steered: its records still belong to their current owner, so it needs no adoption"
+        f"{name.label} needs no adoption, because it is steered: another tool owns its "
+        "records, and failover only disables and enables them"
         if name.steered
         else ""
     )
@@ -150,8 +153,8 @@ def _repairs(
             wanted = _desired_record_set(fleet, application, name, wanted)
         if wanted is None:
             notes.append(
-                f"{name.label}: the desired content is unknown, because no run wrote this record, no "
-                "other provider has it and no cluster is known to serve it"
+                f"{name.label}: cannot tell what this DNS record should contain. No run has written the record, "
+                "no other provider has a copy, and no cluster is known to serve the name"
             )
         elif not wanted.same_data(held):
             changes.append(RecordChange(before=held, after=wanted))

@@ -150,7 +150,7 @@ class Builder:
             return [self.scale(row, Phase.CAPACITY, needs)]
         owner = autoscaler_text(row.workload.namespace, autoscaler.name)
         least, _ = limit_fields(autoscaler.name)
-        why = f"{row.reason}; {owner} owns the replicas, so its {least} is changed instead"
+        why = f"{row.reason}; {owner} controls the replica count, so the autoscaler's {least} is changed instead"
         if autoscaler.owner:
             why += f"; {autoscaler.owner} created the autoscaler and may revert this change"
         steps: list[ScaleStep] = []
@@ -183,7 +183,7 @@ class Builder:
                 cluster=row.cluster,
                 workload=row.workload,
                 needs=ids(stop) or needs,
-                reason="the old writer must be gone before the new one starts",
+                reason="the workload must never run twice, so its old pods must be gone before the new pods start",
             )
             steps += [*stop, proof]
             proofs.append(proof.id)

@@ -57,7 +57,7 @@ def split_scale_step(step: ScaleStep, limit: int) -> list[ScaleStep]:
             after=number,
             autoscaler_max=step.autoscaler_max and max(step.autoscaler_max, number),
             needs=needs,
-            reason=f"{step.reason}; at most {limit} at once (sharePerStep)",
+            reason=f"{step.reason}; at most {limit} replicas per step (`sharePerStep`)",
         )
         links.append(link)
         before, needs = number, (link.id,)

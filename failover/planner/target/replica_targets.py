@@ -208,8 +208,8 @@ def undersized_clusters(
             rests = not target.has_absent_baseline and 0 < ran <= target.goal.get(name, 0)
             if name in new and name in target.goal and not rests:
                 found[name] = (
-                    f"{name} can run {target.goal[name]} replicas of {target.ref}, but needs "
-                    f"at least {least} for its share of the traffic"
+                    f"cluster {name} can run only {target.goal[name]} replicas of {target.ref}, but "
+                    f"needs at least {least} for its share of the traffic"
                 )
     return found
 

@@ -63,9 +63,9 @@ def _complete_group(
             name = group.application.name
             why = (
                 fleet.unread(cluster, ref)
-                or f"the workload does not exist there; `failover deploy {name}` creates it"
+                or f"the workload does not exist in that cluster; `failover deploy {name}` creates it"
             )
-            sentence = f"{cluster} cannot serve {name} without {ref}: {why}"
+            sentence = f"cluster {cluster} cannot serve application {name} without workload {ref}: {why}"
             return Refusal(code="no-target", sentence=sentence, application=name)
         lacking = group.least[ref] - target.goal.get(cluster, group.least[ref])
         if (
@@ -79,7 +79,8 @@ def _complete_group(
         if fits < lacking and cluster in failback_clusters(fleet):
             name = group.application.name
             sentence = (
-                f"{cluster} cannot serve {name} without {ref}, and has no free capacity for that workload"
+                f"cluster {cluster} cannot serve application {name}: the cluster has no "
+                f"free capacity for the required workload {ref}"
             )
             return Refusal(code="no-target", sentence=sentence, application=name)
         if fits < lacking:

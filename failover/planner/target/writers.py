@@ -70,15 +70,18 @@ def _describe_refusal(
     homes = writer_failback_clusters(fleet, target)
     if unreachable and any(target.change(name) > 0 for name in homes):
         return (
-            f"{target.ref} has a single writer, which may still run in {', '.join(unreachable)} (unreachable). "
-            "Make sure that the writer is stopped, then use --override single-writer"
+            f"workload {target.ref} must never run twice, and may still run in the unreachable cluster "
+            f"{', '.join(unreachable)}. Make sure that the workload is stopped, then use --override single-writer"
         )
     if stopping and any(target.replicas.at(name).current for name in homes):
         return (
-            f"{target.ref} has a single writer but runs in both {homes[0]} and {stopping[0]}; "
-            f"to fail back, first stop the workload in {homes[0]} and copy its data there, or "
-            "leave the application out of the failback"
+            f"workload {target.ref} must never run twice, but runs in both {homes[0]} and "
+            f"{stopping[0]}; to fail back, first stop the workload in {homes[0]} and copy its data "
+            f"to {homes[0]}. Or leave the application out of the failback"
         )
     if stopping and not fleet.request.by_person:
-        return f"{target.ref} has a single writer, which automation never moves; use `failover failback`"
+        return (
+            f"workload {target.ref} must never run twice (single writer), so automation "
+            "does not move it; run `failover failback` yourself"
+        )
     return ""

@@ -67,6 +67,7 @@ def describe_partial_clusters(application: Application, incomplete: MissingByClu
         remedy = f"run `failover sync {application.name}` to start the missing workloads where they exist and have free capacity"
     more = f"; and {len(incomplete) - 3} more clusters" if len(incomplete) > 3 else ""
     return (
-        f"{application.name} is partially running: {lacks}{more}. A Service reaches only pods of its own "
-        f"cluster: {remedy}, or set `together: false` if a service mesh connects the clusters"
+        f"{application.name} is partially running: {lacks}{more}. Calls to a missing workload can "
+        f"fail, because a Service reaches only pods of its own cluster. Either {remedy}, or set "
+        "`together: false` if a service mesh connects the clusters"
     )

@@ -290,13 +290,15 @@ class _GroupPlan:
     def requests(self) -> list[PlacementRequest]:
         """Returns the placement requests for the next engine run."""
         notes = tuple(
-            f"{name} cannot run all workloads of {self._group.application.name}: it has no "
-            f"free capacity for {ref} in addition to the other workloads"
+            f"cluster {name} cannot run all workloads of application {self._group.application.name}: it "
+            f"has no free capacity for {ref} in addition to the other workloads"
             for name, ref in sorted(self._refused.items())
         )
         incomplete = frozenset[ClusterName]() if self._deploys else self._incomplete.difference(self._opened)
         notes += tuple(
-            f"{name} runs only some workloads of {self._group.application.name}, so its replicas do not count as serving"
+            f"cluster {name} runs only some workloads of application "
+            f"{self._group.application.name}, so the replicas in that cluster do not count as "
+            "serving"
             for name in sorted(incomplete)
         )
         cases = [

@@ -96,8 +96,8 @@ def _start_group(
     notes = opening.notes.setdefault(name, [])
     if opening.moves + needed > moves:
         notes.append(
-            f"{cluster} needs {needed} replicas at once to run all of {name}, which would exceed "
-            "the limit on moved replicas; raise the limit with `--moves`"
+            f"cluster {cluster} needs {needed} more replicas at once to run all workloads of application {name}. "
+            "That would exceed the limit on moved replicas; raise the limit with `--moves`"
         )
         return False
     savepoint = free.savepoint()
@@ -106,8 +106,8 @@ def _start_group(
         if free.places(cluster, replica_requests(workload, state), state.scheduling) < number:
             free.rollback(savepoint)
             notes.append(
-                f"{cluster} cannot run all workloads of {name}: it has no free capacity for "
-                f"{workload.ref} in addition to the other workloads"
+                f"cluster {cluster} cannot run all workloads of application {name}: it has no free "
+                f"capacity for {workload.ref} in addition to the other workloads"
             )
             return False
         free.take(cluster, replica_requests(workload, state), number, state.scheduling)

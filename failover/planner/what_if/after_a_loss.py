@@ -97,8 +97,9 @@ def _scheduling_risks(
         others := sorted(name for name, one in states.items() if one.admission_adds_rules)
     ):
         yield (
-            f"admission control adds scheduling rules to the pods of {workload.ref} in {others[0]}; the "
-            f"rules in {cluster} are unknown, because the workload has no pod there"
+            f"an admission controller adds scheduling rules to the pods of {workload.ref} in "
+            f"cluster {others[0]}; whether cluster {cluster} also adds rules is unknown, "
+            "because it has no pod of this workload to inspect"
         )
 
 
@@ -119,7 +120,7 @@ def provider_notes(fleet: FleetView) -> Iterator[str]:
     ):
         yield (
             f"zone {zone.name}: Global Accelerator's API runs only in us-west-2. If that region is lost, "
-            "failover still replaces replicas, but cannot change traffic dials. The accelerator's own "
-            "health checks then move new connections, even to a region whose dial is 0; clients of a "
-            "cluster that passes those checks stay there"
+            "failover still replaces replicas, but cannot change traffic dials. Only the accelerator's "
+            "own health checks then move new connections, even to a region whose dial is 0. A cluster "
+            "that passes those checks keeps its traffic"
         )

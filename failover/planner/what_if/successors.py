@@ -26,7 +26,7 @@ def takeover_obstacles(
     ):
         return
     heirs = _possible_leaders([one for one in controllers if one.region not in gone and not one.barred])
-    begins = f"controller {leader.name} would be lost with {leader.region}, and "
+    begins = f"the leading controller {leader.name} would be lost with region {leader.region}, and "
     for application in (one for one in policy.applications if any(name in lost for name in one.clusters)):
         found = [why for heir in heirs if (why := _takeover_obstacle(heir, leader, application, lost))]
         if found or not heirs:

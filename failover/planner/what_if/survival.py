@@ -283,7 +283,10 @@ def _sent_to_failing_cluster(fleet: FleetView, lost: Collection[ClusterName]) ->
             unable = [one for one in left if (application.name, one) in fleet.unable]
             for cluster in unable if published.intersection(lost) else ():
                 if cluster in published or unable == left:
-                    sentence = f"clients of {application.name} would go to {cluster}, which cannot serve them: {causes[cluster]}"
+                    sentence = (
+                        f"clients of application {application.name} would go to cluster "
+                        f"{cluster}, which cannot serve them: {causes[cluster]}"
+                    )
                     yield UnmovedName(application=application.name, sentence=sentence, certain=True)
 
 

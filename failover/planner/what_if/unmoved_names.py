@@ -53,8 +53,11 @@ def unmoved_names(
                     for one in (held.members if held else ())
                     if one.foreign and held and held.weight_of(one.value)
                 ]
-                rest = f", only {join_abbreviated(others)}, which no probe checks" if others else ""
-                sentence = f"without {join_abbreviated([one for one in name.clusters if one in lost])}, {name.label} of {application.name} has no cluster left{rest}"
+                rest = f", except {join_abbreviated(others)}, which failover does not probe" if others else ""
+                sentence = (
+                    f"if cluster {join_abbreviated([one for one in name.clusters if one in lost])} is lost, DNS name "
+                    f"{name.label} of application {application.name} has nothing left to point to{rest}"
+                )
                 yield found(sentence=sentence, certain=not others)
             elif whole_region and (sentence := _describe_api_outage_risk(fleet, application, name, lost)):
                 yield found(sentence=sentence, certain=False)
@@ -87,8 +90,9 @@ def _describe_api_outage_risk(
                 else "see `prepare` in docs/guides/dns.md"
             )
             return (
-                f"the loss of {region} can also take down Route 53's API, and no Route 53 health check would "
-                f"then remove {cluster} from {name.label} of {application.name}: {remedy}"
+                f"the loss of {region} can also take down Route 53's API. Cluster {cluster} would "
+                f"then stay in DNS name {name.label} of application {application.name}, because no "
+                f"Route 53 health check would remove it: {remedy}"
             )
     return ""
 

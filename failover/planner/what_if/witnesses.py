@@ -45,7 +45,7 @@ def blind_vantages(
     """Returns the vantages that cannot see each region, by the latest votes. Without evidence, a vantage is assumed to see a
     region.
     """
-    away = dict.fromkeys(judgement.suspect_vantages, "suspects a fault in its own network") | dict.fromkeys(
+    away = dict.fromkeys(judgement.suspect_vantages, "failed its own network check") | dict.fromkeys(
         cordoned, CORDONED
     )
     found: dict[RegionName, dict[VantageName, str]] = {region: {} for region in fleet.regions()}
@@ -138,8 +138,8 @@ def _describe_undetectable(items: Sequence[Witnesses]) -> str:
     seeing = len(first.seeing)
     count = f"only {seeing} vantage{'s' if seeing > 1 else ''}" if seeing else "no vantage"
     return (
-        f"the loss of {_region_names(items)} could not be detected: {count} outside the "
-        f"region would vote, and the quorum is {first.quorum}{why}"
+        f"the loss of {_region_names(items)} would go undetected: {count} outside the region "
+        f"would vote, but a quorum needs {first.quorum} votes{why}"
     )
 
 
@@ -168,7 +168,9 @@ def cordon_warnings(fleet: Fleet, blind: BlindVantages, vantage: VantageName) ->
     tight = [item for item in found if item.none_to_spare]
     told = list(undetectable_losses(found))
     if tight:
-        told.append(f"detecting the loss of {_region_names(tight)} would need all remaining vantages")
+        told.append(
+            f"the loss of {_region_names(tight)} could be detected only if all remaining vantages vote"
+        )
     return tuple(told)
 
 

@@ -23,9 +23,7 @@ def check_amounts(
         here = (*place, name)
         if name in BYTE_RESOURCES and amount != int(amount):
             number = f"{(amount * 1000).normalize():f}"
-            sentence = (
-                f"{number}m is {amount.normalize():f} bytes (m is a thousandth); write {number}Mi for MiB"
-            )
+            sentence = f"{number}m means {amount.normalize():f} bytes, because the suffix m stands for milli; write {number}Mi for MiB"
             yield item.marked.problem(here, sentence)
         elif name in BYTE_RESOURCES and 0 < amount < MIB:
             sentence = f"is only {amount:f} bytes; write {amount:f}Mi for MiB"

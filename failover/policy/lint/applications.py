@@ -30,8 +30,8 @@ def check_applications(items: Sequence[Parsed], known: KnownNames) -> Iterator[P
         yield from _check_spec(item)
         if item.document.spec.on_shortage == "shed" and item.document.spec.tier == last:
             sentence = (
-                "`shed` frees capacity by scaling down lower-priority applications, but "
-                f"no application has a tier number above {last}"
+                "`shed` has no effect: it scales down lower-priority applications, but this "
+                f"application already has the lowest priority (tier {last})"
             )
             yield item.marked.problem(("spec", "onShortage"), sentence, warning=True)
         yield from check_survives(item, known)
@@ -126,7 +126,8 @@ def _check_manifest_fields(item: Parsed, known: KnownNames) -> Iterator[Problem]
     for field in ("overrides", "values", "jobs") if spec.manifests is None else ():
         if getattr(spec, field):
             sentence = (
-                "applies to the team's manifests: move it into the Application in the team's repository"
+                "applies to the manifests that the application's team deploys: move this field "
+                "into the Application document in the team's repository"
             )
             yield item.marked.problem(("spec", field), sentence, key=True)
     if not spec.placed:

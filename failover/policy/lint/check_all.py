@@ -60,7 +60,7 @@ def check_all(
             ("kind",), "there is a Fleet already: an installation manages only one fleet"
         )
     for extra in documents_of(parsed, GuardsDocument)[1:]:
-        yield extra.marked.problem(("kind",), "there is a Guards document already")
+        yield extra.marked.problem(("kind",), "duplicate Guards document: a policy may have only one")
     known = KnownNames.of(fleet, zones, broken)
     if fleet is not None:
         auto = any(item.document.spec.mode == "auto" for item in applications)
@@ -97,5 +97,5 @@ def _check_duplicates(parsed: Sequence[Parsed]) -> Iterator[Problem]:
         first = seen.setdefault(key, item)
         if first is not item:
             line, _ = first.marked.place(("metadata", "name"))
-            sentence = f"there is a {key[0]} {key[1]!r} already ({first.marked.file}:{line})"
+            sentence = f"{key[0]} {key[1]!r} is already defined at {first.marked.file}:{line}"
             yield item.marked.problem(("metadata", "name"), sentence)

@@ -69,9 +69,9 @@ def check_database_workloads(parsed: Sequence[Parsed], policy: Policy) -> Iterat
                 refs = (workload.ref for workload in application.workloads)
                 if any((ref.object_kind, ref.namespace, ref.name) == wanted for ref in refs):
                     sentence = (
-                        f"is a workload of the application {application.name}, so scaling that application "
-                        "would stop a standby database or start a fenced primary: remove the StatefulSet from "
-                        "that application, and deploy it with your own tools"
+                        f"is also a workload of the application {application.name}. Scaling that application could "
+                        "stop a standby database or restart an old primary. Remove the StatefulSet from that "
+                        "application, and deploy the StatefulSet with your own tools"
                     )
                     yield item.marked.problem(("spec", "members", number, "statefulSet"), sentence)
 
@@ -105,7 +105,8 @@ def _check_access(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
         return
     if spec.credentials_file and not any(one.urls for one in spec.members):
         sentence = (
-            "applies only to database members with `urls`: the API server's proxy does not forward passwords"
+            "applies only to database members with `urls`: other members are reached through "
+            "the API server's proxy, which does not forward passwords"
         )
         yield item.marked.problem(("spec", "credentialsFile"), sentence, key=True)
     for number, one in enumerate(spec.members):
@@ -125,23 +126,34 @@ def _check_access(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
 def _check_promotion(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
     place, problem = ("spec", "promote"), item.marked.problem
     if spec.max_lag < MAX_LAG_MIN_S:
-        yield problem(("spec", "maxLag"), "must be at least 5s: the writer is sampled every 2 s")
+        yield problem(
+            ("spec", "maxLag"),
+            "must be at least 5s, because the primary is sampled only every 2 s to measure the lag",
+        )
     if spec.promote != "unfenced" and spec.after is not None:
         yield problem(("spec", "after"), "is only for promote: unfenced", key=True)
     if spec.promote != "person" and spec.driver == "manual":
         yield problem(
-            place, "the driver `manual` cannot promote a standby database: only `person` is possible"
+            place,
+            "the driver `manual` cannot promote a standby database automatically: set `promote: person`",
         )
     elif spec.promote == "when-fenced" and (why := _why_cannot_fence(spec)):
         yield problem(
             place,
-            f"the old primary cannot be fenced before a promotion: {why}. Choose `person` or `unfenced`",
+            "`when-fenced` requires stopping the old primary before a promotion, but "
+            f"{why}. Set `promote` to `person` or `unfenced`",
         )
     elif spec.promote == "when-fenced":
-        sentence = "a primary in a failed region cannot be fenced, so after a region outage you must start the promotion manually"
+        sentence = (
+            "a primary in a failed region cannot be confirmed stopped (fenced), so after a "
+            "region outage you must start the promotion manually"
+        )
         yield problem(place, sentence, warning=True)
     elif spec.promote == "unfenced" and (spec.after or 0.0) < AFTER_MIN_S:
-        yield problem(place, "needs `after`, at least 30s, such as after: 15m")
+        yield problem(
+            place,
+            "needs `after`, the time to wait before the promotion: set at least 30s, such as `after: 15m`",
+        )
     elif spec.promote == "unfenced":
         sentence = (
             "accepts two writers (split brain): a primary that is only cut off by a network "
@@ -152,7 +164,10 @@ def _check_promotion(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
 
 def _why_cannot_fence(spec: DatabaseSpec) -> str:
     if spec.driver == "aurora-global":
-        return "Aurora fences only after the failover has begun, and continues even if fencing fails"
+        return (
+            "Aurora blocks writes on the old primary only after the failover has "
+            "begun, and continues even if the blocking fails"
+        )
     lacking = [one.cluster for one in spec.members if spec.driver == "patroni" and not one.stateful_set]
     return (
         f"the database member at {lacking[0]} has no `statefulSet`, so its pods cannot be stopped"
@@ -245,8 +260,8 @@ def _check_database_uses(
             yield item.marked.problem((*path, "name"), "is listed twice")
         elif use.beside and any(other.beside for other in uses[:number]):
             sentence = (
-                "an application can set `beside` for one database only: the primaries "
-                "of two databases may be in different regions"
+                "an application can follow the primary of only one database (`beside`), because "
+                "the primaries of two databases may be in different regions"
             )
             yield item.marked.problem((*path, "beside"), sentence)
         elif use.beside and use.name in specs:
@@ -269,5 +284,8 @@ def _check_beside(item: Parsed, path: PolicyPath, spec: DatabaseSpec, known: Kno
         for what, clusters in places.items():
             region = region_of.get(ClusterName(member.cluster))
             if region is not None and region not in {region_of.get(name) for name in clusters}:
-                sentence = f"needs a {what} in region {region}, because the database's writer may move to {member.cluster}"
+                sentence = (
+                    f"needs a {what} in region {region}, because the application follows the "
+                    f"database's primary, which may move to cluster {member.cluster}"
+                )
                 yield item.marked.problem(path, sentence)

@@ -48,7 +48,8 @@ def check_dns_name(
     if name.startswith(FENCE_PREFIX):
         yield item.marked.problem(
             (*path, "name"),
-            "DNS names starting with _failover-fence are reserved for failover's fence records",
+            "DNS names starting with _failover-fence are reserved for the TXT records with "
+            "which failover blocks changes from a former leader",
         )
     if any(is_scratch(name, apex) for apex in known.zones.values() if apex):
         yield item.marked.problem(
@@ -58,7 +59,8 @@ def check_dns_name(
     if number == 0 and item.document.metadata.name == SCRATCH:
         yield item.marked.problem(
             ("metadata", "name"),
-            "this application name is reserved, because `failover dns selftest` uses its fence record: choose another name",
+            "this application name is reserved for `failover dns selftest`, which "
+            "writes a TXT record for that name: choose another name",
         )
     if name.startswith(BASELINE_TXT_LABEL):
         yield item.marked.problem(
@@ -112,7 +114,7 @@ def _check_steering(
         if unknown := known.cluster_problem(cluster):
             yield item.marked.problem(here, unknown, key=True)
         elif entries and all(entry.name != cluster for entry in entries):
-            sentence = f"{cluster} is neither in the application's placement nor under `clusters`"
+            sentence = f"cluster {cluster} is neither in the application's placement nor in this DNS name's `clusters` list"
             yield item.marked.problem(here, sentence, key=True)
         if seen.setdefault(identifier, cluster) != cluster:
             sentence = f"routing record {identifier} is already assigned to cluster {seen[identifier]}: each cluster needs one of its own"
@@ -126,8 +128,8 @@ def _check_steering(
             yield item.marked.problem((*path, "steer"), sentence)
     if identifiers and item.document.spec.probe is None:
         sentence = (
-            "refers to load balancers that are not probed: give the application a "
-            "`probe`, or only the loss of a whole cluster is detected"
+            "refers to load balancers that are not probed, so only the loss of a whole "
+            "cluster is detected: give the application a `probe`"
         )
         yield item.marked.problem((*path, "steer"), sentence, warning=True)
 
@@ -163,8 +165,8 @@ def _check_zones(item: Parsed, path: tuple[str | int, ...], one: Any, known: Kno
         if others:
             field = "zone" if one.zone is not None else "zones"
             sentence = (
-                f"{apex} is served by {', '.join(sorted(others))} as well, and clients may query any "
-                f"provider: write zones: [{', '.join(sorted({*written, *others}))}]"
+                f"domain {apex} is also served by DNSZone {', '.join(sorted(others))}. Clients may query any provider, "
+                f"so list them all: write zones: [{', '.join(sorted({*written, *others}))}]"
             )
             yield item.marked.problem((*path, field), sentence)
 
@@ -178,18 +180,24 @@ def _check_provider_support(
         return
     if one.steer:
         if not able.steers:
-            sentence = f"zone {zone} uses provider {able.provider}, which has no routing records: publish the name without `steer`"
+            sentence = (
+                f"zone {zone} uses provider {able.provider}, which lacks the routing records (such as weighted "
+                "records) that `steer` needs: remove `steer` to publish plain records"
+            )
             yield item.marked.problem((*path, "steer"), sentence)
         return
     if able.switch:
-        sentence = f"zone {zone} uses provider {able.provider}, which routes traffic but stores no DNS records: write `steer: true`"
+        sentence = (
+            f"zone {zone} uses provider {able.provider}, which routes traffic but stores no DNS records: "
+            "write `steer: true`, so that failover controls the existing routing"
+        )
         yield item.marked.problem(path, sentence)
         return
     if one.weights and not able.weights:
         sentence = (
-            f"zone {zone} uses provider {able.provider}, whose plain record sets have no weights; "
-            "without `weights`, a gradual traffic shift approximates each share by publishing a "
-            "subset of the addresses, and reports the result"
+            f"zone {zone} uses provider {able.provider}, whose plain record sets have no weights: "
+            "remove `weights`. A gradual traffic shift then approximates each share by publishing "
+            "only some of the addresses, and reports the actual share"
         )
         yield item.marked.problem((*path, "weights"), sentence)
     elif one.weights and one.publish == "first":
@@ -226,9 +234,10 @@ def check_atomic(item: Parsed, known: KnownNames) -> Iterator[Problem]:
         moves = tuple(RecordChange(before=one, after=replace(one, ttl=2)) for one in held)
         if apex and moves and len(split_changes(moves, able, apex)) > 1:
             sentence = (
-                f"has {len(held)} DNS names with {sum(len(one.values) for one in held)} values in zone {zone}, more "
-                f"than fit in one atomic change at {provider} ({able.atomic_names} short values, fewer long ones): they "
-                "are changed in several parts, additions first and removals last"
+                f"has {len(held)} DNS names with {sum((len(one.values) for one in held))} values in zone "
+                f"{zone}, too many for one atomic change. Provider {provider} allows {able.atomic_names} "
+                "values per change, or fewer if the values are long. The records are therefore changed in "
+                "several parts, additions first and removals last"
             )
             yield item.marked.problem(("spec", "dns"), sentence, warning=True)
 
@@ -258,7 +267,9 @@ def _check_name_in_zone(
     if not apex:
         return
     if not _is_in_zone(name, apex):
-        yield item.marked.problem((*path, "name"), f"{name} is not in zone {zone} ({apex})")
+        yield item.marked.problem(
+            (*path, "name"), f"DNS name {name} is not in zone {zone}, whose apex is {apex}"
+        )
         return
     if name == apex and one.type == "CNAME":
         yield item.marked.problem((*path, "type"), "the apex of a zone cannot be a CNAME")
@@ -285,7 +296,8 @@ def _check_single_owner(
         found = owners.get((name, other))
         if found and (other == kind or {RecordType.CNAME, RecordType.STEERED} & {other, kind}):
             yield item.marked.problem(
-                (*path, "name"), f"{label_of(name, other)} belongs to {found[0]} already ({found[1]})"
+                (*path, "name"),
+                f"DNS name {label_of(name, other)} already belongs to application {found[0]} ({found[1]})",
             )
     line = f"{item.marked.file}:{item.marked.place(path)[0]}"
     owners.setdefault((name, kind), (owner, line))
@@ -310,9 +322,15 @@ def _check_endpoints(
     field = {"A": "ipv4", "AAAA": "ipv6", "CNAME": "hostname"}[one.type]
     for entry in _publishable_clusters(one, item.document.spec, known):
         if not getattr(entry, field):
-            sentence = f"{entry.name} has no {field} in its endpoint, which {one.type} records require"
-            alias = "; for aliases to its host name, write `steer: true`" if entry.hostname else ""
+            sentence = (
+                f"cluster {entry.name} has no {field} in its endpoint, which {one.type} records require"
+            )
+            alias = (
+                "; to use existing alias records that point to the cluster's host name, write `steer: true`"
+                if entry.hostname
+                else ""
+            )
             yield item.marked.problem((*path, "type"), sentence + alias)
         elif one.type == "CNAME" and absolute_name(entry.hostname) == absolute_name(one.name):
-            sentence = f"would point at itself: {one.name} is the hostname of {entry.name}"
+            sentence = f"would be a CNAME to itself: {one.name} is also the hostname of cluster {entry.name}"
             yield item.marked.problem((*path, "name"), sentence)

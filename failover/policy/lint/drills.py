@@ -99,8 +99,8 @@ def _check_movable(
         for use in applications[name].databases if name in applications else ():
             if use.beside and use.name not in spec.databases:
                 sentence = (
-                    f"application {name} sets `beside` for database {use.name}, so the two can "
-                    f"only move together: add {use.name} to `databases`"
+                    f"application {name} must run in the same region as the primary of database {use.name} "
+                    f"(`beside`), so the two can only move together: add {use.name} to `databases`"
                 )
                 yield item.marked.problem(("spec", "applications", number), sentence)
 
@@ -138,8 +138,9 @@ def _check_overlaps(timed: Sequence[tuple[Parsed, Any, float]]) -> Iterator[Prob
             waits = f", after {short_duration(wait_s)} of `connectionDrain`," * bool(wait_s)
             yield item.marked.problem(
                 ("spec", "hold" if "hold" in spec.model_fields_set else "cron"),
-                f"a hold of {short_duration(spec.hold)}{waits} overlaps with {whose}, which can be due "
-                f"{short_duration((met[1] - met[0]).total_seconds())} later: shorten `hold`, or change `cron`",
+                f"keeping the domain drained for {short_duration(spec.hold)}{waits} overlaps with "
+                f"{whose}, which can be due {short_duration((met[1] - met[0]).total_seconds())} after "
+                "this drill starts: shorten `hold`, or change `cron`",
             )
 
 

@@ -73,7 +73,10 @@ def _check_headroom(item: Parsed) -> Iterator[Problem]:
     """Warns of a share (0.05) where a percentage (5) is asked for, and refuses an implausible one."""
     percent = item.document.spec.headroom
     if 0 < percent < 1:
-        sentence = f"is in percent: {percent:g} leaves almost no capacity free; write {percent * 100:g} for {percent * 100:g} %"
+        sentence = (
+            f"is a percentage, not a fraction: {percent:g} % leaves almost no capacity "
+            f"free; write {percent * 100:g} for {percent * 100:g} %"
+        )
         yield item.marked.problem(("spec", "headroom"), sentence, warning=percent >= HEADROOM_FRACTION_LIMIT)
 
 
@@ -99,8 +102,8 @@ def _check_prices(item: Parsed, known: KnownNames) -> Iterator[Problem]:
             least, other = cheapest.get(resource, (price, entry.name))
             if price > least * PRICE_RATIO_MAX:
                 sentence = (
-                    f"{resource} costs {price:g} an hour in {entry.name} and {least:g} in {other}, "
-                    f"{price / least:.0f} times less: check that both prices use the same unit"
+                    f"the hourly price of {resource} in cluster {entry.name} ({price:g}) is {price / least:.0f} times "
+                    f"the price in {other} ({least:g}): check that both prices use the same unit"
                 )
                 yield item.marked.problem(path, sentence, warning=True)
 
@@ -114,9 +117,7 @@ def _check_clusters(item: Parsed) -> Iterator[Problem]:
         endpoint = one.endpoint
         by_name = "" if endpoint.ipv4 or endpoint.ipv6 else endpoint.hostname
         if by_name and addresses.setdefault(by_name, one.name) != one.name:
-            sentence = (
-                f"{by_name} is the endpoint of {addresses[by_name]} already: probes cannot tell the two apart"
-            )
+            sentence = f"{by_name} is already the endpoint of cluster {addresses[by_name]}: probes cannot tell the two clusters apart"
             yield item.marked.problem((*path, "endpoint", "hostname"), sentence, warning=True)
         if by_name is None and one.name not in item.document.spec.witnesses:
             sentence = (
@@ -129,7 +130,7 @@ def _check_clusters(item: Parsed) -> Iterator[Problem]:
                 here = (*path, "endpoint", family, number)
                 if address in addresses:
                     yield item.marked.problem(
-                        here, f"{address} is the endpoint of {addresses[address]} already"
+                        here, f"{address} is already the endpoint of cluster {addresses[address]}"
                     )
                 addresses[address] = one.name
                 sentence = _probe_address_problem(address, allowed)
@@ -185,7 +186,10 @@ def _check_timing(item: Parsed, timing: Timing) -> Iterator[Problem]:
         if not holds:
             yield item.marked.problem(("spec", "timing", name), sentence)
     if timing.confirm_s < timing.interval_s:
-        sentence = "confirm is shorter than one interval: automation may act before another round of probes confirms the outage"
+        sentence = (
+            "`confirm` is shorter than one probe interval: automation may act "
+            "before another round of probes confirms the outage"
+        )
         yield item.marked.problem(("spec", "timing", "confirm"), sentence, warning=True)
 
 
@@ -232,8 +236,8 @@ def _check_vantages(item: Parsed, known: KnownNames, *, auto: bool) -> Iterator[
             yield item.marked.problem(("spec", "vantages"), sentence, warning=not auto)
         elif outside == quorum:
             sentence = (
-                f"exactly a quorum ({quorum}) of vantages is outside region {region}: if one of them stops reporting, "
-                "automation cannot confirm an outage there; five vantages are recommended"
+                f"only {quorum} vantages are outside region {region}, which is exactly a quorum. If one of them stops "
+                "reporting, automation cannot confirm an outage of that region; five vantages are recommended"
             )
             yield item.marked.problem(("spec", "vantages"), sentence, warning=True)
 
@@ -255,9 +259,9 @@ def _check_references(item: Parsed, known: KnownNames, *, auto: bool) -> Iterato
         worst = len(one.references) - sum(lost)
         if worst < REFERENCES_NEEDED:
             sentence = (
-                f"only {worst} references (addresses that the vantage probes to test its own network) may remain if two "
-                f"regions fail together; {REFERENCES_NEEDED} are needed, or this vantage cannot distinguish its own network "
-                f"failure from a region outage{'; `mode: auto` requires them' if auto else ''}"
+                f"if two regions fail together, this vantage may have only {worst} reference addresses left for testing "
+                f"its own network. The vantage needs {REFERENCES_NEEDED} to distinguish its own network failure from a "
+                f"region outage{'; `mode: auto` requires that many' if auto else ''}"
             )
             yield item.marked.problem(path, sentence, warning=not auto)
 

@@ -48,16 +48,19 @@ def _describe_successive_loss(regions: tuple[RegionName, ...], field: str, limit
     """Describes an example loss that exceeds `limit`. `regions` must have more than `limit` entries."""
     when = {"perHour": " within an hour", "perDay": " within a day"}.get(field, "")
     return (
-        f"the loss of {regions[limit]} after {_join_regions(regions[:limit])}{when} would require a "
-        "manual failover while "
-        f"{'the earlier region is' if limit == 1 else 'the earlier regions are'} still "
-        f"unhealthy: {field} is {limit}"
+        f"if region {regions[limit]} failed after {_join_regions(regions[:limit])}{when}, you would have "
+        "to fail it over manually as long as "
+        f"{'the earlier region is' if limit == 1 else 'the earlier regions are'} still unhealthy, "
+        f"because {field} is {limit}"
     )
 
 
 def _describe_correlated_loss(regions: tuple[RegionName, ...], limit: int) -> str:
     lost = _join_regions(regions[: limit + 1])
-    return f"the loss of {lost} at the same time would require a manual failover: correlatedLimit is {limit}"
+    return (
+        f"if regions {lost} failed at the same time, you would have to fail over "
+        f"manually, because correlatedLimit is {limit}"
+    )
 
 
 def _join_regions(regions: tuple[RegionName, ...]) -> str:

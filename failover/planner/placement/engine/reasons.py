@@ -167,7 +167,7 @@ class PlacementExplainer:
                 site=site,
                 replicas=0,
                 rule="not-named",
-                sentence=f"the placement of {demand} does not list {site}",
+                sentence=f"the placement of workload {demand} does not list cluster {site}",
                 would_change=f"adding {site} to the workload's placement",
             )
         rule = RULES[self._binding.of_row(row)]
@@ -200,7 +200,7 @@ class PlacementExplainer:
             ),
             "unknown-capacity": (
                 f"keeps {held}: the free capacity of {site.name} is unknown",
-                "a new inventory of the cluster, or assumedFree in the policy",
+                "reading the cluster's free capacity again, or setting `assumedFree` in the policy",
             ),
             "closed": (
                 f"{site.name} is assumed lost"
@@ -228,13 +228,13 @@ class PlacementExplainer:
             ),
             "pieces": (
                 (
-                    f"holds {held}: no node of {site.name} has free capacity for another replica, "
-                    "and no other workload is scaled down to free any"
+                    f"holds {held}: another replica does not fit on any single node of {site.name}, "
+                    "and other workloads are not scaled down to make it fit"
                 ),
                 "a node in this cluster with free capacity for another replica",
             ),
             "minimum": (
-                f"holds {held}: the workload's minimum for this cluster",
+                f"holds {held}: the workload's minimum replica count for this cluster",
                 "a higher minimum or weight",
             ),
             "weight-zero": (
@@ -242,21 +242,22 @@ class PlacementExplainer:
                 "a weight above 0",
             ),
             "whole": (
-                f"holds {held}: all replicas of a single writer must run in one cluster"
+                f"holds {held}: the workload may run in only one cluster (single writer)"
                 + ("" if held else ", and this cluster was not chosen"),
                 "`writers: many`",
             ),
-            "kept": (f"keeps the {held} already running in this cluster", "`failover rebalance`"),
+            "kept": (f"keeps the {held} replicas already running in this cluster", "`failover rebalance`"),
             "group": (
-                f"holds 0: the clusters in the placement groups before group {prepared.group[row]} have capacity for all replicas",
-                "less free capacity in the earlier placement groups",
+                f"holds 0: all replicas fit in preferred clusters, and this cluster is in fallback group {prepared.group[row]}",
+                "less free capacity in the preferred clusters (those with a lower `group`)",
             ),
             "dearer": (
                 "holds 0: other clusters cost less",
                 f"a lower price for {site.name}, or less free capacity in the other clusters",
             ),
             "made-room": (
-                f"holds {held}, {share - held:.1f} below its share by weight {weight:g}, which leaves capacity for other workloads",
+                f"holds {held}, {share - held:.1f} replicas fewer than the cluster's weight of "
+                f"{weight:g} would give, to leave capacity for other workloads",
                 "more free capacity there",
             ),
         }
@@ -275,21 +276,24 @@ class PlacementExplainer:
             beside = prepared.fits[rows] & (prepared.group[rows] == prepared.group[row])
             share = float(self._state.held[rows][beside].sum() * weight / prepared.weight[rows][beside].sum())
             how += " within its group"
-        return f"{before}: its share by {how} is {share:.1f}", "another weight"
+        return f"{before}: the cluster's {how} gives it a share of {share:.1f} replicas", "another weight"
 
     def _explain_move(self, row: int, number: int) -> tuple[str, str]:
         prepared = self._state.prepared
         most, site = int(prepared.aided[row]), prepared.sites[prepared.site[row]]
         if not self._state.takes[prepared.site[row]]:
             why = site.closed_because or f"{site.name} accepts no new replicas"
-            return f"gives {number} to other clusters: {why}", f"{site.name} taking replicas again"
+            return (
+                f"gives {number} of its replicas to other clusters: {why}",
+                f"{site.name} taking replicas again",
+            )
         if int(self._state.kept[row]) > most:
             return (
-                f"gives {number} to other clusters: the workload's maximum for this cluster is {most}",
+                f"gives {number} of its replicas to other clusters: the workload's maximum for this cluster is {most}",
                 "a higher maximum",
             )
         return (
-            f"gives {number} to other clusters, which the placement's weights, groups or prices prefer",
+            f"gives {number} of its replicas to clusters that the policy prefers by weight, group or price",
             "other weights",
         )
 

@@ -20,7 +20,7 @@ def shortfalls(state: EngineState) -> tuple[EngineNote, ...]:
             EngineNote(
                 code="minimum-short",
                 subject=key,
-                sentence=f"{key} is {pending[index]} replicas short of its per-cluster minimums",
+                sentence=f"workload {key} needs {pending[index]} more replicas to reach its per-cluster minimums",
                 amount=int(pending[index]),
             )
         )
@@ -31,7 +31,7 @@ def shortfalls(state: EngineState) -> tuple[EngineNote, ...]:
             EngineNote(
                 code="standby-short",
                 subject=key,
-                sentence=f"{key} is {lacks} replicas short of its warm standby",
+                sentence=f"workload {key} has {lacks} fewer replicas in its fallback clusters than its `standby` setting requires",
                 amount=lacks,
             )
         )
@@ -72,8 +72,8 @@ def _spread_violations(state: EngineState, index: int) -> list[EngineNote]:
                         code="spread-too-much",
                         subject=key,
                         sentence=(
-                            f"{number} of {total} replicas of {key} are in {spread.kind} {name}, more than the "
-                            f"spread limit of {spread.at_most_percent:g} % ({most})"
+                            f"{number} of {total} replicas of workload {key} are in {spread.kind} {name}, but its "
+                            f"spread limit allows only {most} ({spread.at_most_percent:g} %)"
                         ),
                         amount=number - most,
                     )

@@ -50,7 +50,7 @@ def _check_site(site: EngineSite) -> Iterator[EngineNote]:
             yield EngineNote(
                 code="absurd-price",
                 subject=site.name,
-                sentence=f"the price of {name} in {site.name} is {price}, which is invalid; it counts as 0",
+                sentence=f"the price {price} of resource {name} in cluster {site.name} is invalid; a price of 0 is used instead",
             )
     if site.utilisation is not None and not 0 <= site.utilisation <= UTILISATION_MAX:
         yield EngineNote(
