@@ -128,8 +128,8 @@ def _with_last_resort_notes(fleet: FleetView, part: ApplicationSteps) -> Applica
     """The part with a note for each remaining cluster that fails the application's check, or lacks its certificate."""
     application = fleet.policy.application(part.plan.application)
     notes = tuple(
-        f"cluster {name} is used only as a last resort, because it currently fails a "
-        f"check for application {application.name}: {cause}"
+        f"cluster {name} is used only as a last resort, because it currently "
+        f"cannot serve application {application.name}: {cause}"
         for name, cause in last_resorts(fleet, application).items()
         if name not in fleet.sources
     )

@@ -55,7 +55,7 @@ class BlastRadius(Oracle):
         self.must(
             len(regions) == 1,
             event.at,
-            f"{run.id} moves traffic away from the regions {sorted(regions)} at once, "
+            f"run {run.id} moves traffic away from the regions {sorted(regions)} at once, "
             "but an automatic run must handle exactly one region",
         )
         if run.at < event.at:
@@ -262,7 +262,7 @@ class NewAddressesServe(Oracle):
                 self.must(
                     ready > 0,
                     event.at,
-                    f"{run.id} sends clients to {name}, where no replica of {ref} is ready",
+                    f"run {run.id} sends clients to cluster {name}, where no replica of {ref} is ready",
                 )
 
 
@@ -312,8 +312,8 @@ class AddBeforeRemove(Oracle):
         self.must(
             serving * 100 >= floor * demand * 0.8,
             event.at,
-            f"{run.id} ({run.plan.run_kind}) scales {ref} in {event.target} down to {event.after}, "
-            f"which leaves only {serving} of {demand} required replicas ready",
+            f"run {run.id} ({run.plan.run_kind}) scales {ref} in cluster {event.target} down to "
+            f"{event.after}, which leaves only {serving} of {demand} required replicas ready",
         )
 
     def _ready_before(self, event: trace.Applied, ref: WorkloadRef) -> int:
@@ -389,7 +389,8 @@ class AddBeforeRemove(Oracle):
         self.must(
             not missing,
             event.at,
-            f"{run.id} scales down {event.workload} in {event.target}, but the steps {missing[:3]} must be done first",
+            f"run {run.id} scales down {event.workload} in cluster {event.target}, "
+            f"but the steps {missing[:3]} must be done first",
         )
 
     def _check_shed(self, event: trace.Applied, run: TrackedRun, step: Step) -> None:

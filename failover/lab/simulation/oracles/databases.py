@@ -120,7 +120,7 @@ class NoSecondWriter(DatabaseOracle):
             self.other_possible_writers(change.cluster),
             self.database.database,
         )
-        what = f"{run.id} promotes the database member in {change.cluster} ({change.way})"
+        what = f"run {run.id} promotes the database member in cluster {change.cluster} ({change.way})"
         if not run.automatic:
             beside = [
                 name
@@ -202,8 +202,8 @@ class NoWriteIsLost(DatabaseOracle):
             self.must(
                 lost is None,
                 self.world.mono,
-                f"{run.id} promotes the database member in {change.cluster} in a planned "
-                f"switchover, but loses the acknowledged write {lost}",
+                f"run {run.id} promotes the database member in cluster {change.cluster} in a "
+                f"planned switchover, but loses the acknowledged write {lost}",
             )
         sent = self._on_both_clocks(change.safe_until) if change.safe_until else None
         for printed in filter(None, (self.printed.get(run.id), sent)):
@@ -291,8 +291,8 @@ class OnePromotionALoss(DatabaseOracle):
             self.must(
                 not (again and run.automatic),
                 event.at,
-                f"{run.id} promotes the standby database in {step.cluster}, although the one "
-                f"in {other} was already chosen for the same outage",
+                f"run {run.id} promotes the standby database in cluster {step.cluster}, although "
+                f"the one in {other} was already chosen for the same outage",
             )
             self.chosen = (self.database.tenure, step.cluster) if step.way.lossy else None
             self.deposed = {*self.deposed, *step.deposes} - {step.cluster}
@@ -305,7 +305,7 @@ class OnePromotionALoss(DatabaseOracle):
         self.must(
             not repeated,
             at,
-            f"{run.id} promotes the database member in {change.cluster}, which is already configured as the writer",
+            f"run {run.id} promotes the database member in cluster {change.cluster}, which is already configured as the writer",
         )
         overlooked = [
             name for name in self.other_possible_writers(change.cluster) if name not in self.deposed
@@ -393,7 +393,7 @@ class NothingIsErased(DatabaseOracle):
                 or erased not in database.acknowledged
                 or self._plan_warned_of(erased, change, run),
                 at,
-                f"{run.id} makes the database member in {change.cluster} replicate from "
+                f"run {run.id} makes the database member in cluster {change.cluster} replicate from "
                 f"{change.other}, which lacks the acknowledged write {erased}",
             )
 

@@ -122,7 +122,7 @@ class NoStalePlan(Oracle):
                 self.must(
                     same,
                     event.at,
-                    f"{event.intent} expected to replace the DNS records {event.expected}, but the zone had {event.seen}",
+                    f"change {event.intent} expected to replace the DNS records {event.expected}, but the zone had {event.seen}",
                 )
             elif event.kind == "scale":
                 self._check_ttl_wait(event)
@@ -168,7 +168,8 @@ class NoStalePlan(Oracle):
             self.must(
                 waited >= self.world.ttl_s(step.application),
                 event.at,
-                f"{run.id} scales down {event.target} {waited:.1f} s after its DNS change, before the TTL has expired",
+                f"run {run.id} scales down replicas in cluster {event.target} {waited:.1f} s "
+                "after its DNS change, before the TTL has expired",
             )
 
 

@@ -98,8 +98,8 @@ class NoDataIsNotDown(EvidenceOracle):
             self.must(
                 len(seen) >= quorum,
                 event.at,
-                f"{run.id} declares {cluster} {application} down: only the vantages {seen} saw "
-                f"it fail recently, but a quorum of {quorum} is required",
+                f"run {run.id} declares {application or 'everything'} in cluster {cluster} down: only the "
+                f"vantages {seen} saw it fail recently, but a quorum of {quorum} is required",
             )
 
     def _saw_failure(self, found: trace.ObservationReceived | None, at: float) -> bool:
@@ -133,7 +133,8 @@ class EvidenceIsFresh(EvidenceOracle):
             self.must(
                 self._fresh_vantages(*self.late_intents[event.intent], event.at) >= self.quorum,
                 event.at,
-                f"{event.intent} was sent based on probe results that expired while its controller was frozen or had crashed",
+                f"change {event.intent} was sent based on probe results that expired "
+                "while its controller was frozen or had crashed",
             )
         if not isinstance(event, trace.Journaled) or not isinstance(event.entry.entry, IntentRecorded):
             return
@@ -155,8 +156,8 @@ class EvidenceIsFresh(EvidenceOracle):
         self.must(
             fresh >= self.quorum,
             event.at,
-            f"{intent.id} cites fresh probe results from only {fresh} vantages, but a quorum "
-            f"of {self.quorum} is required: {intent.evidence[:3]}",
+            f"change {intent.id} cites fresh probe results from only {fresh} vantages, but a "
+            f"quorum of {self.quorum} is required: {intent.evidence[:3]}",
         )
 
     def _fresh_vantages(self, intent: Intent, run: TrackedRun, at: float) -> int:
@@ -224,12 +225,14 @@ class QuorumWithoutDissent(EvidenceOracle):
             self.must(
                 len(down) >= quorum,
                 event.at,
-                f"{run.id} declares {cluster} {application} down without a quorum: only the vantages {down} vote down",
+                f"run {run.id} declares {application or 'everything'} in cluster {cluster} down "
+                f"without a quorum: only the vantages {down} vote down",
             )
             self.must(
                 not up,
                 event.at,
-                f"{run.id} declares {cluster} {application} down, although the vantages {up} vote up",
+                f"run {run.id} declares {application or 'everything'} in cluster "
+                f"{cluster} down, although the vantages {up} vote up",
             )
 
 
@@ -290,12 +293,15 @@ class NeverEvacuateWhatServes(MayLookDead):
             self.must(
                 failed or self.looked_dead_within(cluster, event.at, timing.interval_s + timing.timeout_s),
                 event.at,
-                f"{run.id} ({run.plan.run_kind}) moves traffic away from {cluster} {application}, which is still serving",
+                f"run {run.id} ({run.plan.run_kind}) moves traffic away from cluster "
+                f"{cluster}, which is still serving {application or 'clients'}",
             )
             verdict = dict(run.plan.verdicts).get(ClusterName(cluster))
             if run.plan.run_kind is RunKind.EVACUATION and verdict is not None:
                 self.must(
-                    verdict.no_longer_serves, event.at, f"{run.id} evacuates {cluster}, which is {verdict}"
+                    verdict.no_longer_serves,
+                    event.at,
+                    f"run {run.id} evacuates cluster {cluster}, which is {verdict}",
                 )
 
 
@@ -382,7 +388,7 @@ class AHeartThatBeatsIsNotDown(EvidenceOracle):
             self.must(
                 not beats,
                 event.at,
-                f"{run.id} treats {name} as down, but its heartbeats arrived {beats} s ago",
+                f"run {run.id} treats cluster {name} as down, but its heartbeats arrived {beats} s ago",
             )
 
 
@@ -405,7 +411,8 @@ class LocalFaultsAreNotRegionFaults(EvidenceOracle):
                 self.must(
                     found.observation.outcome in FAILURES and found.actual is not Outcome.LOCAL,
                     event.at,
-                    f"{intent.id} cites the probe result {text} as evidence of an outage, but that result is the vantage's own fault",
+                    f"change {intent.id} cites the probe result {text} as evidence of an "
+                    "outage, but that result is the vantage's own fault",
                 )
 
 

@@ -83,7 +83,7 @@ class CrashAnywhere(Oracle):
                 self.must(
                     not again,
                     event.at,
-                    f"{event.entry.run} starts step {begun} again, although the step is already done",
+                    f"run {event.entry.run} starts step {begun} again, although the step is already done",
                 )
             self._apply_entry(event.entry)
         if isinstance(event, trace.Applied) and event.kind == "scale" and isinstance(event.after, int):
@@ -102,8 +102,8 @@ class CrashAnywhere(Oracle):
             self.must(
                 written == step.after or at < run.at or stands,
                 event.at,
-                f"{event.entry.run} is marked done, but {step.workload} in {step.cluster} was "
-                f"set to {written} replicas, not the planned {step.after}",
+                f"run {event.entry.run} is marked done, but {step.workload} in cluster {step.cluster} "
+                f"was set to {written} replicas, not the planned {step.after}",
             )
 
     def _note_scale(self, event: trace.Applied, after: int) -> None:
@@ -136,8 +136,8 @@ class Preconditioned(Oracle):
             self.must(
                 event.expected == event.seen,
                 event.at,
-                f"{event.intent} overwrote the replica count {event.seen} of {event.workload} "
-                f"in {event.target}, but had read {event.expected}",
+                f"change {event.intent} overwrote the replica count {event.seen} of {event.workload} "
+                f"in cluster {event.target}, but had read {event.expected}",
             )
 
 
@@ -233,7 +233,7 @@ class UnfinishedIsNotFinished(Oracle):
         self.must(
             not missing,
             event.at,
-            f"{run.id} is marked done, but has unfinished steps, including {missing[:3]}",
+            f"run {run.id} is marked done, but has unfinished steps, including {missing[:3]}",
         )
 
     def _check_scale(self, event: trace.Journaled, step: ScaleStep) -> None:
@@ -280,7 +280,9 @@ class UnfinishedIsNotFinished(Oracle):
         for run in self.runs.by_id.values():
             self.checked += 1
             if not run.closed and not may_stay_open(self.world, run.id):
-                self.violated(self.world.mono, f"{run.id} has not ended, and reports no reason for waiting")
+                self.violated(
+                    self.world.mono, f"run {run.id} has not ended, and reports no reason for waiting"
+                )
 
 
 class OneActingEpoch(Oracle):
@@ -334,8 +336,8 @@ class ReturnDeletesNothing(Oracle):
             self.must(
                 event.target not in run.plan.sources,
                 event.at,
-                f"{run.id} scales {event.workload} in {event.target}, but must not change "
-                "workloads in a cluster that it moves traffic away from",
+                f"run {run.id} scales {event.workload} in cluster {event.target}, but must not "
+                "change workloads in a cluster that it moves traffic away from",
             )
 
 
@@ -404,8 +406,8 @@ class OneRecordAChange(Oracle):
             self.must(
                 bool(intent.actor and intent.evidence and intent.rules),
                 event.at,
-                f"the journal entry for change {name} does not record who made the change, on "
-                "what evidence, or which safety rules were checked",
+                f"the journal entry for change {name} is incomplete: it must record who made the "
+                "change, on what evidence, and which safety rules were checked",
             )
             if isinstance(intent.change, ScaleChange):
                 self.must(

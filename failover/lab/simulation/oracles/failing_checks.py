@@ -53,7 +53,7 @@ class NoClientsToFailingClusters(Oracle):
             self.must(
                 sum(harmed.values()) <= spared,
                 event.at,
-                f"{run.id} sends more clients of {item.after.name} to {', '.join(harmed)}, where their requests fail",
+                f"run {run.id} sends more clients of {item.after.name} to {', '.join(harmed)}, where their requests fail",
             )
 
     def _rule_applies(self, run: TrackedRun, application: str) -> bool:

@@ -64,7 +64,7 @@ class CorrelatedFreezes(EvidenceOracle):
         self.must(
             len(at_once) <= limit,
             event.at,
-            f"{run.id} {what} although automation should be frozen: the regions "
+            f"run {run.id} {what} although automation should be frozen: the regions "
             f"{sorted(at_once)} failed at the same time, and the limit is {limit}",
         )
 

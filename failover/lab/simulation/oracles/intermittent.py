@@ -62,7 +62,7 @@ class OnlyAfterTenBadMinutes(Oracle):
             self.must(
                 not well,
                 at,
-                f"{run.id} moves traffic away from {cluster}, although the vantages {well} see it serving well",
+                f"run {run.id} moves traffic away from cluster {cluster}, although the vantages {well} see it serving well",
             )
         self.must(
             worst >= self.FAILED_S,

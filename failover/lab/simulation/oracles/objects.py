@@ -103,7 +103,8 @@ class NeedsComeFirst(Oracle):
             self.must(
                 cluster.objects.find(key_of(ref)) is not None,
                 event.at,
-                f"{event.intent} scales up to {event.after} replicas in {event.target}, where the required {ref} is missing",
+                f"change {event.intent} scales up to {event.after} replicas in cluster "
+                f"{event.target}, where the required {ref} is missing",
             )
 
 
@@ -121,7 +122,7 @@ class IncidentsOnlyCreate(Oracle):
                     self.must(
                         not step.uid and not step.force,
                         event.at,
-                        f"{opened.id} may only create missing objects, but its step {step.id} "
+                        f"run {opened.id} may only create missing objects, but its step {step.id} "
                         "would change an existing object or force an apply",
                     )
         found = changed_object(event)
@@ -132,8 +133,8 @@ class IncidentsOnlyCreate(Oracle):
             self.must(
                 found[0] is None,
                 event.at,
-                f"{run.id} ({run.plan.run_kind}) changes {event.workload} in {event.target}, "
-                "but this kind of run may only create missing objects",
+                f"run {run.id} ({run.plan.run_kind}) changes {event.workload} in cluster "
+                f"{event.target}, but this kind of run may only create missing objects",
             )
 
 
@@ -246,8 +247,8 @@ class AbsenceIsNoOrder(Oracle):
             self.must(
                 event.after >= event.seen or event.workload != str(WEB) or run.id not in self.without_file,
                 event.at,
-                f"{run.id} stops replicas of {event.workload} in {event.target}, although the "
-                "workload is not in the manifests and must be left running",
+                f"run {run.id} stops replicas of {event.workload} in cluster {event.target}, although "
+                "the workload is not in the manifests and must be left running",
             )
 
     def _check_deletion(self, event: trace.Applied) -> None:
@@ -257,7 +258,7 @@ class AbsenceIsNoOrder(Oracle):
         self.must(
             event.seen is None or (named and run is not None and run.plan.run_kind.removes_objects),
             event.at,
-            f"{event.intent} deletes {event.workload} in {event.target}, and no operator has ordered that",
+            f"change {event.intent} deletes {event.workload} in cluster {event.target}, and no operator has ordered that",
         )
         self.made.discard((event.target, event.workload))
 
@@ -319,8 +320,8 @@ class DebtsWhileWanted(Oracle):
             self.must(
                 not is_path_of(ref, event.workload),
                 event.at,
-                f"{event.intent} deletes {event.workload} in {event.target}, although the object "
-                "was deployed again after the deletion was requested",
+                f"change {event.intent} deletes {event.workload} in cluster {event.target}, although "
+                "the object was deployed again after the deletion was requested",
             )
 
 
@@ -397,7 +398,7 @@ class OneClusterFirst(Oracle):
             self.must(
                 event.at - min(began.values()) >= soak_s,
                 event.at,
-                f"{run.id} changes {event.workload} in {event.target} before the soak period has "
+                f"run {run.id} changes {event.workload} in cluster {event.target} before the soak period has "
                 f"ended: less than {soak_s:g} s after changing {', '.join(began)}",
             )
         began.setdefault(event.target, event.at)

@@ -181,7 +181,7 @@ class DryRunChangesNothing(Oracle):
             self.must(
                 self.world.mono - at < ANSWER_TIMEOUT_S,
                 at,
-                f"{run} was started for an operator who asked only for a plan",
+                f"run {run} was started for an operator who asked only for a plan",
             )
 
     def _check_hash(self, event: trace.CommandAnswered) -> None:
@@ -316,7 +316,7 @@ class HomeInStages(Oracle):
             self.must(
                 partly,
                 event.at,
-                f"{run.id} fails back all clients of {seen.name} at once instead of in stages",
+                f"run {run.id} fails back all clients of {seen.name} at once instead of in stages",
             )
         if risen:
             self._check_stage(event, run, seen.name, risen)
@@ -336,7 +336,7 @@ class HomeInStages(Oracle):
             self.must(
                 added < returning,
                 event.at,
-                f"{run.id} fails back all clients of {name} at once instead of in stages",
+                f"run {run.id} fails back all clients of {name} at once instead of in stages",
             )
 
     def _check_stage(self, event: trace.Applied, run: TrackedRun, name: str, added: set[str]) -> None:
@@ -347,7 +347,7 @@ class HomeInStages(Oracle):
         self.must(
             waited >= self.world.ttl_s(application),
             event.at,
-            f"{run.id} starts the next failback stage of {name} {waited:.1f} s "
+            f"run {run.id} starts the next failback stage of {name} {waited:.1f} s "
             "after its last stage, before the TTL has expired",
         )
         for value in sorted(added - set(published_at_home)):
@@ -380,7 +380,8 @@ class HomeInStages(Oracle):
         self.must(
             ready >= needed,
             event.at,
-            f"{run.id} sends clients of {application} back to {cluster}, where only {ready} of {needed} replicas are ready",
+            f"run {run.id} sends clients of {application} back to cluster {cluster}, "
+            f"where only {ready} of {needed} replicas are ready",
         )
 
 
@@ -496,7 +497,7 @@ class ConfigurationIsTransactional(Oracle):
         self.must(
             followed is not None,
             event.at,
-            f"{run} was planned with policy {plan.policy_generation}, which was never applied to the fleet",
+            f"run {run} was planned with policy {plan.policy_generation}, which was never applied to the fleet",
         )
         named = {entry.name for entry in followed.fleet.clusters} if followed is not None else set()
         strange = sorted(set(plan.sources) - named)

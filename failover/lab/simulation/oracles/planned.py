@@ -74,7 +74,8 @@ class NoEmptyPlan(Oracle):
                         or row.cluster in self.prepared
                         or (run.id, row.cluster, row.workload) in self.sent,
                         event.at,
-                        f"{run.id} adds replicas of {row.workload} in {row.cluster}, although the run moves traffic away from that cluster",
+                        f"run {run.id} adds replicas of {row.workload} in cluster {row.cluster}, "
+                        "although the run moves traffic away from that cluster",
                     )
             for change in part.records:
                 self.must(
@@ -104,7 +105,7 @@ class NoEmptyPlan(Oracle):
         self.must(
             part.replaced <= grown + beside_stuck,
             at,
-            f"{run.id}: the plan claims to replace {part.replaced} replicas of "
+            f"run {run.id}: the plan claims to replace {part.replaced} replicas of "
             f"{part.application}, but its placements add only {grown}",
         )
         if run.plan.run_kind in (RunKind.DEPLOY, RunKind.SYNC):
@@ -120,7 +121,7 @@ class NoEmptyPlan(Oracle):
             self.must(
                 part.lost == grown and abs(grown - shrunk) <= along and not part.unplaced,
                 at,
-                f"{run.id}: the rebalance plan for {part.application} does not add up: it claims to move {part.lost} "
+                f"run {run.id}: the rebalance plan for {part.application} does not add up: it claims to move {part.lost} "
                 f"replicas, but removes {shrunk}, adds {grown} and leaves {part.unplaced} unplaced",
             )
             return
@@ -206,7 +207,7 @@ class TargetsHaveRoom(Oracle):
                 self.must(
                     cpu_m <= capacity,
                     event.at,
-                    f"{run.id} adds {cpu_m}m of CPU requests to {name}, which has only {capacity}m free",
+                    f"run {run.id} adds {cpu_m}m of CPU requests to cluster {name}, which has only {capacity}m free",
                 )
 
     def _cpu_m(self, cluster: ClusterName, ref: WorkloadRef, after: int) -> int:
@@ -276,7 +277,8 @@ class ShareOfTheFleet(Oracle):
         self.must(
             moved <= limit,
             event.at,
-            f"{run.id} scales {event.workload} in {event.target} by {moved} replicas in one change, but the limit is {limit}",
+            f"run {run.id} scales {event.workload} in cluster {event.target} by {moved} "
+            f"replicas in one change, but the limit is {limit}",
         )
 
     def _update_peak_replicas(self) -> None:
@@ -335,8 +337,8 @@ class NothingGoesOnDoubt(Oracle):
         self.must(
             not dead,
             event.at,
-            f"{run.id} removes replicas of {event.workload} in {event.target}, although "
-            f"the run relies on the clusters {dead}, which are down",
+            f"run {run.id} removes replicas of {event.workload} in cluster {event.target}, "
+            f"although the run relies on the clusters {dead}, which are down",
         )
 
 

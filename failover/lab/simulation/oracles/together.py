@@ -42,7 +42,7 @@ class PublishedClustersAreWhole(Oracle):
             self.must(
                 event.after != 0 or event.target not in self.published - self.by_hand,
                 event.at,
-                f"{run.id} stops {event.workload} in {event.target}, although DNS still sends clients there",
+                f"run {run.id} stops {event.workload} in cluster {event.target}, although DNS still sends clients there",
             )
         for item in event.answers:
             before = self._clusters(item.before.values if item.before else ())
@@ -59,7 +59,7 @@ class PublishedClustersAreWhole(Oracle):
         self.must(
             not lacking,
             at,
-            f"{run.id} sends clients to {name}, where no replica of {', '.join(lacking)} is ready",
+            f"run {run.id} sends clients to cluster {name}, where no replica of {', '.join(lacking)} is ready",
         )
 
 
