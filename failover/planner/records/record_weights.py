@@ -222,7 +222,9 @@ def client_shares(fleet: FleetView, application: Application, held: RecordSet) -
 
 
 def shares_sentence(fleet: FleetView, application: Application, held: RecordSet) -> str:
-    """Describes the resulting shares, for example `shop.example. then sends its clients: 60 % to south-1, 40 % to west-1`."""
+    """Describes the resulting shares, for example `after this change, shop.example. splits its traffic: 60 % to south-1, 40 % to
+    west-1`.
+    """
     shares = client_shares(fleet, application, held)
     if held.by_place and len(shares) > 1:
         return (
