@@ -32,7 +32,7 @@ def show_findings(
     """
     render.line(
         "\n"
-        f"failover runs in {', '.join((one.name for one in layout.sites if one.parts))}. Its "
+        f"failover runs in {', '.join(one.name for one in layout.sites if one.parts)}. Its "
         "components can reach each other and the API "
         f"servers{' (not tested: ' + ', '.join(sorted(unchecked)) + ')' if unchecked else ''}."
     )

@@ -29,8 +29,10 @@ def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
         if any(one["name"] == replaced and one["serves"] for one in status["clusters"]):
             yield (
                 OUTAGE,
-                f"no controller has handled the loss of cluster {replaced} yet, because there is "
-                "no leader: wait until a controller becomes the leader",
+                (
+                    f"no controller has handled the loss of cluster {replaced} yet, because there is "
+                    "no leader: wait until a controller becomes the leader"
+                ),
             )
         return
     for one in outages(status):

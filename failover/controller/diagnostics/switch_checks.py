@@ -163,7 +163,9 @@ async def _test_write(zone: SwitchZone, names: Sequence[str]) -> tuple[str, str]
     if not touched:
         return (
             "unknown",
-            "no write was tested, because the policy does not let failover route any cluster's traffic "
-            "in this zone yet: `failover dns discover` prints the line to add",
+            (
+                "no write was tested, because the policy does not let failover route any cluster's traffic "
+                "in this zone yet: `failover dns discover` prints the line to add"
+            ),
         )
     return "holds", f"wrote {zone.vendor.touched}; routing is unchanged"

@@ -362,16 +362,20 @@ class _Selftest:
             await scratch.change(moves, fence, by=scratch.other)
             verdict = (
                 SelftestResult.FAILS,
-                "the provider accepted a test change that was based on outdated records, "
-                "so failover could overwrite a concurrent edit",
+                (
+                    "the provider accepted a test change that was based on outdated records, "
+                    "so failover could overwrite a concurrent edit"
+                ),
             )
         except (Conflict, FencedOff):
             verdict = SelftestResult.HOLDS, "nothing was written"
         except Rejected as error:
             verdict = (
                 SelftestResult.FAILS,
-                "the provider refused the stale test change, but failover does not recognise the error as a "
-                f"conflict. After a real concurrent edit, a run would not make a new plan: {error}",
+                (
+                    "the provider refused the stale test change, but failover does not recognise the error as a "
+                    f"conflict. After a real concurrent edit, a run would not make a new plan: {error}"
+                ),
             )
         if verdict[0] is SelftestResult.HOLDS and await scratch.read(names) != before:
             return SelftestResult.FAILS, "the provider refused the change, but applied part of it"

@@ -143,8 +143,10 @@ class RecordSteps:
         if isinstance(sent, Refusal):
             return (
                 intent,
-                f"{note}; the abandoned DNS change may still be applied later, because the fence "
-                f"record that would block it could not be written: {sent.sentence}",
+                (
+                    f"{note}; the abandoned DNS change may still be applied later, because the fence "
+                    f"record that would block it could not be written: {sent.sentence}"
+                ),
             )
         intent, effect = sent
         if effect.result.landed:
@@ -417,8 +419,10 @@ def _read_back_outcome(intent: Intent, step: ChangeRecordsStep, state: ZoneState
             return True, "read back: the DNS change had been applied"
         return (
             False,
-            "read back: the records are not as intended, so the change counts as not applied; "
-            "the zone's leader marker dates from earlier in this run",
+            (
+                "read back: the records are not as intended, so the change counts as not applied; "
+                "the zone's leader marker dates from earlier in this run"
+            ),
         )
     if not _records_match(step, state):
         return (

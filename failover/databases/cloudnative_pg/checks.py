@@ -28,8 +28,10 @@ REMEDIES = {
     ),
     Tool.FLUX_KUSTOMIZE: (
         "Flux",
-        "give the Flux Kustomization `ignore: [{paths: [/spec/replica], target: "
-        "{kind: Cluster}}]` (kustomize-controller 1.9 or later)",
+        (
+            "give the Flux Kustomization `ignore: [{paths: [/spec/replica], target: "
+            "{kind: Cluster}}]` (kustomize-controller 1.9 or later)"
+        ),
     ),
     Tool.FLUX_HELM: (
         "Flux",

@@ -123,8 +123,10 @@ async def _check_updates(
     except TargetError as error:
         return [str(error)]
     return problems or [
-        "the primary name server refuses a combined update of all DNS names, "
-        "although it accepts each name that was tested alone"
+        (
+            "the primary name server refuses a combined update of all DNS names, "
+            "although it accepts each name that was tested alone"
+        )
     ]
 
 

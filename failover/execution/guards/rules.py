@@ -35,7 +35,7 @@ FIRM, BY_NAME, AUTOMATION = RuleStrictness.FIRM, RuleStrictness.BY_NAME, RuleStr
 
 _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     # leadership, journal and plan
-    ("lease", "I22", FIRM, "only the leading controller sends changes, and it stops a safety margin " "(`leaseMargin`) before its leader lease expires"),
+    ("lease", "I22", FIRM, ("only the leading controller sends changes, and it stops a safety margin " "(`leaseMargin`) before its leader lease expires")),
     ("epoch", "I22", FIRM, "every change carries the current leader's term number (epoch), so that a former leader's changes can be rejected"),
     ("journal", "I20", FIRM, "nothing is changed while the journal cannot be written"),
     ("doubt", "I28", FIRM, "nothing is changed while the journal is unverified: missing, restored, or inconsistent with the fleet"),
@@ -51,7 +51,7 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     ("quorum", "I3", AUTOMATION, ("a quorum of the configured vantages must see the outage, and no " "vantage outside the region may see the cluster up")),
     ("stale-evidence", "I2", AUTOMATION, "automation acts only on recent probe results"),
     ("rate", "I8", AUTOMATION, ("automation fails over at most `perHour` regions per hour and `perDay` " "per day; regions that have recovered do not count")),
-    ("overloaded", "I8", AUTOMATION, "after one region has failed over, a second failing region may just be overloaded, so " "automation moves its traffic only if its control plane is down too"),
+    ("overloaded", "I8", AUTOMATION, ("after one region has failed over, a second failing region may just be overloaded, so " "automation moves its traffic only if its control plane is down too")),
     ("retry-later", "I8", AUTOMATION, "automation waits longer after each run that failed"),
     ("mode", "modes", AUTOMATION, "automation acts only if the application's `mode` allows it"),
     # blast radius and rates
@@ -64,7 +64,7 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     # capacity and health
     ("still-serving", "I4", BY_NAME, "a cluster that still serves traffic is not evacuated"),
     ("not-serving", "I10", BY_NAME, "a drain or a rebalancing moves replicas between serving clusters only"),
-    ("incident", "I6", BY_NAME, "after an outage, replicas are not rebalanced until the failback; replacement replicas " "that were started for a failing cluster are kept while it fails"),
+    ("incident", "I6", BY_NAME, ("after an outage, replicas are not rebalanced until the failback; replacement replicas " "that were started for a failing cluster are kept while it fails")),
     ("others-alive", "I6", BY_NAME, "the regions that the plan relies on must have answered probes since the outage began"),
     ("capacity-floor", "I9", BY_NAME, "enough replicas must be ready elsewhere before clients move or replicas are removed"),
     ("shed", "I9", BY_NAME, ("to free capacity, only lower-priority applications are scaled down, and only if `onShortage: shed` " "allows it. An application with a DNS name keeps a replica in each cluster")),
@@ -78,7 +78,7 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     ("not-healthy", "I11", BY_NAME, "replicas go only to clusters that are serving traffic"),
     ("cordoned", "people", BY_NAME, "a cordoned cluster takes no replicas"),
     ("inventory-too-old", "I9", BY_NAME, "replicas go only to clusters whose nodes and workloads were read recently; an override uses the last known data"),
-    ("no-inventory", "I9", BY_NAME, "replicas go only to clusters whose nodes and workloads have been read; even " "with an override, a change waits if it needs that data"),
+    ("no-inventory", "I9", BY_NAME, ("replicas go only to clusters whose nodes and workloads have been read; even " "with an override, a change waits if it needs that data")),
     ("no-capacity", "I9", BY_NAME, "replicas go only to clusters of known capacity; an override assumes that the moved replicas fit"),
     ("application-down", "I11", BY_NAME, "an application is not scaled up in a cluster where clients cannot reach its running replicas"),
     ("source-unreachable", "I10", BY_NAME, "a drain requires the API server of the drained cluster to be reachable"),
@@ -89,17 +89,17 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     ("add-before-remove", "I10", BY_NAME, "replacement replicas must be ready before the original replicas are removed"),
     ("single-writer", "I10", BY_NAME, "automation never moves a single writer (a workload that must not run in two places)"),
     ("control-plane", "I4", BY_NAME, "nothing is changed in a cluster whose control plane is not up"),
-    ("starts-empty", "I47", BY_NAME, "a workload that must not run in two places is not moved if it has volume claims, because " "in another cluster it would start with empty or outdated volumes"),
+    ("starts-empty", "I47", BY_NAME, ("a workload that must not run in two places is not moved if it has volume claims, because " "in another cluster it would start with empty or outdated volumes")),
     # databases
-    ("one-writer", "I48", FIRM, "a standby database is promoted only while no other member can write, unless a person or " "the setting `promote: unfenced` accepts the risk of two primaries"),
+    ("one-writer", "I48", FIRM, ("a standby database is promoted only while no other member can write, unless a person or " "the setting `promote: unfenced` accepts the risk of two primaries")),
     ("writer-answers", "I48", BY_NAME, "a reachable primary is not replaced by a promotion that may lose writes"),
     ("copy-behind", "I49", BY_NAME, "only the most up-to-date standby database is promoted, and only if its lag is within `maxLag`"),
     ("discard", "I52", FIRM, "only `database rejoin --discard` erases the writes of an old primary"),
     # single changes of other objects
     ("not-ours", "I31", BY_NAME, "only objects that failover created or adopted are changed"),
     ("conflict", "I31", BY_NAME, "fields that belong to another field manager are not changed"),
-    ("due-elsewhere", "I53", FIRM, "a CronJob that must run in only one cluster (`once`) is not resumed " "while it is active in another reachable cluster"),
-    ("absence", "I36", FIRM, "only a person's command deletes objects: removing a manifest file or a " "policy entry does not stop or delete anything"),
+    ("due-elsewhere", "I53", FIRM, ("a CronJob that must run in only one cluster (`once`) is not resumed " "while it is active in another reachable cluster")),
+    ("absence", "I36", FIRM, ("only a person's command deletes objects: removing a manifest file or a " "policy entry does not stop or delete anything")),
     ("data", "I36", BY_NAME, "objects that hold data are deleted only with `--with-data`"),
     ("soak", "I38", BY_NAME, ("a new version must serve in one cluster for the `soak` period before " "it rolls out to the others, region by region")),
     ("job-unknown", "I19", BY_NAME, "a Job that must run only once (`once`) is not started again while its outcome is unknown"),
@@ -108,11 +108,11 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     ("published", "I13", BY_NAME, "objects are not deleted while DNS names send clients to them"),
     # single changes of record sets
     ("never-empty", "I13", FIRM, "a record set is never left without an address"),
-    ("own-names", "I14", FIRM, "only the policy's DNS names are changed, and never NS, SOA or DS records. For a DNS name with " "`steer`, only the weights or health checks of the clusters' records are changed"),
+    ("own-names", "I14", FIRM, ("only the policy's DNS names are changed, and never NS, SOA or DS records. For a DNS name with " "`steer`, only the weights or health checks of the clusters' records are changed")),
     ("unknown-endpoint", "I14", FIRM, "only endpoints of the fleet's clusters are published in DNS"),
     ("dead-endpoint", "I13", BY_NAME, "a cluster that is down is not added to DNS"),
     ("serving-member", "I13", BY_NAME, "a cluster that serves clients stays in DNS, unless the run is meant to move traffic away from that cluster"),
-    ("still-answered", "I15", BY_NAME, "after a cluster's routing record is disabled (`steer`), the cluster keeps its " "replicas until name servers stop returning that record"),
+    ("still-answered", "I15", BY_NAME, ("after a cluster's routing record is disabled (`steer`), the cluster keeps its " "replicas until name servers stop returning that record")),
 )  # fmt: skip
 
 RULES = {

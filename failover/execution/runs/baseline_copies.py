@@ -140,7 +140,7 @@ def recovery_entry(
         workloads=tuple(taken),
         at_baseline=tuple(at_baseline),
         sentence="the baseline (normal) replica counts of "
-        f"{join_abbreviated((str(one.workload) for one in taken))} were recovered "
+        f"{join_abbreviated(str(one.workload) for one in taken)} were recovered "
         f"from {source}"
         if taken
         else f"the replica counts of {join_abbreviated(map(str, at_baseline))} were at "

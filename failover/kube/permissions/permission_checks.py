@@ -53,8 +53,10 @@ async def check_permissions(
     problems: list[PermissionProblem] = []
     access, remedy = (
         GrantedPermissions(transport),
-        "run `failover join` for this cluster again, or apply the output of "
-        f"`failover rbac --cluster {name}` in the cluster",
+        (
+            "run `failover join` for this cluster again, or apply the output of "
+            f"`failover rbac --cluster {name}` in the cluster"
+        ),
     )
     try:
         problems += missing_permission_problems(

@@ -259,8 +259,10 @@ def _notes(decision: WriterDecision) -> tuple[str, ...]:
     assert target is not None
     if way is PromotionMethod.PLANNED and found.manual:
         return (
-            f"by running this command, you confirm that the database writer is now at {target} and "
-            f"no longer at {writer}: the manual driver cannot verify this",
+            (
+                f"by running this command, you confirm that the database writer is now at {target} and "
+                f"no longer at {writer}: the manual driver cannot verify this"
+            ),
         )
     if way is PromotionMethod.PLANNED:
         return (f"the writer moves to {target}: writes pause during the switchover, and no data is lost",)

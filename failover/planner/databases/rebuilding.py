@@ -88,8 +88,10 @@ def _aurora_steps(found: DatabaseSituation, deposed: DeposedWriter, writer: Clus
         )
     else:
         yield (
-            "Copy the snapshot rds:unplanned-global-failover-… if you need the old writer's "
-            "data. AWS rebuilds the old writer's Aurora cluster by itself",
+            (
+                "Copy the snapshot rds:unplanned-global-failover-… if you need the old writer's "
+                "data. AWS rebuilds the old writer's Aurora cluster by itself"
+            ),
         )
 
 
@@ -167,8 +169,10 @@ def _patroni_stateful_set_steps(
     )
     claims = '.items[] | select(.metadata.name | sub("-[0-9]+$"; "") | IN($set[0] | .spec.volumeClaimTemplates[].metadata.name + "-" + .metadata.name))'
     yield (
-        "Apply the generated file with the Patroni state, delete the old writer's volume "
-        "claims, and only then start the old writer's StatefulSet",
+        (
+            "Apply the generated file with the Patroni state, delete the old writer's volume "
+            "claims, and only then start the old writer's StatefulSet"
+        ),
         " && ".join(
             (
                 f"{_kubectl(found, cluster, 'replace', '--filename')} {state}",

@@ -168,9 +168,11 @@ def _workload_drift(fleet: FleetView, application: Application, target: Target) 
         what = counted(sum(target.stuck[one] for one in stuck), "replica")
         return (
             "stuck-replicas",
-            f"application {name} has {what} of {ref} that cannot start in "
-            f"{join_abbreviated(sorted(stuck))}; {join_abbreviated(more)} can run those replicas "
-            "instead",
+            (
+                f"application {name} has {what} of {ref} that cannot start in "
+                f"{join_abbreviated(sorted(stuck))}; {join_abbreviated(more)} can run those replicas "
+                "instead"
+            ),
         )
     total = target.replicas.total
     if (missing := sum(more.values()) - sum(fewer.values()) + target.unplaced) > 0:
@@ -183,8 +185,10 @@ def _workload_drift(fleet: FleetView, application: Application, target: Target) 
         what = counted(sum(more.values()), "replica")
         return (
             "misplaced-replicas",
-            f"application {name} runs {what} of {ref} in the wrong cluster: in "
-            f"{join_abbreviated(fewer)} instead of {join_abbreviated(more)}",
+            (
+                f"application {name} runs {what} of {ref} in the wrong cluster: in "
+                f"{join_abbreviated(fewer)} instead of {join_abbreviated(more)}"
+            ),
         )
     if fewer and name not in fleet.snapshot.suspected:
         what = (
@@ -192,14 +196,18 @@ def _workload_drift(fleet: FleetView, application: Application, target: Target) 
         )
         return (
             "surplus-replicas",
-            f"application {name} has {what} of {ref} left over in "
-            f"{join_abbreviated(fewer)}, no longer needed for any evacuation or drain",
+            (
+                f"application {name} has {what} of {ref} left over in "
+                f"{join_abbreviated(fewer)}, no longer needed for any evacuation or drain"
+            ),
         )
     if target.no_room and not fleet.snapshot.away and not target.replicas.derived:
         what = counted(sum(target.no_room.values()), "replica")
         return (
             "misplaced-replicas",
-            f"{join_abbreviated(target.no_room)} has no free capacity for {what} of {ref}, "
-            f"so application {name} uses other clusters instead",
+            (
+                f"{join_abbreviated(target.no_room)} has no free capacity for {what} of {ref}, "
+                f"so application {name} uses other clusters instead"
+            ),
         )
     return None

@@ -42,8 +42,10 @@ class VersionUpdate:
         if not self.clusters:
             return ()
         return (
-            f"the run first updates {join_abbreviated(self.clusters)} to version "
-            f"{self.version}, the last version whose rollout succeeded",
+            (
+                f"the run first updates {join_abbreviated(self.clusters)} to version "
+                f"{self.version}, the last version whose rollout succeeded"
+            ),
         )
 
 

@@ -90,13 +90,13 @@ def _describe_stops(plan: Plan, stops: Sequence[ScaleStep], wait_s: float | None
     if wait_s is None:
         return (
             "open connections: workload "
-            f"{join_abbreviated(dict.fromkeys((str(one.workload) for one in stops)))} must never run twice, "
+            f"{join_abbreviated(dict.fromkeys(str(one.workload) for one in stops))} must never run twice, "
             f"so it stops in {clusters} before it starts elsewhere. Its connections break when it stops, "
             "without a wait for `connectionDrain`"
         )
     stop = (
         "open connections: the last replicas of application "
-        f"{join_abbreviated(dict.fromkeys((one.application for one in stops)))} in cluster "
+        f"{join_abbreviated(dict.fromkeys(one.application for one in stops))} in cluster "
         f"{clusters} stop"
     )
     if wait_s:

@@ -314,8 +314,10 @@ def _replica_set_warnings(steps: Iterable[Step]) -> list[str]:
     kept = sorted({str(step.object) for step in changed if step.uid and step.object.kind == "ReplicaSet"})
     return (
         [
-            f"{join_abbreviated(kept)}: a ReplicaSet does not update its running "
-            "pods; delete the pods to start the new version"
+            (
+                f"{join_abbreviated(kept)}: a ReplicaSet does not update its running "
+                "pods; delete the pods to start the new version"
+            )
         ]
         if kept
         else []

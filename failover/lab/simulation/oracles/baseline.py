@@ -223,8 +223,10 @@ class RestingDivision(RestingOracle):
 class AutoscalersAreAsBefore(Oracle):
     invariant, about = (
         "I44",
-        "once the fleet has settled, every autoscaler must have its original limits "
-        "again, and every autoscaled workload must be running",
+        (
+            "once the fleet has settled, every autoscaler must have its original limits "
+            "again, and every autoscaled workload must be running"
+        ),
     )
 
     def unsettled(self) -> list[str]:

@@ -149,8 +149,10 @@ class CapacityFloor(Oracle):
 
     invariant, about = (
         "I9",
-        "traffic may move only if the clusters that remain in DNS have the minimum "
-        "percentage of ready replicas that the policy sets in `floor`",
+        (
+            "traffic may move only if the clusters that remain in DNS have the minimum "
+            "percentage of ready replicas that the policy sets in `floor`"
+        ),
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:

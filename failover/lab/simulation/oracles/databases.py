@@ -34,8 +34,10 @@ ROUNDING_S = 0.01
 class StaysWithItsVolumes(Oracle):
     invariant, about = (
         "I47",
-        "a single-instance workload with volume claims may start in another cluster only "
-        "with an explicit override, because its data does not move",
+        (
+            "a single-instance workload with volume claims may start in another cluster only "
+            "with an explicit override, because its data does not move"
+        ),
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:

@@ -79,8 +79,10 @@ class EvidenceOracle(Oracle):
 class NoDataIsNotDown(EvidenceOracle):
     invariant, about = (
         "I1",
-        "a cluster may be declared down only if a quorum of vantages recently saw it "
-        "fail; missing probe results do not count as failures",
+        (
+            "a cluster may be declared down only if a quorum of vantages recently saw it "
+            "fail; missing probe results do not count as failures"
+        ),
     )
 
     def see(self, event: trace.Event) -> None:
@@ -371,8 +373,10 @@ class NeverRemoveWhatIsBack(MayLookDead):
 class AHeartThatBeatsIsNotDown(EvidenceOracle):
     invariant, about = (
         "I4",
-        "a cluster that fails its probes but still sends heartbeats must count as "
-        "isolated rather than down, and must never be evacuated",
+        (
+            "a cluster that fails its probes but still sends heartbeats must count as "
+            "isolated rather than down, and must never be evacuated"
+        ),
     )
 
     def see(self, event: trace.Event) -> None:

@@ -144,8 +144,10 @@ class Preconditioned(Oracle):
 class UnknownIsNotFailed(Oracle):
     invariant, about = (
         "I19",
-        "if the controller does not know whether a change took effect, it must read the "
-        "current state before it retries or reports a failure",
+        (
+            "if the controller does not know whether a change took effect, it must read the "
+            "current state before it retries or reports a failure"
+        ),
     )
     sees_reads = True
 
@@ -288,8 +290,10 @@ class UnfinishedIsNotFinished(Oracle):
 class OneActingEpoch(Oracle):
     invariant, about = (
         "I22",
-        "clusters and DNS zones must not accept a change from a leader that has been "
-        "replaced, or whose leadership had expired when it sent the change",
+        (
+            "clusters and DNS zones must not accept a change from a leader that has been "
+            "replaced, or whose leadership had expired when it sent the change"
+        ),
     )
 
     DELIVERY_MAX_S = 3.0
@@ -344,8 +348,10 @@ class ReturnDeletesNothing(Oracle):
 class DoubtWaits(Oracle):
     invariant, about = (
         "I28",
-        "automation must wait for an operator if the store was restored from a backup, and "
-        "vantages, clusters or DNS zones show that the backup is out of date",
+        (
+            "automation must wait for an operator if the store was restored from a backup, and "
+            "vantages, clusters or DNS zones show that the backup is out of date"
+        ),
     )
     sees_reads = True
 

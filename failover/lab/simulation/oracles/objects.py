@@ -31,8 +31,10 @@ def changed_object(event: trace.Event) -> tuple[Mapping[str, Any] | None, Mappin
 class OnlyOurs(Oracle):
     invariant, about = (
         "I31",
-        "failover may change only the objects that it created or adopted, and must "
-        "not change a field that another field manager has set",
+        (
+            "failover may change only the objects that it created or adopted, and must "
+            "not change a field that another field manager has set"
+        ),
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:

@@ -249,8 +249,10 @@ class Velocity(Oracle):
 class ShareOfTheFleet(Oracle):
     invariant, about = (
         "I12",
-        "a single scale change must not add or remove more than the allowed "
-        "percentage of a workload's replicas across all clusters",
+        (
+            "a single scale change must not add or remove more than the allowed "
+            "percentage of a workload's replicas across all clusters"
+        ),
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:

@@ -71,8 +71,10 @@ class OwnersRecordsReturn(Oracle):
 
     invariant, about = (
         "I46",
-        "after all failbacks, routing records that another tool owns (`steer: "
-        "true`) must again have the values which that tool set",
+        (
+            "after all failbacks, routing records that another tool owns (`steer: "
+            "true`) must again have the values which that tool set"
+        ),
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:

@@ -14,8 +14,10 @@ from .base import UNPLANNED, Oracle, Runs, TrackedRun
 class ShedsForTheEarlier(Oracle):
     invariant, about = (
         "I9",
-        "a plan must not leave replicas without a cluster if scaling down a "
-        "lower-priority application would free capacity for them",
+        (
+            "a plan must not leave replicas without a cluster if scaling down a "
+            "lower-priority application would free capacity for them"
+        ),
     )
 
     SINGLE_CLUSTER_FAULTS = ("api-429", "api-answers-lost", "api-conflict-storm")

@@ -15,8 +15,10 @@ class PublishedClustersAreWhole(Oracle):
 
     invariant, about = (
         "I40",
-        "a run may leave a cluster in the DNS name of an application with `together: true` "
-        "only if that cluster runs all of the application's workloads",
+        (
+            "a run may leave a cluster in the DNS name of an application with `together: true` "
+            "only if that cluster runs all of the application's workloads"
+        ),
     )
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:

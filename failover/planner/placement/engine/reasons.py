@@ -256,8 +256,10 @@ class PlacementExplainer:
                 f"a lower price for {site.name}, or less free capacity in the other clusters",
             ),
             "made-room": (
-                f"holds {held}, {share - held:.1f} replicas fewer than the cluster's weight of "
-                f"{weight:g} would give, to leave capacity for other workloads",
+                (
+                    f"holds {held}, {share - held:.1f} replicas fewer than the cluster's weight of "
+                    f"{weight:g} would give, to leave capacity for other workloads"
+                ),
                 "more free capacity there",
             ),
         }
