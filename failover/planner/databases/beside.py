@@ -22,7 +22,7 @@ class StandbyReplicaLimit(Enum):
     """The replicas that a cluster outside the writer's region may take."""
 
     WARM = "those that the policy keeps warm"
-    NONE = "no substitutes: no client would reach them"
+    NONE = "no replacement replicas, because no client would reach them"
     ANY = "any, since the writer may move there"
 
 

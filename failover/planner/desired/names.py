@@ -29,9 +29,9 @@ class TrafficDuty(Enum):
     """The cluster is neither added to DNS nor removed: its state is unknown, or may be deliberate."""
     EMPTY = "runs no replica of"
     UNREADY = "has no ready replica of"
-    TORN = "lacks a part of"
+    TORN = "runs only some workloads of"
     CROWDED = "has no capacity for enough replicas of"
-    AWAY = "was moved away from, and does not serve"
+    AWAY = "is awaiting failback and does not serve"
 
     @property
     def leaves(self) -> bool:
