@@ -420,7 +420,7 @@ def test_a_new_token_admits_heartbeats_once_the_policy_has_its_digest(reader: Re
     fleet = lab.policies / "fleet.yaml"
     original = fleet.read_text()
     names = {
-        "west": "west-1 --every 0.2",
+        "--cluster east": "--cluster west-1 --every 0.2",
         "failover.example.net:7443": f"127.0.0.1:{lab.lab.listen_port}",
         "heartbeat.token": "elsewhere.token",
         "ca.pem": str(lab.folder / "ca.pem"),
@@ -435,7 +435,7 @@ def test_a_new_token_admits_heartbeats_once_the_policy_has_its_digest(reader: Re
         assert digest in said
         assert token.stat().st_mode & 0o777 == 0o600
         (sender,) = reader.running
-        reader.until(lambda: "answers 401" in sender.log_tail(), "refusal")
+        reader.until(lambda: "HTTP 401" in sender.log_tail(), "refusal")
         fleet.write_text(
             re.sub(r"( +)- name: west-1\n", rf"\g<0>\1  heartbeatSHA256: '{digest}'\n", original)
         )

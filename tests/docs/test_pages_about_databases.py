@@ -1,4 +1,4 @@
-"""The pages about databases are typed in a lab that has one. Its twin and the name server are the witnesses."""
+"""The pages about databases are typed in a lab that has one. The fake database and the name server are the witnesses."""
 
 import time
 from collections.abc import Iterator

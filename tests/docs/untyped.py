@@ -59,7 +59,7 @@ RUN_ELSEWHERE = {
         "kubectl --kubeconfig east.yaml config unset users",
         "kubectl --kubeconfig east.yaml config set users.failover.tokenFile east.token",
         "kubectl --kubeconfig east.yaml config set-context --current --user failover",
-        ("kubectl --context east --namespace failover create token failover --duration 720h > east.token"),
+        "kubectl --context east --namespace failover create token failover --duration 720h > east.token",
         (
             "kubectl --kubeconfig east.yaml --namespace failover create token failover --duration 720h > "
             "east.new && mv east.new east.token"

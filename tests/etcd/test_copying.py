@@ -82,7 +82,7 @@ def test_a_backup_of_a_directory_has_its_journal_and_begins_in_doubt(old: Path, 
     backup = tmp_path / "new/backup"
     failover("store", "copy", old, backup)
     assert contents(backup)[:2] == contents(old)[:2]
-    assert "this store is a backup of" in dict(contents(backup)[2])["people"]
+    assert "is a backup" in dict(contents(backup)[2])["people"]
     assert "doubt" in failover("resume", "--state", backup, "--reason", "looked")
     assert "has a store already" in failover("store", "copy", old, backup, code=exits.USAGE)
     failover("store", "copy", tmp_path / "nothing", tmp_path / "other", code=exits.ERROR)

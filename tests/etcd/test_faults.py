@@ -141,16 +141,16 @@ async def test_a_restored_etcd_takes_no_earlier_writer_and_no_copy_goes_back(
         await asyncio.to_thread(etcd.leader)
         with pytest.raises(StaleEpoch, match="went back"):
             await store.append_batch(lease.epoch, [("", said("lost"))])
-        with pytest.raises(StoreDoubt, match="ends at entry 1, and the copy has 2"):
+        with pytest.raises(StoreDoubt, match=r"entry 1\b.* copy .*\b2\b"):
             await lead(standby, take_over=True)
         fresh = await opened(address, "three")
         await fresh.append_batch((await lead(fresh, take_over=True)).epoch, [("", said("other"))] * 2)
-        with pytest.raises(StoreDoubt, match="does not continue the copy"):
+        with pytest.raises(StoreDoubt, match="diverged"):
             await lead(standby, take_over=True)
         assert await verbs_in(standby) == ["old", "new"]
         await standby.close()
         (tmp_path / "two/copy.db").rename(tmp_path / "two/failover.db")
-        with pytest.raises(StoreDoubt, match="no controller leads from it"):
+        with pytest.raises(StoreDoubt, match="failover store detach"):
             await SQLiteStore.open(tmp_path / "two", SystemClock())
 
 
@@ -201,7 +201,10 @@ async def test_a_wrong_certificate_is_named_and_a_new_one_needs_no_restart(
         await client.txn([], patience_s=30)
         await client.close()
         assert (await lead(await opened(address, "one"))).epoch == 1
-        assert "does not vouch" in (await opened(replace(address, ca=str(other.authority)), "two")).trouble
+        assert (
+            "verified with --store-ca"
+            in (await opened(replace(address, ca=str(other.authority)), "two")).trouble
+        )
         stranger = replace(address, certificate=str(other.certificate), key=str(other.key))
         store = await opened(stranger, "three")
         assert "--store-cert" in store.trouble

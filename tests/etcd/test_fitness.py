@@ -75,7 +75,7 @@ def fleet(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
             lab.start_sites(controllers=False)
             found.start("north")
             wait_until(
-                lambda: "acts with epoch" in lab.log_tail("controller-north"),
+                lambda: "is the leader with epoch" in lab.log_tail("controller-north"),
                 what="a leader",
                 processes=(),
                 timeout_s=120,
@@ -111,7 +111,8 @@ def test_the_standby_is_named_beforehand(fleet: Fleet) -> None:
 
 def test_every_controller_sends_a_test(fleet: Fleet) -> None:
     shown = fleet.says("notify test --hold 0", exits.ERROR)
-    for name, said in (("north", "and its resolution"), ("west", "and its resolution"), ("south", "was not")):
+    resolved = "alert and its resolution"
+    for name, said in (("north", resolved), ("west", resolved), ("south", "was not")):
         assert f"from controller {name}: the test {said}" in shown, shown
     assert sum("/test/" in key for key in fleet.pager.pages) == 2
 

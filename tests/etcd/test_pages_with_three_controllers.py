@@ -84,7 +84,7 @@ def test_a_leader_that_is_cut_off_is_succeeded_and_not_detached(reader: Reader) 
     shop.until(lambda seen: states(seen)["north"] == "silent", 60)
     time.sleep(2)
     code, shown = reader.type(f"failover store detach --yes --state {shop.lab.state_of('north')}")
-    assert (code, "another controller acts" in shown) == (exits.REFUSED, True), shown
+    assert (code, "leader-acts" in shown) == (exits.REFUSED, True), shown
     assert reader.type("failover store detach --yes")[0] == exits.REFUSED
     switch(shop.lab, "store-path", "north", on=False)
     assert acting(shop) != "north"
@@ -128,7 +128,7 @@ def test_two_regions_are_lost_and_come_back(reader: Reader, pager: StandIns) -> 
         before={"failover status -w": evacuated, "failover validate": without_quorum},
         ends={"failover validate": (exits.ERROR,)},
     )
-    assert "no quorum that this machine reaches" in " ".join(said.split())
+    assert "cannot reach an etcd quorum" in " ".join(said.split())
     shown = " ".join(reader.type("failover status")[1].split())
     assert "etcd has no quorum" in shown
     assert "failover store detach" in shown
@@ -150,7 +150,7 @@ def test_two_regions_are_lost_and_come_back(reader: Reader, pager: StandIns) -> 
         )
         code, shown = reader.type('failover evacuate region/south --reason "by hand" --yes')
         if code == exits.REFUSED:
-            code, shown = reader.type(re.findall(r"all the same: (.*?)\r?\n", shown)[0] + " --yes")
+            code, shown = reader.type(re.findall(r"proceed anyway: (.*?)\r?\n", shown)[0] + " --yes")
         assert (code, answers(lab, "shop")) == (exits.DONE, (WEST,)), shown
         for region in ("north", "south"):
             switch(lab, "region", region, on=False)
@@ -171,7 +171,7 @@ def test_two_regions_are_lost_and_come_back(reader: Reader, pager: StandIns) -> 
     reader.follow(
         "runbooks/store-without-quorum.md",
         before={"failover store attach": by_hand_and_back, "failover resume": on_etcd_again},
-        shows={"failover store attach": r"The\s+others\s+stand\s+by"},
+        shows={"failover store attach": r"are\s+on\s+standby"},
     )
     assert "region/south" in reader.type("failover history")[1]
     assert "the regions are back" in reader.type("failover audit show")[1]

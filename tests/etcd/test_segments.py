@@ -95,9 +95,7 @@ async def test_without_a_peer_a_new_controller_says_what_it_lacks_and_does_not_l
     async with following(address, tmp_path / "north") as north:
         await write_and_trim(north, 58)
     west = await EtcdStore.open(address, tmp_path / "west", CLOCK)
-    with pytest.raises(
-        StoreUnavailable, match="entries 1 to 50 are only in the controllers' state directories"
-    ):
+    with pytest.raises(StoreUnavailable, match=r"entries 1 to 50 .*`failover store copy`"):
         await lead(west)
     await west.close()
 
@@ -208,7 +206,7 @@ async def test_a_copy_journals_on_a_full_volume_and_is_detached_there(etcd: Etcd
                 if number == 200:
                     fill(place)
                 await store.append_batch(lease.epoch, [("", said(dice.randbytes(20_000).hex()))])
-            assert "make room" in store.disk_warning
+            assert "reserved space" in store.disk_warning
             assert shutil.disk_usage(place).free < (place / "state/copy.db").stat().st_size
             detach(place / "state", address.prefix, 1_000_000, {})
         alone = await SQLiteStore.open(place / "state", CLOCK)

@@ -115,7 +115,7 @@ def test_an_entry_of_a_later_release_keeps_controllers_from_leading(shop: Shop, 
         await store.release(lease)
         for region in shop.lab.lab.regions:
             while (  # noqa: ASYNC110
-                "this controller does not lead: journal entry"
+                "cannot become the leader: journal entry"
                 not in (shop.lab.folder / f"controller-{region}.log").read_text()
             ):
                 await asyncio.sleep(0.2)

@@ -36,12 +36,12 @@ async def test_the_next_leader_restores_what_the_first_has_switched(etcd: Etcd, 
         rig.store, rig.epoch, rig.zone = second, lease.epoch, deposed
         with pytest.raises(FencedOff):
             await rig.send(late)
-        assert "failover has switched north-1 off" in str((await status())["switched"])
+        assert "north-1 off" in str((await status())["switched"])
         rig.zone = rig.open()
         await rig.switch(north=True, west=False)
         assert rig.fake.rows() == written
         await second.release(lease)
-        assert "copy of etcd" in str((await status())["resting_unknown"])
+        assert "may be stale" in str((await status())["resting_unknown"])
     finally:
         await first.close()
         await second.close()

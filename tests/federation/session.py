@@ -188,4 +188,4 @@ def _delete(session: Session) -> None:
     for cluster in ("south-1", "west-1"):
         left = session.type(f"kubectl --context {cluster} -n web get replicaset,configmap nginx", ends=1)
         session.claim(f"nothing of it is left in {cluster}", left.count("not found") == 2)
-    session.until("north-1 still has 3 objects of web to remove", "failover get --owed")
+    session.until("north-1 still has 3 objects of application web to remove", "failover get --owed")

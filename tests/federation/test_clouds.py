@@ -135,7 +135,7 @@ def _init_finds_out(owner: Newcomer) -> None:
 def _the_endpoint_keeps_its_name(owner: Newcomer, plane: ControlPlane, port: int) -> None:
     named = {"status": {"loadBalancer": {"ingress": [{"hostname": "localhost"}]}}}
     plane.admin.patch("/api/v1/namespaces/edge/services/ingress/status", named)
-    assert f"Its probe passes from here: http, port {port}" in owner.types(
+    assert f"passes from this machine: http, port {port}" in owner.types(
         "failover join aks --endpoint service/edge/ingress"
     )
     assert spec_of(owner, "cluster-aks")["endpoint"] == {"hostname": "localhost"}

@@ -140,14 +140,14 @@ def test_a_namespace_or_a_definition_goes_only_if_everything_in_it_goes_too(clus
     assert cluster.read(inside("clean")) is None
     assert cluster.read(inside("shared", "configmaps/ours")) is None
     for path, row in {
-        inside("claimed"): "Namespace/claimed stays: it holds PersistentVolumeClaim/claimed/theirs",
-        inside("leased"): "Namespace/leased stays: it holds Lease/leased/leader",
-        inside("leaving"): "Namespace/leaving stays: it holds ConfigMap/leaving/held",
-        inside("joint", "secrets/both"): "Namespace/joint stays: it holds Secret/joint/both",
-        inside("owning", "persistentvolumeclaims/disk"): "ConfigMap/owning/ours stays: it owns",
-        inside("charted", "configmaps/ours"): "ConfigMap/charted/ours stays: it has the annotation",
-        inside("shared"): "Namespace/shared passes to neighbour",
-        f"{DEFINITIONS}/queues.used.example": "stays: it holds Queue.used.example/default/theirs",
+        inside("claimed"): "Namespace/claimed kept: it still contains PersistentVolumeClaim/claimed/theirs",
+        inside("leased"): "Namespace/leased kept: it still contains Lease/leased/leader",
+        inside("leaving"): "Namespace/leaving kept: it still contains ConfigMap/leaving/held",
+        inside("joint", "secrets/both"): "Namespace/joint kept: it still contains Secret/joint/both",
+        inside("owning", "persistentvolumeclaims/disk"): "ConfigMap/owning/ours kept: the object owns",
+        inside("charted", "configmaps/ours"): "ConfigMap/charted/ours kept: the object has the annotation",
+        inside("shared"): "Namespace/shared handed over to application neighbour",
+        f"{DEFINITIONS}/queues.used.example": "kept: it still contains Queue.used.example/default/theirs",
     }.items():
         assert row in told
         assert cluster.stands(path), path
@@ -195,7 +195,7 @@ def test_an_object_that_has_moved_passes_to_the_other_application(cluster: Clust
     uid = cluster.admin.get(moves)["metadata"]["uid"]
     cluster.owner.writes("giver", namespace("moving"), settings("moving/stays"))
     cluster.owner.writes("taker", settings("moving/moves") | {"data": {"colour": "red"}})
-    assert "passes to taker" in cluster.owner.types(
+    assert "handed over to application taker" in cluster.owner.types(
         "failover deploy giver --yes && COLUMNS=250 failover prune giver --yes"
     )
     assert cluster.read(inside("moving", "configmaps/obsolete")) is None

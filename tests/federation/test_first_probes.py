@@ -93,6 +93,6 @@ async def test_init_writes_the_probes_that_pass_and_says_why_the_others_have_non
         "wiki": None,
     }
     assert {one.host for one in server.asked} == {"api.test", "blog.test", "wiki.test"}
-    assert "south-1: no Ingress or HTTPRoute leads this request" in texts["wiki"]
+    assert "south-1: no Ingress or HTTPRoute" in texts["wiki"]
     assert "every cluster that runs them: api, blog." in told
-    assert "idle: web can scale to zero" in told
+    assert "idle: workload web can scale to zero" in told

@@ -1,6 +1,7 @@
 """From nothing to a fleet and back: `init`, `deploy`, `join`, `delete`, `unjoin`, in the lab, without a controller."""
 
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -29,7 +30,7 @@ def test_a_fleet_begins_grows_and_loses_a_member(lab: LabProcesses, tmp_path: Pa
     newcomer = Newcomer(lab.folder / "kubeconfig.yaml", tmp_path)
     newcomer.types("failover init nowhere --example web", ends=exits.ERROR)
     told = newcomer.types("failover init north-1 south-1 --example web")
-    assert "north-1 is a member: alpha, region north" in told
+    assert re.search(r"north-1 is a member.* alpha, region north", told)
     assert "failover deploy web" in told
     newcomer.types("failover validate")
     newcomer.types("failover deploy web --yes")
@@ -53,9 +54,7 @@ def test_a_fleet_begins_grows_and_loses_a_member(lab: LabProcesses, tmp_path: Pa
     assert {item["cluster"] for item in rows[0]["objects"]} == set(CLUSTERS)
     assert "north-1, south-1, west-1" in newcomer.types("failover delete web --dry-run")
     newcomer.types("failover init nowhere", ends=exits.USAGE)
-    assert "the same cluster as north-1" in newcomer.types(
-        "failover join north-1 --name other", ends=exits.ERROR
-    )
+    assert "--name north-1" in newcomer.types("failover join north-1 --name other", ends=exits.ERROR)
     told = newcomer.types("failover unjoin west-1 --cascade --yes")
     assert "west-1 has left the fleet" in told
     newcomer.types(next(line for line in told.splitlines() if "kubectl --context west-1" in line))
@@ -74,7 +73,7 @@ def test_a_witness_joins_gets_nothing_and_leaves(lab: LabProcesses, tmp_path: Pa
     before = fleet.read_text()
     newcomer.types("failover join west-1 --witness --provider other --region north", ends=exits.ERROR)
     assert fleet.read_text() == before
-    assert "It is a witness" in newcomer.types("failover join west-1 --witness")
+    assert "is a witness" in newcomer.types("failover join west-1 --witness")
     assert f"{install} west-1" in " ".join(newcomer.types(install, ends=exits.USAGE).split())
     newcomer.types("failover deploy web --yes")
     newcomer.types("kubectl --context west-1 --namespace web get replicaset nginx", ends=1)
@@ -113,7 +112,7 @@ def test_on_three_real_control_planes_with_one_dead_and_one_silent(
             assert "not found" in newcomer.types(
                 "kubectl --context west-1 -n web get replicaset nginx", ends=1
             )
-            assert "deleted it at" in newcomer.types("failover get web -o json 2>/dev/null")
+            assert "deleted this application" in newcomer.types("failover get web -o json 2>/dev/null")
             owed = json.loads(newcomer.types("failover get --owed -o json"))
             assert {row["cluster"] for row in owed} == {"north-1", "south-1"}
         finally:
@@ -127,10 +126,10 @@ def _joins_without_the_right_to(newcomer: Newcomer, kubeconfig: Path) -> None:
         "kubectl --context west-1 create clusterrolebinding carol --clusterrole looker --user carol"
     )
     join = f"failover join west-1 --namespaces --kubeconfig {kubeconfig}"
-    assert "you may not read its nodes" in newcomer.types(join, ends=exits.ERROR)
+    assert "may not read the cluster's nodes" in newcomer.types(join, ends=exits.ERROR)
     told = newcomer.types(f"{join} --region west", ends=exits.ERROR)
     (line,) = [line.strip() for line in told.splitlines() if "kubectl" in line]
-    assert "Ask first whether another fleet has this cluster" in told
+    assert "whether this cluster belongs to another fleet" in told
     assert not (newcomer.policies / "cluster-west-1.yaml").exists()
     newcomer.types(line)
     assert "west-1 is a member" in newcomer.types(f"{join} --region west")

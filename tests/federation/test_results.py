@@ -48,7 +48,7 @@ def test_a_command_at_work_can_be_watched_and_a_killed_one_names_its_continuatio
         owner.types("until kubectl get pods -n slow -o name | grep -q web; do sleep 0.5; done")
         assert "Deployment/slow/web" in owner.types("failover get slow")
         second = owner.types("failover deploy slow --yes", ends=exits.REFUSED)
-        assert second.startswith(f"another command (process {first}) is at work")
+        assert second.startswith(f"another command (process {first})")
     finally:
         owner.types(f"kill -9 {first}")
     again = owner.types("failover deploy slow --yes", ends=exits.REFUSED)

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,8 @@ RBAC = f"{GROUP}/v1"
 LEASES = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["get", "update"]}
 SECRETS = {"apiGroups": [""], "resources": ["secrets"], "verbs": ["list"]}
 METRICS = {"nonResourceURLs": ["/metrics"], "verbs": ["get"]}
+REVOKED, CANNOT_RECREATE = "Revoked permissions", "cannot recreate"
+"""Tests expect both the presence and the absence of these phrases, so a rewording cannot go unnoticed."""
 
 
 def binding(name: str, role_kind: str, role: str) -> dict[str, Any]:
@@ -73,13 +76,13 @@ def test_a_deploy_names_its_missing_rights_and_grants_them(owner: Newcomer, plan
     assert "failover deploy store --grant" in told
     assert "get, update leases.coordination.k8s.io" in told
     told = owner.types("failover deploy store --grant --dry-run")
-    assert "ClusterRole/reader gives failover rights that amount to cluster-admin" in told
+    assert re.search(r"ClusterRole/reader .* cluster-admin", told)
     assert "+ get /metrics" in told
     assert "add --yes" in owner.types("failover deploy store --grant", ends=exits.USAGE)
     owner.types("kubectl create clusterrole looker --verb get --resource namespaces")
     owner.types("kubectl create clusterrolebinding carol --clusterrole looker --user carol")
     as_carol = f"failover deploy store --grant --yes --kubeconfig {plane.kubeconfig('carol')}"
-    assert "Let an administrator" in owner.types(as_carol, ends=exits.ERROR)
+    assert "Ask an administrator" in owner.types(as_carol, ends=exits.ERROR)
     assert "blog does not exist" in owner.types("failover deploy --grant --yes", ends=exits.ERROR)
     owner.types("kubectl get namespace store", ends=1)
 
@@ -125,7 +128,7 @@ def test_join_keeps_the_rights_of_deployed_objects_and_no_others(
     assert "No resources" in owner.types(
         "kubectl get -A roles,rolebindings,clusterroles -l failover/application"
     )
-    assert "taken away: " in owner.types("failover join east")
+    assert REVOKED in owner.types("failover join east")
     assert not may(owner, "update leases -n store")
     assert not may(owner, "get /metrics")
     left = owner.types("kubectl get -n store roles,rolebindings -o name").split()
@@ -140,7 +143,7 @@ def test_a_shipped_namespace_confines_the_permissions_and_can_be_created_again(
     owner.types("kubectl delete clusterrolebinding failover-namespaces")  # it allows listing everything
     settings = [thing("v1", "ConfigMap", f"store/settings-{number}") for number in range(SINGLE_GETS_MAX + 1)]
     owner.writes("store", *PLAIN, *settings, thing("v1", "Secret", "store/key", stringData={"a": "b"}))
-    assert "cannot create" not in owner.types("failover deploy store --grant --yes")
+    assert CANNOT_RECREATE not in owner.types("failover deploy store --grant --yes")
     owner.types("kubectl get -n store role/failover && kubectl delete namespace store")
     owner.types("failover deploy store --yes")
     assert plane.ready_replicas("worker", namespace="store") == 1
@@ -172,7 +175,8 @@ def test_a_shipped_namespace_confines_the_permissions_and_can_be_created_again(
 def test_a_shipped_namespace_gets_no_spare_role_without_the_admission_policy(owner: Newcomer) -> None:
     owner.types("kubectl delete validatingadmissionpolicybinding failover-spare-roles")
     owner.writes("store", *PLAIN)
-    assert "If the namespace store is deleted in east" in owner.types("failover deploy store --grant --yes")
+    told = owner.types("failover deploy store --grant --yes")
+    assert re.search(rf"namespace store .* east\b.*{CANNOT_RECREATE}", told)
     assert not may(owner, "bind clusterroles/failover:namespace:store")
     owner.types("kubectl delete namespace store")
     assert "--grant" in owner.types("failover deploy store --yes", ends=exits.REFUSED)

@@ -15,10 +15,12 @@ from failover.cli.install.access import write_admin
 from failover.cli.membership.files import write_private
 from failover.web.tokens import new_token
 from tests.federation.newcomer import Newcomer, deployment, thing
-from tests.federation.test_rights import may
+from tests.federation.test_rights import REVOKED, may
 from tests.probes.servers import HOST, closed_port
 from tests.servers.kubernetes.controlplane import ADMIN, ControlPlane, running, write_kubeconfig
 from tests.teams import repositories
+
+NO_ANSWER = "kept, because no controller answered"
 
 
 @contextmanager
@@ -65,13 +67,15 @@ def test_grant_and_join_work_on_another_machine(kubernetes_tier: None, kubectl: 
 
         with controller_of(founder, tmp_path / "controller") as failover:
             elsewhere = f"{failover} deploy store --grant --yes --kubeconfig {planes[1].kubeconfig(ADMIN)}"
-            assert "no context of" in carol.types(elsewhere, ends=exits.ERROR)
+            assert "found no context" in carol.types(elsewhere, ends=exits.ERROR)
             carol.types(f"{failover} deploy store --grant --yes")
             assert planes[0].ready_replicas("worker", namespace="store") == 1
 
             carol.types(f"{failover} policy get policies && rm policies/news.yaml")
             assert "--name east" in carol.types(f"{failover} join production --region east", ends=exits.ERROR)
-            assert "taken away" not in carol.types(f"{failover} join production --name east")
+            told = carol.types(f"{failover} join production --name east")
+            assert REVOKED not in told
+            assert NO_ANSWER not in told
             assert may(founder, "create secrets -n blog"), "its manifests are only in the controller"
             assert may(founder, "create configmaps -n news"), "the folder lacks the whole application"
 
@@ -79,7 +83,7 @@ def test_grant_and_join_work_on_another_machine(kubernetes_tier: None, kubectl: 
             assert may(carol, "create secrets -n blog --context west")
 
         for command in (failover, "failover"):  # the controller is down, or this machine does not know it
-            assert "No permission was taken away" in carol.types(f"{command} join production --name east")
+            assert NO_ANSWER in carol.types(f"{command} join production --name east")
             for words in (
                 "create configmaps -n news",
                 "create deployments -n store",

@@ -108,7 +108,7 @@ def in_virtual_time(story: Coroutine[Any, Any, None]) -> None:
 
 
 async def reopened(release: Path, state: Path, policies: Path | None = None) -> Any:
-    """The shipped controller over a recorded state directory, an hour after it was left. Its clusters and its zone are twins
+    """The shipped controller over a recorded state directory, an hour after it was left. Its clusters and its zone are fakes
     that hold what the real ones held. Runs in virtual time, or on any loop as time goes.
     """
     decode = inside("from_plain", "model.codec")

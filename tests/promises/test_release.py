@@ -31,7 +31,7 @@ def test_it_stays_divided_and_is_called_torn_until_the_policy_says_together() ->
         assert totals(site) == [3, 1, 1]
         assert "add `together: true`" in torn(site)
         (part,) = (await site.command(verb="plan"))["plan"]["applications"]
-        assert any("is torn" in note for note in part["notes"])
+        assert any("is partially running" in note for note in part["notes"])
 
         written = site.fleet.policy
         said = [replace(one, together_said=True) if one.name == SITE else one for one in written.applications]

@@ -51,7 +51,7 @@ def test_a_rename_is_refused_and_a_dropped_name_is_watched_until_its_release(
     assert "a push is refused (renamed-in-move)" in viewer.run(
         f"policy diff {policies}", exits.CHANGES_PENDING
     )
-    assert "south-9 is a source of the open drain" in admin.run("policy push --yes", exits.REFUSED)
+    assert "south-9 is a source cluster of the drain" in admin.run("policy push --yes", exits.REFUSED)
     rename(policies, "south-1", "south-9")
 
     file, before = policies / "applications.yaml", answers(shop.lab, "ledger")
@@ -73,5 +73,5 @@ def test_a_rename_is_refused_and_a_dropped_name_is_watched_until_its_release(
     start(shop)
     shop.until(lambda seen: seen["leader"]["epoch"] > 2 and seen["zones"][0]["readable"])
     assert "nothing to release" in admin.run("dns release ledger.lab.test")
-    assert "released the name lab-test/ledger.lab.test./A: handed over" in viewer.run("audit show")
+    assert "released the DNS name lab-test/ledger.lab.test./A: handed over" in viewer.run("audit show")
     assert ("ledger.lab.test" in viewer.run("status"), answers(shop.lab, "ledger")) == (False, before)

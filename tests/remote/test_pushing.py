@@ -95,7 +95,7 @@ def test_a_rollback_keeps_users_and_a_push_keeps_an_admin(shop: Shop, admin: Lap
     edit(admin, "dns.yaml", "tsig.key", "tsgi.key")
     assert "has no file" in admin.run("policy push --yes", exits.REFUSED)
     (admin.folder / "policies/user-lab-admin.yaml").unlink()
-    assert "no admin" in admin.run("policy push --yes", exits.REFUSED)
+    assert "no-admin" in admin.run("policy push --yes", exits.REFUSED)
 
 
 def test_a_backup_from_a_laptop_has_the_journal_and_the_policy_and_is_in_doubt(
@@ -142,7 +142,7 @@ def test_a_push_names_no_file_or_program_outside(shop: Shop, admin: Laptop, tmp_
         return str(answer["error"])
 
     for name in ("../a.yaml", "/a.yaml", "a/../../a.yaml"):
-        assert "no relative path" in problem(files | {name: ""})
+        assert "not a relative path" in problem(files | {name: ""})
     for path in (str(tmp_path / "tsig.key"), "../tsig.key", "link", "~/tsig.key"):
         changed = {name: text.replace(str(folder / "tsig.key"), path) for name, text in files.items()}
         assert "outside the controller's --secrets" in problem(changed)
@@ -177,9 +177,9 @@ def test_values_of_secrets_reach_the_clusters_and_never_the_store(
     without_folder = Laptop(admin.file, tmp_path / "other")
     without_folder.run("policy get")
     edit(without_folder, "web.yaml", "mode: auto", "namespace: other")
-    assert "needs its folder of manifests" in without_folder.run("policy push --yes", exits.ERROR)
+    assert "requires rendering the manifests" in without_folder.run("policy push --yes", exits.ERROR)
     shutil.rmtree(without_folder.folder / "policies")
-    assert "sends it from the folder" in without_folder.run("deploy web --yes", exits.USAGE)
+    assert "failover deploy web --policies FOLDER" in without_folder.run("deploy web --yes", exits.USAGE)
     assert [password_in(shop, number) for number in range(3)] == ["first-hunter"] * 3
     admin.run("deploy web --yes")
     assert [password_in(shop, number) for number in range(3)] == ["second-hunter"] * 3

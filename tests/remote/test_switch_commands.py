@@ -32,4 +32,4 @@ def test_they_tell_the_truth_during_a_move(shop: Shop, tmp_path: Path) -> None:
     assert "passed" in admin.run("dns selftest lab-test --yes")
     assert shop.failover("dns", "selftest", "lab-test", "--yes").returncode == 0
     for shown in (admin.run("validate --live"), shop.failover("validate", "--live").stdout):
-        assert "The right to change lab-test was not tried" in " ".join(shown.split())
+        assert "change lab-test was not tested" in " ".join(shown.split())

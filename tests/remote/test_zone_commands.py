@@ -71,10 +71,10 @@ def test_a_viewer_discovers_a_name_and_an_admin_prepares_and_tests_its_zone(
     for line in ("dns prepare lab-test --yes", "dns selftest lab-test --yes"):
         assert "needs the role admin" in viewer.run(line, exits.REFUSED)
     assert "add --yes" in admin.run("dns prepare lab-test", exits.USAGE)
-    assert "was created: the one that always fails" in admin.run("dns prepare lab-test --yes")
+    assert "was created: a check that always fails" in admin.run("dns prepare lab-test --yes")
     assert (discovered()["reason"], discovered()["next"]) == ("", [])
     shown = " ".join(admin.run("dns selftest lab-test --yes").split())
-    assert "a member goes off by the failing check holds" in shown
+    assert "failing health check disables a routing record holds" in shown
     assert shown.endswith("lab-test: passed")
     assert "there is no zone" in viewer.run("dns discover other", exits.USAGE)
     shop.healthy()
