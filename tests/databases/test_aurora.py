@@ -1,4 +1,4 @@
-"""The driver for Aurora Global Database with the real SDK, against the strict twin."""
+"""The driver for Aurora Global Database with the real SDK, against the strict fake."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -107,7 +107,7 @@ async def test_a_lost_answer_is_not_retried_and_the_next_look_shows_the_move(wor
 
 async def test_an_expired_permit_or_a_moved_writer_sends_nothing(world: World) -> None:
     change = await change_of(world.driver, "promote", SOUTH, NORTH)
-    with pytest.raises(Conflict, match="permit expired"):
+    with pytest.raises(Conflict, match="expired before"):
         await world.driver.promote(EXPIRED, change)
     with pytest.raises(Conflict, match="has moved"):
         await world.driver.promote(PERMIT, replace(change, version="another writer"))
@@ -160,19 +160,19 @@ async def test_without_cloudwatch_the_role_is_known_and_the_time_is_not(world: W
     assert (look.role, look.estimate, look.streaming) == (COPY, None, False)
     (problem,) = await world.driver.check()
     assert (problem.target, problem.warning) == (SOUTH, False)
-    assert "cloudwatch:GetMetricStatistics: grant that right" in problem.sentence
+    assert "cloudwatch:GetMetricStatistics: grant" in problem.sentence
     world.twin.regions[US].refuses, world.twin.regions[US].metric = {}, "none"
-    assert [(one.warning, "has no lag" in one.sentence) for one in await world.driver.check()] == [
-        (True, True)
-    ]
+    assert [
+        (one.warning, "no replication lag data" in one.sentence) for one in await world.driver.check()
+    ] == [(True, True)]
 
 
 @pytest.mark.parametrize(
     ("fault", "role", "words"),
     [
         ({"instances": 0}, COPY, "has no DB instance: add one"),
-        ({"version": "16.4"}, COPY, "version 16.4, and the writer 16.6"),
-        ({"joined": False}, UNKNOWN, "no member of the global cluster orders"),
+        ({"version": "16.4"}, COPY, "version 16.4, but the writer has 16.6"),
+        ({"joined": False}, UNKNOWN, "not a member of the global cluster orders"),
     ],
 )
 async def test_a_target_that_aws_would_refuse_has_an_obstacle(
@@ -198,7 +198,7 @@ async def test_a_primary_that_serves_nobody_is_no_writer(world: World, fault: di
     [
         ("Throttling", "too many requests"),
         ("AccessDenied", "rds:DescribeGlobalClusters: grant"),
-        ("SignatureDoesNotMatch", "does not fit the access key"),
+        ("SignatureDoesNotMatch", "does not match the access key"),
         ("GlobalClusterNotFoundFault", "check `globalCluster`"),
     ],
 )

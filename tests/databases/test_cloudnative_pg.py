@@ -115,8 +115,8 @@ def test_validate_passes_with_the_rights_of_rbac_and_names_a_missing_one_and_a_t
     finally:
         admin.patch(path, {"rules": rules})
         fleet.kubectl(NORTH, "label", MEMBER, "team-").check_returncode()
-    assert "database orders at south-1: may not get pods/proxy https:orders-1:8000" in said
-    assert "database orders at north-1: Argo CD would put the role of the Cluster orders back" in said
+    assert "database orders at south-1: does not allow failover to get pods/proxy https:orders-1:8000" in said
+    assert "database orders at north-1: Argo CD would revert the role of the Cluster orders" in said
 
 
 def test_safe_until_is_true_and_young(fleet: PostgresFleet) -> None:
@@ -144,7 +144,7 @@ def test_a_drain_and_its_failback_lose_nothing_and_a_deploy_between_them_keeps_t
     assert "failover/" in fleet.field(SOUTH, ".spec.template.metadata.annotations", "deployment/shop")
 
     fleet.failover("diff", "storage")
-    assert "the manifests of storage make it the writer" in fleet.failover("validate", "--live")
+    assert "manifests of storage wrongly declare" in fleet.failover("validate", "--live")
     fleet.write_storage(work_mem="5MB")
     fleet.until_loaded()
     fleet.failover("deploy", "storage", "--all-at-once", "--yes")
@@ -216,7 +216,9 @@ def test_a_partition_promotes_nothing(fleet: PostgresFleet, promote: str) -> Non
     fleet.hide(NORTH, hidden=True)
     try:
         page = until_condition(
-            fleet, "no-writer", lambda one: promote == "person" or "cannot be fenced" in one.sentence
+            fleet,
+            "no-writer",
+            lambda one: promote == "person" or "cannot stop the current writer" in one.sentence,
         )
         fleet.wait(
             lambda: fleet.field(SOUTH, ".status.readyReplicas", "deployment/shop") == "4",
@@ -247,7 +249,7 @@ def clone_anew(fleet: PostgresFleet, writer: str) -> None:
     assert commands, said
     for command in commands[:-1]:
         fleet.shell(command)
-    assert "follows the writer" in fleet.failover(*shlex.split(commands[-1])[1:])
+    assert "replicates from the primary" in fleet.failover(*shlex.split(commands[-1])[1:])
     fleet.until_current(writer)
 
 
@@ -285,7 +287,7 @@ def test_after_a_death_the_printed_time_holds_and_the_returning_writer_is_fenced
     until_writes(fleet, NORTH)
     fleet.hide(NORTH, hidden=False)
     returned = now()
-    until_condition(fleet, "copy-diverged", lambda one: "It takes no writes" in one.sentence)
+    until_condition(fleet, "copy-diverged", lambda one: "no longer accepts writes" in one.sentence)
     held = now()
     assert (fleet.field(NORTH, FENCE), fleet.client.takes_connections(NORTH)) == ('["*"]', False)
     last = fleet.client.since(began, NORTH)[-1].at

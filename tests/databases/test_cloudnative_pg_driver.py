@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
 from typing import Any
@@ -105,7 +106,8 @@ async def test_the_history_changes_with_the_timeline_before_its_first_checkpoint
     before = await world.driver.look(NORTH)
     world.north.instances["orders-1"] = [(200, {**WRITING, "currentWAL": "000000040000000100000009"})]
     after = await world.driver.look(NORTH)
-    assert (after.history != before.history, after.unsteady) == (True, "it is changing its role")
+    assert after.history != before.history
+    assert "changing its role" in after.unsteady
 
 
 @pytest.mark.parametrize(
@@ -130,7 +132,7 @@ async def test_an_instance_without_a_position_is_unknown(world: World, answer: A
 async def test_a_silent_instance_is_given_up_in_time(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("failover.databases.cloudnative_pg.driver.MEMBER_POLL_TIMEOUT_S", 0.0)
     world.north.instances["orders-1"] = [recorded.SILENT]
-    assert (await world.driver.look(NORTH)).detail == "its instance orders-1 does not answer"
+    assert (await world.driver.look(NORTH)).detail.endswith("instance orders-1 does not answer")
 
 
 async def test_silent_instances_hold_up_no_other_request(world: World) -> None:
@@ -215,11 +217,11 @@ async def test_a_copy_reaches_the_handover_only_with_the_shutdown_checkpoint(wor
 @pytest.mark.parametrize(
     ("parts", "status", "unsteady"),
     [
-        ({"status": {"targetPrimary": "orders-2"}}, {}, "changing their primary"),
-        ({"spec": {"replica": {"promotionToken": TOKEN}}}, {}, "promoting it"),
+        ({"status": {"targetPrimary": "orders-2"}}, {}, "another primary"),
+        ({"spec": {"replica": {"promotionToken": TOKEN}}}, {}, "promoting"),
         ({"spec": TO_US}, {}, "changing its role"),
-        ({"status": {"phase": "Primary instance is being restarted in-place"}}, {}, "restarting it"),
-        ({}, {"pendingRestart": True}, "restarting it"),
+        ({"status": {"phase": "Primary instance is being restarted in-place"}}, {}, "restarting"),
+        ({}, {"pendingRestart": True}, "restarting"),
     ],
 )
 async def test_unsteady(world: World, parts: Fields, status: Fields, unsteady: str) -> None:
@@ -227,7 +229,7 @@ async def test_unsteady(world: World, parts: Fields, status: Fields, unsteady: s
     world.north.instances["orders-1"] = [(200, WRITING | status)]
     assert unsteady in (await world.driver.look(NORTH)).unsteady
     world.clock.skipped_s += RESTART_DUE_S
-    assert bool((await world.driver.look(NORTH)).unsteady) == (unsteady != "restarting it")
+    assert bool((await world.driver.look(NORTH)).unsteady) == (unsteady != "restarting")
 
 
 @pytest.mark.parametrize(
@@ -290,13 +292,13 @@ async def test_nothing_is_sent_without_a_token_a_permit_the_same_cluster_or_the_
     world: World,
 ) -> None:
     driver, change = world.driver, await change_of(world.driver, "promote", SOUTH, NORTH, token=TOKEN)
-    with pytest.raises(Rejected, match="needs the former writer's token"):
+    with pytest.raises(Rejected, match="writer's demotion token"):
         await driver.promote(PERMIT, replace(change, token=""))
-    with pytest.raises(Conflict, match="permit expired"):
+    with pytest.raises(Conflict, match="expired before"):
         await driver.promote(EXPIRED, change)
     with pytest.raises(Rejected, match="another cluster"):
         await driver.promote(PERMIT, replace(change, cluster_uid="another"))
-    with pytest.raises(Rejected, match="clone it anew"):
+    with pytest.raises(Rejected, match="clone the member"):
         await driver.demote(PERMIT, await change_of(driver, "discard", SOUTH, NORTH))
     world.south.change(metadata={"annotations": FENCE})
     with pytest.raises(Conflict, match="has changed"):
@@ -324,16 +326,20 @@ async def test_a_webhooks_refusal_shows_no_password(world: World, quoted: str) -
         (
             {},
             {"systemID": "1"},
-            "database orders at south-1: is no copy: it is another database than north-1",
+            "database orders at south-1: is not a usable standby.*not a replica of .*north-1",
         ),
-        ({}, {"replayLsn": "0/1"}, "warning: database orders at south-1: was not seen to follow"),
+        ({}, {"replayLsn": "0/1"}, "warning: database orders at south-1: was not seen to replicate"),
         ({"spec": TO_US}, WRITING, "database orders: has two writers, at north-1 and south-1"),
-        ({"spec": {"smartShutdownTimeout": None}}, {}, "refuse new ones for 180 s"),
-        ({"spec": {"postgresql": {"parameters": {"synchronous_commit": "off"}}}}, {}, "may be too late"),
+        ({"spec": {"smartShutdownTimeout": None}}, {}, "refuse new connections for 180 s"),
+        (
+            {"spec": {"postgresql": {"parameters": {"synchronous_commit": "off"}}}},
+            {},
+            "synchronous_commit off",
+        ),
         (
             {"metadata": {"managedFields": [{"manager": "helm"}]}},
             {},
-            "Helm would put the role of the Cluster orders back",
+            "Helm would revert the role of the Cluster orders",
         ),
     ],
 )
@@ -344,7 +350,7 @@ async def test_validate_live_names_a_fault(world: World, parts: Fields, status: 
     world.south.change(**parts)
     world.south.instances["orders-1"] = [(200, before | status)]
     (problem,) = await world.problems()
-    assert said in problem
+    assert re.search(said, problem)
 
 
 async def test_validate_live_names_no_writer_an_old_admission_policy_and_our_manifests(world: World) -> None:
@@ -356,8 +362,8 @@ async def test_validate_live_names_no_writer_an_old_admission_policy_and_our_man
     world.north.change(spec=TO_US)
     world.north.instances["orders-1"], world.clusters[SOUTH].fenced = [(200, FOLLOWING)], True
     unfenced, ours, none = await world.problems(manifests)
-    assert "at south-1: lets a controller that no longer leads change the role" in unfenced
-    assert ours.startswith("warning: database orders at north-1: the manifests of storage make it the writer")
+    assert re.search("at south-1: .*no longer the leader.*`failover rbac --fence", unfenced)
+    assert ours.startswith("warning: database orders at north-1: the manifests of storage wrongly declare")
     assert none.startswith("database orders: has no writer")
 
 

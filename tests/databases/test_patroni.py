@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import re
 import ssl
 from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import replace
@@ -82,7 +83,7 @@ async def test_the_check_names_a_copy_that_follows_no_other_member(
 ) -> None:
     north.config = {"standby_cluster": {"host": host, "port": port}}
     problems = await problems_of(opened())
-    assert [warning for sentence, warning in problems if f"follows {host}:{port}" in sentence] == warns
+    assert [warning for sentence, warning in problems if f"from {host}:{port}" in sentence] == warns
 
 
 @pytest.mark.parametrize("way", ["urls", "proxy"])
@@ -180,7 +181,7 @@ async def test_nothing_is_sent_to_a_paused_member_or_under_an_expired_permit(
     north: StandIn, opened: Opener, way: str
 ) -> None:
     change = await change_of(driver := opened(way), "demote", NORTH, SOUTH)
-    with pytest.raises(Conflict, match="permit expired"):
+    with pytest.raises(Conflict, match="expired before"):
         await driver.demote(EXPIRED, change)
     north.config = {"pause": True}
     with pytest.raises(Rejected, match="paused"):
@@ -295,12 +296,12 @@ async def test_a_fence_is_read_back_only_when_no_pod_is_left_or_can_come(
 )
 async def test_no_fence_destroys_data(north: StandIn, opened: Opener, spec: Fields) -> None:
     north.item, driver = merged(north.item, {"spec": spec}), opened("proxy")
-    with pytest.raises(Rejected, match="a fence would"):
+    with pytest.raises(Rejected, match=r"fencing .*would (delete|erase)"):
         await driver.fence(PERMIT, await change_of(driver, "fence", NORTH))
     assert north.item["spec"]["replicas"] == 1
-    assert [(sentence[:13], warning) for sentence, warning in await problems_of(driver)] == [
-        ("a fence would", False)
-    ]
+    ((sentence, warning),) = await problems_of(driver)
+    assert re.match(r"fencing .*would (delete|erase)", sentence)
+    assert not warning
 
 
 FLUX = {"manager": "kustomize-controller", "operation": "Apply", "fieldsV1": {"f:spec": {"f:replicas": {}}}}
@@ -309,10 +310,13 @@ FLUX = {"manager": "kustomize-controller", "operation": "Apply", "fieldsV1": {"f
 @pytest.mark.parametrize(
     ("metadata", "words"),
     [
-        ({"labels": {"postgres-operator.crunchydata.com/cluster": "db"}}, "Crunchy's operator owns db"),
-        ({"labels": {"application": "spilo", "team": "shop"}}, "Zalando's operator owns db"),
-        ({"ownerReferences": [{"kind": "Postgres"}]}, "the operator of its Postgres owns db"),
-        ({"managedFields": [FLUX]}, "flux-kustomize would lift the fence"),
+        (
+            {"labels": {"postgres-operator.crunchydata.com/cluster": "db"}},
+            "Crunchy's operator owns the StatefulSet db",
+        ),
+        ({"labels": {"application": "spilo", "team": "shop"}}, "Zalando's operator owns the StatefulSet db"),
+        ({"ownerReferences": [{"kind": "Postgres"}]}, "the operator of its Postgres owns the StatefulSet db"),
+        ({"managedFields": [FLUX]}, "flux-kustomize would scale"),
     ],
 )
 async def test_a_tool_that_would_put_it_back_is_named(
@@ -375,7 +379,7 @@ async def test_a_rolling_update_of_a_lone_instance_is_no_loss(north: StandIn, op
     north.instances, driver = {}, opened("proxy")
     assert (await driver.look(NORTH)).unsteady == ""
     north.item["status"] |= {"currentRevision": "db-1a", "updateRevision": "db-2b"}
-    assert (await driver.look(NORTH)).unsteady == "its StatefulSet is replacing its pods"
+    assert "replacing its pods" in (await driver.look(NORTH)).unsteady
 
 
 @pytest.mark.parametrize(("postgresql", "rewinds"), [({}, False), ({"use_pg_rewind": "on"}, True)])

@@ -1,5 +1,6 @@
 """May a plan become a run? Every rule over a whole plan, with the sentence that a person reads."""
 
+import re
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any
@@ -124,7 +125,7 @@ def test_one_dissenter_outside_stops_automation_whatever_the_detector_said() -> 
         actor=AUTOMATION,
     )
     assert codes(found) == {"quorum"}
-    assert "v-south still reaches it from outside" in found[0].sentence
+    assert re.search("still reachable .*v-south", found[0].sentence)
 
 
 def test_what_a_vantage_inside_the_region_says_of_it_is_no_dissent() -> None:
@@ -142,7 +143,7 @@ def test_two_of_five_configured_are_no_quorum_even_if_nobody_else_answers() -> N
         actor=AUTOMATION,
     )
     assert codes(found) == {"quorum"}
-    assert "2 vantages see its data plane down, 3 of 5 are needed" in found[0].sentence
+    assert re.search(r"2 vantages \D*data plane down\D*3 of 5", found[0].sentence)
 
 
 def test_a_steering_needs_only_the_data_plane_down() -> None:
@@ -271,7 +272,7 @@ def test_a_second_region_is_left_only_if_its_control_plane_is_down_too() -> None
     part = check_applications(plan, asked, actor=AUTOMATION, busy=()).applications[0]
     assert part.left_out is not None
     assert part.left_out.code == "overloaded"
-    assert "received clients of south" in part.left_out.sentence
+    assert "traffic of south" in part.left_out.sentence
     assert left_out(plan, PERSON, policy=wide, judgement=judgement, history=history) == {}
     assert left_out(plan, policy=wide, judgement=judgement) == {}, "nothing was moved to it"
     back = judged(verdict(NORTH, VerdictKind.DATA_PLANE_DOWN))

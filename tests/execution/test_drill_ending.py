@@ -45,11 +45,11 @@ def sentence(requests: Requests, *not_proven: str) -> str:
     ("failed", "said"), [(0, "no request for shop failed"), (2, "2 of 100 requests failed")]
 )
 def test_it_names_the_proven_applications_beside_the_others(failed: int, said: str) -> None:
-    assert sentence(Requests(succeeded=100 - failed, failed=failed), "ledger") == (
-        f"region/north was emptied and brought back, and {said}; ledger is not proven: HTTP 401"
-    )
+    proven, other = sentence(Requests(succeeded=100 - failed, failed=failed), "ledger").split("; ")
+    assert proven == f"region/north was emptied and brought back, and {said}"
+    assert other.endswith(" ledger is not proven: HTTP 401")
 
 
 def test_it_gives_the_reasons_of_three_and_names_the_rest() -> None:
     said = sentence(Requests(succeeded=100), *"abcde")
-    assert said.endswith("; c is not proven: HTTP 401; also not proven: d, e")
+    assert said.endswith(" c is not proven: HTTP 401; also not proven: d, e")

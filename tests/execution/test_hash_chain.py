@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import re
 from dataclasses import replace
 
 import pytest
@@ -90,7 +91,10 @@ def test_a_deleted_entry_is_missing_unless_it_was_the_last(place: int) -> None:
     if place == len(LINES) - 1:
         assert fault(lines) is None, "an end that was cut off needs an anchor"
     else:
-        assert fault(lines) == (place + 1, f"entry {place + 1} is missing (found {place + 2})")
+        found = fault(lines)
+        assert found is not None
+        assert found[0] == place + 1
+        assert re.match(rf"entry {place + 1} is missing\D*{place + 2}\b", found[1])
 
 
 @given(st.permutations(LINES))

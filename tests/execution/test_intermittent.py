@@ -78,7 +78,7 @@ def test_a_region_that_serves_at_the_moment_may_lose_its_clients() -> None:
     assert plan.intermittent
     assert moves_whole_clusters(plan)
     assert not [step for step in plan.steps if isinstance(step, ScaleStep) and step.cluster == NORTH]
-    assert "40 % of the requests there fail, again and again" in plan.reasons
+    assert any("again and again: 40 %" in reason for reason in plan.reasons)
     assert not [item for item in plan.assumptions if item.what == NORTH], "its verdict changes all the time"
 
 

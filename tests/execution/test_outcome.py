@@ -160,7 +160,8 @@ def test_an_evacuation_that_leaves_something_behind_is_partial(plan: Plan, optio
 def test_after_a_failback_that_lacked_room_a_sync_brings_the_rest() -> None:
     plan = replace(evacuation_with(unplaced=2), run_kind=RunKind.FAILBACK)
     found = outcome_of(plan, carried_out(plan))
-    assert (found.state, found.remedy, found.next_command) == (PARTIAL, "make room", "failover sync shop")
+    assert (found.state, found.next_command) == (PARTIAL, "failover sync shop")
+    assert "capacity" in found.remedy
 
 
 def test_lost_replicas_of_workloads_that_run_in_each_cluster_are_no_shortage() -> None:

@@ -1,5 +1,6 @@
 """Every single change passes `grant`: what gets a permit, and the name of the rule against what does not."""
 
+import re
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta
@@ -203,7 +204,7 @@ def test_records_wait_for_the_steps_that_they_need() -> None:
     run = opened(evacuation())
     answer = grant(intent_of(run, ChangeRecordsStep), run, situation())
     assert code(answer) == "order"
-    assert "starts after the wait for the replicas of shop" in str(answer)
+    assert "the wait for the replicas of shop" in str(answer)
 
 
 def test_a_halted_or_aborted_run_sends_nothing_new() -> None:
@@ -415,7 +416,7 @@ def test_a_record_set_is_never_emptied_whoever_asks() -> None:
 def test_a_member_that_the_run_does_not_move_away_from_stays() -> None:
     answer = answer_to((N, S, W), (W,))
     assert code(answer) == "serving-member"
-    assert "198.51.100.21 of south-1, which is HEALTHY" in str(answer)
+    assert re.search(r"198\.51\.100\.21 .*south-1, which is HEALTHY", str(answer))
     assert code(answer_to((N, S, W), (W,), actor=PERSON)) == "serving-member"
     assert code(answer_to((N, S, W), (W,), actor=PERSON, overrides=("serving-member",))) == "permit"
 

@@ -1,5 +1,6 @@
 """Who may be asked to give up replicas: every reason against it, by name, before a run and before each change."""
 
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -54,9 +55,9 @@ def test_what_the_planner_asks_for_is_in_order() -> None:
 @pytest.mark.parametrize(
     ("changes", "says"),
     [
-        ({"tier": 1}, "may take replicas only from tiers after 1"),
+        ({"tier": 1}, "tier numbers above 1"),
         ({"mode": Mode.APPROVE}, "batch has `mode: approve`"),
-        ({"workloads": ()}, "deployment/shop/batch does not belong to batch"),
+        ({"workloads": ()}, "deployment/shop/batch does not belong to application batch"),
         ({"name": ApplicationName("gone")}, "batch is not in the policy"),
     ],
 )
@@ -70,7 +71,7 @@ def test_a_single_writer_gives_up_nothing() -> None:
     one = next(item for item in policy.applications if item.name == BATCH)
     single = replace(one.workloads[0], writers=Writers.SINGLE)
     assert any(
-        "has a single writer" in said
+        "single writer" in said
         for said in told(world().lose("west"), with_batch(policy, workloads=(single,)))
     )
 
@@ -89,12 +90,9 @@ def test_replicas_are_shed_only_for_an_application_that_sheds_and_grows() -> Non
     )
     assert any("shop has `onShortage: hold`" in said for said in told(made, holds))
     alone = replace(made, steps=tuple(step for step in made.steps if is_shed(step)))
-    assert any("shop gets no replicas in" in said for said in told(alone, policy))
+    assert any("no replicas of shop in" in said for said in told(alone, policy))
     drain = replace(made, run_kind=RunKind.DRAIN)
-    assert any(
-        "a drain is a planned run, and no application sheds replicas for it" in said
-        for said in told(drain, policy)
-    )
+    assert any("drain is a planned run" in said for said in told(drain, policy))
 
 
 def test_a_run_for_who_would_give_up_replicas_comes_first() -> None:
@@ -104,7 +102,7 @@ def test_a_run_for_who_would_give_up_replicas_comes_first() -> None:
     checked = check_applications(made, now, actor="automation", busy=busy)
     shop = next(part for part in checked.applications if part.application == "shop")
     assert shop.left_out is not None
-    assert "run run-7 is under way for batch, which would shed replicas" in shop.left_out.sentence
+    assert re.search("scale down .*batch .*run-7 .*under way", shop.left_out.sentence)
     assert sheds(checked) == [], "what was to make room for it stays"
 
 

@@ -1,5 +1,6 @@
 """I12: how fast changes go to one target, and how much one change may move; asked of plans, and of every change."""
 
+import re
 from dataclasses import replace
 
 from hypothesis import given, settings
@@ -37,7 +38,7 @@ def test_half_a_change_a_second_is_one_change_every_two_seconds() -> None:
     assert code(grant(intent, run, situation(policy=slow))) == "permit"
     assert code(asked(2.0)) == "permit"
     assert code(asked(1.5)) == "velocity"
-    assert "the last change went to south-1 1.5 s ago, and 2 s must pass between two" in str(asked(1.5))
+    assert re.search(r"south-1 1\.5 s ago\D*2 s", str(asked(1.5)))
 
 
 def test_what_was_just_permitted_counts_before_it_is_sent() -> None:
@@ -63,7 +64,7 @@ def test_a_plan_that_moves_too_much_at_once_does_not_become_a_run() -> None:
     left_out = made.applications[0].left_out
     assert left_out is not None
     assert left_out.code == "share-per-step"
-    assert "moves 3 of 18 replicas in one change; at most 10% may move" in left_out.sentence
+    assert re.search(r"moves 3 of 18 replicas\D*at most 10%", left_out.sentence)
     named = replace(evacuation(), overrides=("share-per-step",))
     assert check_applications(named, careful, actor=PERSON, busy=()).applications[0].left_out is None
     split = Seen(policy=careful.policy).plan(RunKind.EVACUATION, NORTH)

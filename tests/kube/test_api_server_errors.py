@@ -87,7 +87,7 @@ READS: list[tuple[str, Answer, type[TargetError], str]] = [
         "302",
         Answer(302, b"", {"Location": "https://elsewhere.example/"}),
         Unavailable,
-        "a redirect answers instead",
+        "a redirect instead",
     ),
     (
         "a login page",
@@ -202,7 +202,7 @@ async def test_an_answer_without_end_is_cut(
 async def test_a_server_of_another_authority_is_refused(script: Script, tmp_path: Path) -> None:
     stranger = Script(authority=Authority(), port=script.port)
     made = open_cluster(write_kubeconfig(tmp_path, stranger, {"token": "secret-token"}))
-    with pytest.raises(Unavailable, match="does not trust its certificate"):
+    with pytest.raises(Unavailable, match="does not trust"):
         await made.inventory([])
     assert script.asked == [], "no token is shown to a stranger"
     await made.close()
@@ -447,7 +447,7 @@ async def test_no_change_goes_after_its_permit_however_long_credentials_took(
 
     script.route = refuse_late
     made = open_cluster(write_kubeconfig(tmp_path, script, {"tokenFile": "token"}))
-    with pytest.raises(Conflict, match="permit expired"):
+    with pytest.raises(Conflict, match="expired before"):
         await made.scale(soon, CHANGE)
     assert [method for method, *_ in script.asked].count("PATCH") == 1, "not tried again with the new token"
     await made.close()

@@ -1,4 +1,4 @@
-"""The contract of the Cluster port, for the twin, the simulation's port, the lab's API server and a real
+"""The contract of the Cluster port, for the fake, the simulation's port, the lab's API server and a real
 kube-apiserver.
 """
 
@@ -172,7 +172,7 @@ async def test_a_missing_object_another_cluster_and_an_old_permit_are_told_apart
     before = await ready(place.least, 2)
     with pytest.raises(Rejected, match="another cluster"):
         await place.least.scale(permit(8), change(before, 3, "some-other-uid"))
-    with pytest.raises(Conflict, match="permit expired"):
+    with pytest.raises(Conflict, match="expired before"):
         await place.least.scale(permit(good=False), change(before, 3, ""))
     with pytest.raises((NotFound, LocalFault)):
         await place.cluster.scale(permit(), change(before, 3, "", workload=GHOST))

@@ -39,7 +39,7 @@ def by(parent: Item, seen: int = 2, **conditions: str) -> Item:
 @pytest.mark.parametrize(
     ("parents", "reports", "progress", "words"),
     [
-        ([EDGE], [], "waiting", "Gateway edge has reported nothing"),
+        ([EDGE], [], "waiting", "Gateway edge has not reported"),
         ([], [], "applied", ""),
         ([EDGE], [by({**EDGE, "namespace": "shop", "kind": "Gateway"}, Accepted="True")], "ready", ""),
         ([EDGE], [by(EDGE, Accepted="False NoMatchingParent")], "failed", "Gateway edge: NoMatchingParent"),
@@ -178,7 +178,7 @@ AT_STEP = {
         ),
         (4, {**AT_STEP, "availableReplicas": 3}, "pending", "3 available"),
         (4, {**AT_STEP, "pauseConditions": [], "controllerPause": True}, "pending", "promoted"),
-        (4, {"phase": "Paused", "updatedReplicas": 0}, "paused", "continues it"),
+        (4, {"phase": "Paused", "updatedReplicas": 0}, "paused", "promote` to continue"),
         (0, {"phase": "Progressing"}, "ready", ""),
     ],
 )

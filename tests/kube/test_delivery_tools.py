@@ -120,7 +120,7 @@ async def team(contract_plane: ControlPlane, tmp_path: Path) -> AsyncIterator[Te
             ARGO,
             "the Application store `ignoreDifferences: .*RespectIgnoreDifferences=true",
         ),
-        ("kustomize-controller", KUSTOMIZATION, "the Kustomization store `ignore: "),
+        ("kustomize-controller", KUSTOMIZATION, "the Kustomization store [^`]*`ignore: "),
         ("helm-controller", HELM_RELEASE, "the HelmRelease store `postRenderers: "),
         ("terraform-provider-helm", {"meta.helm.sh/release-name": "store"}, "chart of the release store"),
     ],
@@ -133,10 +133,10 @@ async def test_a_tool_is_named_only_while_its_manifest_may_name_the_replicas(
     team.scale(3, "kubectl")
     assert not await team.warning()
     team.apply(manager, deployment(1, marks))
-    assert re.search(f"would put the replicas of {team.ref} back [^(]*: .*{remedy}", await team.warning())
+    assert re.search(f"revert the replicas of {team.ref} [^(]*{remedy}", await team.warning())
     team.scale(2)
     assert re.search(
-        f"if its manifest names `replicas` .failover wrote it last.*{remedy}", await team.warning()
+        f"if the manifest sets `replicas` .*failover was the last.*{remedy}", await team.warning()
     )
     team.apply(manager, deployment(1, marks | {"failover/replicas-ignored": "true"}))
     assert not await team.warning()
@@ -149,7 +149,7 @@ async def test_a_client_side_apply_of_argo_cd_tells_its_manifest_whoever_scaled_
     assert not await team.warning()
     team.apply("argocd-controller", deployment(2, ARGO), by_server=False)
     team.scale(3)
-    assert "at its next sync: give" in await team.warning()
+    assert re.search(r"at its next sync\. [^(]*give", await team.warning())
 
 
 async def test_what_no_tool_writes_any_more_gets_no_warning(team: Team) -> None:
@@ -164,9 +164,9 @@ async def test_what_no_tool_writes_any_more_gets_no_warning(team: Team) -> None:
 async def test_helm_does_what_the_warning_says_and_the_remedy_ends_it(team: Team, by_server: bool) -> None:
     named, left_out = (yaml.safe_dump(deployment(number)) for number in (2, None))
     assert team.helm(named, by_server=by_server).returncode == 0
-    assert "Helm would put the replicas" in await team.warning()
+    assert "Helm would revert the replicas" in await team.warning()
     team.scale(5)
-    assert "Helm would put the replicas" in await team.warning()
+    assert "Helm would revert the replicas" in await team.warning()
     again = team.helm(named, by_server=by_server)
     assert ("conflict" in again.stderr, team.replicas) == ((True, 5) if by_server else (False, 2))
     assert team.helm(left_out, by_server=by_server).returncode == 0

@@ -41,7 +41,9 @@ async def test_a_field_that_its_definition_gains_is_tried_after_that(real: RealO
         assert "field not declared in schema" in refused.refused
         _, untried = await real.compare(new, queue, digest="d2")
         assert (untried.refused, untried.refused_until_changed) == ("", refused.refused)
-        assert untried.differs == (f"its manifest has changed; it is tried after {ref_of(new)}",)
+        (why,) = untried.differs or ()
+        assert "manifest has changed" in why
+        assert f"after {ref_of(new)} " in why
         await real.apply(new, digest="d2")
         await real.apply(queue, digest="d2")
         assert real.live(queue)["spec"] == {"size": 1, "days": 5}

@@ -175,7 +175,7 @@ async def a_full_list_finds_lost_events(way: Between, kept: follower.Follower) -
             await asyncio.sleep(3)
             way.fault, kept.full_list_at = "", 0.0
             await until(lambda: kept.full_list_at)
-    assert "a full list differs" in way.told[0]
+    assert "the watch missed" in way.told[0]
 
 
 async def a_full_list_finds_nothing_otherwise(way: Between, kept: follower.Follower) -> None:
@@ -198,7 +198,7 @@ async def a_429_is_waited_out(way: Between, kept: follower.Follower) -> None:
 async def without_the_right_it_lists_and_says_so(way: Between, kept: follower.Follower) -> None:
     way.fault = "403"
     await until(lambda: way.count("list") >= 3)
-    assert "lacks the right to watch nodes and pods" in (await way.cluster.inventory([WEB])).odd[0]
+    assert "lacks permission to watch nodes and pods" in (await way.cluster.inventory([WEB])).odd[0]
     assert (
         min(after - before for before, after in pairwise(at for at, kind, _ in way.asked if kind == "list"))
         > 0.2

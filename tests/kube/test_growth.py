@@ -66,7 +66,7 @@ def test_node_pools_leave_their_limits_less_their_nodes() -> None:
 
 def test_an_assumed_capacity_above_the_present_limits_is_named() -> None:
     lowered = growth_of_node_pools([pool({"cpu": "8"}, limits={"cpu": 10})])
-    assert "leaves {cpu: 2, memory: 4Gi, pods: 20}" in describe_overestimate({"cpu": 64_000}, lowered)
+    assert "only {cpu: 2, memory: 4Gi, pods: 20}" in describe_overestimate({"cpu": 64_000}, lowered)
     assert (
         describe_overestimate({"cpu": 2_000}, lowered)
         == describe_overestimate({"cpu": 999_000}, growth_of_node_pools([pool()]))

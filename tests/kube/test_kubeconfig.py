@@ -48,7 +48,7 @@ def test_a_file_that_is_no_kubeconfig(tmp_path: Path, text: str) -> None:
 
 
 def test_a_dead_context_names_those_that_there_are(tmp_path: Path) -> None:
-    with pytest.raises(LocalFault, match=r"no context 'prod' \(there are: c\)"):
+    with pytest.raises(LocalFault, match=r"no context 'prod' \(available: c\)"):
         read(write(tmp_path), context="prod")
 
 
@@ -60,7 +60,7 @@ def test_a_context_that_leads_nowhere(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("server", ["http://192.0.2.1", "192.0.2.1:6443", "https://", "https://a:b:c", "", 7])
 def test_only_https(tmp_path: Path, server: Any) -> None:
-    with pytest.raises(LocalFault, match=r"is not (an https address|text)"):
+    with pytest.raises(LocalFault, match=r"is not (an https address|a string)"):
         read(write(tmp_path, {"server": server}))
 
 
@@ -85,7 +85,7 @@ def test_a_certificate_authority_that_cannot_be_read(
 
 def test_a_client_certificate_that_is_none(tmp_path: Path) -> None:
     (tmp_path / "me.crt").write_text("-----BEGIN NOTHING-----")
-    with pytest.raises(LocalFault, match=r"client-certificate cannot be used: .* no PEM certificate"):
+    with pytest.raises(LocalFault, match=r"client-certificate cannot be used: .* not a PEM certificate"):
         read(write(tmp_path, user={"client-certificate": "me.crt", "client-key": "me.crt"}))
 
 

@@ -1,4 +1,4 @@
-"""The contract of `compare_objects` and `apply_object`: what failover relies on holds in the twin, the lab and a real
+"""The contract of `compare_objects` and `apply_object`: what failover relies on holds in the fake, the lab and a real
 kube-apiserver.
 """
 
@@ -180,7 +180,7 @@ async def test_a_workload_begins_with_no_replica_and_keeps_those_that_a_scale_ga
 async def test_the_first_replicas_come_though_the_workload_was_written_meanwhile(place: ObjectPlace) -> None:
     """Its controller writes a new workload several times a second. A number that somebody else has set is left alone.
 
-    A twin is stricter: it refuses whatever was written meanwhile.
+    A fake is stricter: it refuses whatever was written meanwhile.
     """
     assert isinstance(place.scaler, KubeCluster)
     place.scaler.fenced = True
@@ -362,7 +362,7 @@ async def test_an_older_epoch_is_fenced_off_and_people_pass(place: ObjectPlace) 
 async def test_an_old_permit_and_another_cluster_change_nothing(place: ObjectPlace) -> None:
     item = config_map(a="1")
     (seen,) = await place.compare(item)
-    with pytest.raises(Conflict, match="permit expired"):
+    with pytest.raises(Conflict, match="expired before"):
         await place.cluster.apply_object(permit(good=False), change_of(item, seen), json.dumps(item))
     elsewhere = replace(change_of(item, seen), cluster_uid="some-other-uid")
     with pytest.raises(Rejected, match="another cluster"):

@@ -157,14 +157,14 @@ async def test_the_issuers_ca_may_be_a_file_or_the_systems(
 async def test_an_untrusted_issuer_gets_no_request(issuer: Issuer, tmp_path: Path, has_ca: bool) -> None:
     other = base64.b64encode(trustme.CA().cert_pem.bytes()).decode() if has_ca else ""
     sentence = await failure(write(tmp_path, issuer.login(EXPIRED) | {CA_DATA: other}))
-    assert "its certificate is not trusted" in sentence
+    assert "certificate is not trusted" in sentence
     assert issuer.asked == []
 
 
 async def test_an_untrusted_token_endpoint_gets_no_request(issuer: Issuer, tmp_path: Path) -> None:
     with issuing() as other:
         issuer.answers[DISCOVERY] = (200, {"token_endpoint": f"{other.url}/token"})
-        assert "its certificate is not trusted" in await failure(write(tmp_path, issuer.login(EXPIRED)))
+        assert "certificate is not trusted" in await failure(write(tmp_path, issuer.login(EXPIRED)))
         assert other.asked == []
 
 
@@ -177,7 +177,7 @@ async def test_an_untrusted_token_endpoint_gets_no_request(issuer: Issuer, tmp_p
         ({"idp-issuer-url": "http://127.0.0.1:1"}, {}, "not an https address"),
         ({"idp-issuer-url": "https://127.0.0.1:1"}, {}, "cannot be reached: Connection refused"),
         ({CA_DATA: "", "idp-certificate-authority": "none.pem"}, {}, "none.pem: No such file"),
-        ({}, {DISCOVERY: (404, {})}, "it answers 404"),
+        ({}, {DISCOVERY: (404, {})}, "issuer answers 404"),
         ({}, {DISCOVERY: (200, {})}, "has no token_endpoint"),
         ({}, {DISCOVERY: (200, {"token_endpoint": "http://127.0.0.1:1"})}, "not an https address"),
         ({}, {"/token": (400, {"error": "invalid_request"})}, "(invalid_request)"),

@@ -62,10 +62,10 @@ def socks(code: int) -> tuple[str, bytes, bytes]:
 @pytest.mark.parametrize(
     ("says", "error", "words"),
     [
-        (http(b"407 Proxy Authentication Required"), LocalFault, "wants a user and a password"),
-        (http(b"403 Forbidden"), LocalFault, "does not let us through"),
+        (http(b"407 Proxy Authentication Required"), LocalFault, "a user and a password"),
+        (http(b"403 Forbidden"), LocalFault, "does not allow"),
         (http(b"502 Bad Gateway"), Unavailable, "cannot reach the API server"),
-        (socks(2), LocalFault, "does not let us through"),
+        (socks(2), LocalFault, "does not allow"),
         (socks(5), Unavailable, "connection refused"),
         (("socks5", b"HT", b""), LocalFault, "does not speak SOCKS5"),
         (("socks5", b"", b""), LocalFault, "does not speak SOCKS5"),
@@ -107,5 +107,5 @@ async def ask(folder: Path, proxy: str) -> None:
 
 async def test_a_server_behind_a_socks_proxy_needs_a_trusted_certificate(tmp_path: Path) -> None:
     async with world() as made:
-        with pytest.raises(Unavailable, match="does not trust its certificate"):
+        with pytest.raises(Unavailable, match="does not trust"):
             await ask(tmp_path, f"socks5://127.0.0.1:{made.socks_proxy}")

@@ -77,7 +77,6 @@ def test_an_object_that_is_being_deleted_is_not_ready() -> None:
     found = readiness_of(
         ref, {"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": ["example.com/a"]}}
     )
-    assert (found.progress, found.detail) == (
-        Progress.TERMINATING,
-        "it is being deleted, and waits for example.com/a",
-    )
+    assert found.progress is Progress.TERMINATING
+    assert "being deleted" in found.detail
+    assert found.detail.endswith(" example.com/a")

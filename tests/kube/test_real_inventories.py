@@ -57,7 +57,7 @@ async def test_a_namespace_without_rights_hides_only_its_own_workloads(
         if status == 200:
             apply_document(plane.admin, binding | {"metadata": {"name": "failover-objects"}})
     assert [state.ref for state in seen.workloads] == [WEB]
-    assert "lacks the right to get deployments.apps in namespace journal" in seen.why_unread(PAGES)
+    assert "lacks permission to get deployments.apps in namespace journal" in seen.why_unread(PAGES)
 
 
 async def test_a_load_balancer_tells_its_addresses(plane: ControlPlane, admin: KubeCluster) -> None:

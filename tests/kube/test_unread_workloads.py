@@ -81,13 +81,13 @@ def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("part", "answer", "words"),
     [
-        ("/blog/", NO_RIGHT, "lacks the right to get deployments.apps in namespace blog; `failover join`"),
-        ("/blog/horizontal", NO_RIGHT, "lacks the right"),
-        ("/blog/", Answer(403, b"denied"), "lacks the right .*in front of the API server"),
+        ("/blog/", NO_RIGHT, "lacks permission to get deployments.apps in namespace blog; `failover join`"),
+        ("/blog/horizontal", NO_RIGHT, "lacks permission"),
+        ("/blog/", Answer(403, b"denied"), "lacks permission .*in front of the API server"),
         ("/blog/", failure(404, "NotFound", "the server could not find the requested resource"), "404"),
         ("/blog/", Answer(404, b"404 page not found"), "404"),
         ("/blog/", BUSY, "shutting down"),
-        ("/blog/", HANGS, "does not answer in time"),
+        ("/blog/", HANGS, "namespace or kind time out"),
         ("/pages", Answer(200, {"metadata": {}, "spec": {"replicas": "some"}}), "cannot be read"),
     ],
     ids=["no right", "autoscalers", "a proxy", "no such kind", "no such path", "503", "hangs", "odd"],
@@ -163,7 +163,7 @@ async def test_quotas_metrics_services_and_claims_that_hang_leave_the_workloads_
         (True, None),
         (False, None),
     ]
-    assert seen.odd[0].startswith("quotas are not counted")
+    assert "ignores ResourceQuotas" in seen.odd[0]
 
 
 def service(selector: Any, *ingress: Any, **spec: Any) -> dict[str, Any]:

@@ -143,7 +143,7 @@ def test_a_cluster_that_cannot_be_asked_is_owed_and_delays_no_other() -> None:
     made = deploy(world)
     (part,) = made.applications
     assert {row.cluster for row in part.objects if row.applied} == {"east", "north"}
-    assert any("owed 4 objects" in note for note in part.notes)
+    assert any("4 objects is pending" in note for note in part.notes)
     assert totals(made) == {"east": (0, 4), "north": (0, 5)}
 
 

@@ -1,5 +1,6 @@
 """A region is DOWN: what it ran runs elsewhere, and clients follow."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -43,7 +44,7 @@ def test_the_lost_replicas_are_split_and_clients_follow_once_they_are_ready() ->
 
 def test_a_dead_source_gets_no_step_and_the_plan_says_that_duplicates_may_return() -> None:
     made = World().lose("west")
-    assert any("duplicates if it returns" in note for note in made.applications[0].notes)
+    assert any("old replicas will run" in note for note in made.applications[0].notes)
 
 
 def test_below_a_floor_of_100_clients_need_not_wait_for_the_additions() -> None:
@@ -109,14 +110,12 @@ def test_hold_moves_nothing_below_the_floor_and_partial_says_that_it_does() -> N
     held = world.lose("west")
     assert left_out(held) == "capacity-floor"
     assert held.is_empty
-    assert "14 of 18" in held.applications[0].left_out.sentence  # type: ignore[union-attr]
+    assert "14 of the 18" in held.applications[0].left_out.sentence  # type: ignore[union-attr]
     world.applications = [application(on_shortage=OnShortage.PARTIAL)]
     partial = world.lose("west")
     assert left_out(partial) == ""
     assert kinds(partial) == ["scale", "scale", "wait-ready", "change-records", "wait-ready"]
-    assert any(
-        "below the floor of 100 %; its traffic moves anyway" in note for note in partial.applications[0].notes
-    )
+    assert any("100 % (`floor`)" in note and "moves anyway" in note for note in partial.applications[0].notes)
 
 
 def test_replicas_in_a_cordoned_region_without_clients_do_not_count_as_capacity() -> None:
@@ -174,14 +173,17 @@ def test_with_nobody_to_take_over_the_source_stays_as_it_is() -> None:
     [
         (lambda world: world.cordon("east"), "east is cordoned (east by ada: upgrade)"),
         (lambda world: world.cordon("region/east"), "east is cordoned"),
-        (lambda world: world.hold("east", state(ref(), 6), age_s=41), "41 s old, more than 30 s"),
+        (
+            lambda world: world.hold("east", state(ref(), 6), age_s=41),
+            "41 s old, more than the limit of 30 s",
+        ),
         (lambda world: world.inventories.pop("east"), "there is no inventory of east"),
         (lambda world: world.judge("east", VerdictKind.CONTROL_PLANE_DOWN), "east is CONTROL_PLANE_DOWN"),
         (lambda world: world.judge("east", VerdictKind.PATH_PROBLEM), "east is PATH_PROBLEM"),
         (lambda world: world.verdicts.pop("east"), "east is UNKNOWN"),
         (
             lambda world: world.hold("east", state(ref(), 0, exists=False)),
-            "east cannot take deployment/shop/web: the object does not exist there; create it with 0",
+            "east cannot take deployment/shop/web: the workload does not exist in that cluster; create it with 0",
         ),
     ],
 )
@@ -199,7 +201,7 @@ def test_an_application_that_is_not_reached_where_it_runs_takes_nothing_there() 
     world.application_verdicts = [verdict("east", VerdictKind.DATA_PLANE_DOWN, "shop")]
     made = world.lose("west")
     assert totals(made)["east"] == (6, 6)
-    assert any("clients do not reach shop in east" in note for note in made.applications[0].notes)
+    assert any(re.search("shop .*east.*do not reach", note) for note in made.applications[0].notes)
 
 
 def test_a_standby_with_0_replicas_is_a_target_although_nothing_answers_there() -> None:
@@ -253,7 +255,7 @@ def test_a_source_that_was_never_seen_is_unknown_and_not_empty() -> None:
     world.demands = [Demand(application=world.applications[0].name, workload=ref(), replicas=18)]
     made = world.lose("west")
     assert made.applications[0].lost == 6
-    assert any("no inventory shows" in note for note in made.applications[0].notes)
+    assert any(re.search("replica count .*could not be read", note) for note in made.applications[0].notes)
 
 
 def test_an_autoscaler_is_moved_by_its_minimum() -> None:
@@ -280,7 +282,7 @@ def test_an_autoscaler_is_moved_by_its_minimum() -> None:
     assert [(s.before, s.after, s.autoscaler_max) for s in made.steps if isinstance(s, ScaleStep)] == [
         (2, 9, 9)
     ] * 2
-    assert "horizontalpodautoscaler/shop/web owns the replicas" in made.steps[0].reason
+    assert "horizontalpodautoscaler/shop/web controls" in made.steps[0].reason
 
 
 def test_steering_adds_elsewhere_and_leaves_the_source_alone() -> None:
@@ -362,5 +364,5 @@ def test_a_drain_without_names_says_that_it_moves_no_clients_and_what_to_do_firs
     world = World(applications=[replace(application(), dns=())])
     (part,) = world.plan(RunKind.DRAIN, "west", by_person=True).applications
     assert any(
-        "moves no clients" in one and "take west out of its load balancer" in one for one in part.notes
+        "moves no clients" in one and re.search("west out of .*load balancer", one) for one in part.notes
     )

@@ -1,6 +1,7 @@
 """The region is back: what finished runs took from it returns, by stages, and the stand-ins shrink."""
 
 import itertools
+import re
 from dataclasses import replace
 
 import pytest
@@ -67,11 +68,11 @@ def test_after_a_drain_the_home_grows_first_and_the_stand_ins_shrink_last() -> N
     assert made.undoes == ("run-1",)
 
 
-def test_an_evacuated_region_runs_its_old_replicas_again_and_the_plan_calls_them_duplicates() -> None:
+def test_an_evacuated_region_runs_its_old_replicas_again_and_the_plan_calls_them_extra() -> None:
     made = back(evacuated())
     assert kinds(made) == ["wait-ready", "change-records", "wait", "scale", "scale"]
     assert totals(made) == {"east": (9, 6), "north": (9, 6), "west": (6, 6)}
-    assert any("duplicates" in note for note in made.applications[0].notes)
+    assert any("has extra replicas" in note for note in made.applications[0].notes)
 
 
 def test_a_cluster_of_the_same_region_that_took_over_gives_that_back() -> None:
@@ -130,7 +131,7 @@ def test_the_world_after_a_failback_is_the_world_before_the_loss() -> None:
 def test_with_one_address_there_is_one_stage_and_the_real_share_is_said() -> None:
     change = next(step for step in back(evacuated()).steps if isinstance(step, ChangeRecordsStep))
     assert change.traffic_percent == 33
-    assert "publishes 1 of 1 returning addresses" in change.reason
+    assert "1 of the 1 address" in change.reason
     assert "33 % of all" in change.reason
 
 
@@ -182,7 +183,7 @@ def test_a_cname_returns_in_one_step() -> None:
     made = back(world)
     changes = [step for step in made.steps if isinstance(step, ChangeRecordsStep)]
     assert [step.changes[0].after.values for step in changes] == [("west.example.net.",)]
-    assert any("returns in one step" in note for note in made.applications[0].notes)
+    assert any("one cluster" in note and "in one step" in note for note in made.applications[0].notes)
 
 
 def test_replicas_that_somebody_set_back_do_not_count_as_ours() -> None:
@@ -293,7 +294,7 @@ def test_a_single_writer_that_runs_in_both_waits_for_a_person() -> None:
     world.judge("west", VerdictKind.HEALTHY)
     made = back(world)
     assert left_out(made) == "single-writer"
-    assert "bring its data there" in str(made.applications[0].left_out)
+    assert re.search("runs in both .*copy .*data", str(made.applications[0].left_out))
 
 
 def test_an_autoscalers_minimum_returns_to_what_it_was() -> None:

@@ -257,7 +257,7 @@ def test_a_name_that_nothing_says_is_ours_stays_and_the_fence_of_its_neighbours_
     story.owned = frozenset(key for key in OURS if key[0] == ZONE)
     made = story.lose_west()
     assert [step.zone for step in changes(made)] == [ZONE]
-    (note,) = [item for item in made.applications[0].notes if "was not written by failover" in item]
+    (note,) = [item for item in made.applications[0].notes if "not written by failover" in item]
     assert f"`failover dns adopt {SECOND}`" in note
     assert story.drain_west().applications[0].left_out.code == "own-names", (
         "its clients would lose the source"

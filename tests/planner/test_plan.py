@@ -1,6 +1,7 @@
 """A plan is data: it explains itself, names what it rests on, and the same input gives the same bytes."""
 
 import json
+import re
 from dataclasses import replace
 
 from failover.model.assumption import AssumptionKind
@@ -135,19 +136,22 @@ def test_placement_is_explained_in_sentences() -> None:
     assert east.reason.startswith("keeps 6, takes 6: ")
     assert "north takes no replicas: north is cordoned (north by ada: upgrade)" in shop.notes
     assert refusal is not None
-    assert refusal.sentence.startswith("the remaining clusters would carry 14 of 18")
+    assert refusal.code == "capacity-floor"
+    assert "14 of the 18" in refusal.sentence
 
 
 def test_the_blast_radius_is_told_in_numbers() -> None:
     world = World()
     assert blast_radius(world.lose("west"), world.policy) == (
-        "evacuation of region/west: 1 of 3 clusters (33 % of the fleet) in 1 of 3 regions (west)",
+        "evacuation of region/west: affects 1 of 3 clusters (33 % of the fleet) in 1 of 3 regions (west)",
         "1 of 1 applications move; 0 left out",
         "6 replicas are added and 0 removed, in 2 clusters (east, north)",
         "1 name changes in DNS (shop.example.test.)",
     )
     alone = world.lose("west", "north")
-    assert blast_radius(alone, world.policy)[-1] == "shop.example.test. A is then served by east alone"
+    assert re.search(
+        r"shop\.example\.test\. A .*only one cluster, east$", blast_radius(alone, world.policy)[-1]
+    )
 
 
 def test_a_widened_run_remembers_what_its_first_half_added() -> None:

@@ -83,7 +83,7 @@ def test_a_name_that_would_be_left_with_nobody_stays_and_holds_no_other_up() -> 
     world.record_sets.append(records("2001:db8::3", record_type=RecordType.AAAA))
     made = world.lose("west")
     assert [record.record_type for record in made.after_records()] == [RecordType.A]
-    assert any("so it keeps its values (2001:db8::3)" in note for note in made.applications[0].notes)
+    assert any("keeps its values (2001:db8::3)" in note for note in made.applications[0].notes)
     world.judge("west", VerdictKind.HEALTHY)
     assert left_out(world.plan(RunKind.DRAIN, "west", by_person=True)) == "empty-record-set"
 

@@ -1,5 +1,6 @@
 """Only replicas that clients reach count, and no planned change starves a cluster."""
 
+import re
 from dataclasses import replace
 from fractions import Fraction
 
@@ -67,7 +68,7 @@ def test_replicas_that_no_client_reaches_do_not_count_towards_the_floor() -> Non
 def test_the_clients_of_a_drained_cluster_count_although_the_policy_no_longer_lists_it() -> None:
     world = World(applications=[application(dns=(dns(clusters=(EAST, NORTH)),), floor=60)])
     refusal = drain(world.hold(NORTH, state(ref(), 6, 4), room=0)).applications[0].left_out
-    assert "north would run 4 replicas of deployment/shop/web for 50 % of the clients" in str(refusal)
+    assert re.search(r"north \D*50 % \D*4 replicas of deployment/shop/web", str(refusal))
 
 
 def test_a_name_that_publishes_one_cluster_gets_the_first_that_can_carry_its_clients() -> None:
@@ -93,6 +94,6 @@ def test_a_cluster_that_is_opened_gets_the_replicas_that_its_share_of_the_client
 def test_a_drain_waits_where_that_cluster_has_no_room_for_them() -> None:
     made = with_a_standby(1).plan(RunKind.DRAIN, WEST, by_person=True)
     assert left_out(made) == "capacity-floor"
-    assert "east would run 1 replicas of deployment/shop/web for 50 % of the clients" in str(
-        made.applications[0].left_out
+    assert re.search(
+        r"east \D*50 % \D*1 replicas? of deployment/shop/web", str(made.applications[0].left_out)
     )

@@ -1,5 +1,6 @@
 """I12: no step moves more than a share of a workload; a chain of steps does what one step would have done."""
 
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -92,7 +93,7 @@ def test_a_region_s_replicas_come_a_tenth_at_a_time() -> None:
     east = [step for step in scales(made) if step.cluster == "east"]
     assert [(step.before, step.after) for step in east] == [(6, 7), (7, 8), (8, 9)]
     assert east[0].needs == ()
-    assert "at most 1 at once" in east[0].reason
+    assert re.search("at most 1 .*`sharePerStep`", east[0].reason)
     wait = next(step for step in made.steps if step.kind == "wait-ready")
     assert east[-1].id in wait.needs
     assert east[-2].id not in wait.needs

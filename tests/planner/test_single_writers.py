@@ -39,7 +39,7 @@ def world() -> World:
 def test_automation_leaves_it_out_and_delays_no_other(world: World) -> None:
     made = world.lose("west")
     assert left_out(made, "ledger") == "single-writer"
-    assert "automation never moves single writers" in str([one.left_out for one in made.applications])
+    assert "automation never moves" in str([one.left_out for one in made.applications])
     assert left_out(made, "blog") == ""
     assert {step.application for step in made.steps} == {"blog"}
 
@@ -67,7 +67,7 @@ def test_a_person_moves_it_by_naming_the_rule_and_is_told_what_may_still_run(wor
     part = made.applications[0]
     assert part.left_out is None
     assert totals(made, "db") == {"east": (0, 3), "north": (0, 0), "west": (3, 3)}
-    assert any("may still run there" in note for note in part.notes)
+    assert any("may still run the old" in note for note in part.notes)
     assert "prove-gone" not in kinds(made)
 
 
@@ -118,7 +118,7 @@ def test_where_the_source_can_be_asked_an_override_still_stops_it_first(world: W
 def test_no_second_writer_is_started_beside_one_that_runs(world: World) -> None:
     world.hold("north", state(DB, 3), state(ref(), 6))
     made = world.lose("west", by_person=True, overrides=("single-writer",))
-    assert any("no second is started" in note for note in made.applications[0].notes)
+    assert any("no second instance" in note for note in made.applications[0].notes)
     assert totals(made, "db")["east"] == (0, 0)
 
 

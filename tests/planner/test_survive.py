@@ -199,7 +199,7 @@ def test_pending_replicas_free_nothing_and_go_first() -> None:
         ({}, {"uncounted": "podAffinity"}, 1, "has a required podAffinity"),
         ({}, {"single_writer": True, "claims": ("data",)}, 3, "one of the 3 zones of east"),
         ({}, {"single_writer": True, "claims": ("data",)}, 1, ""),
-        ({"admission_adds_rules": True}, {}, 1, "east has no pod that shows its own"),
+        ({"admission_adds_rules": True}, {}, 1, "east also adds rules is unknown"),
     ],
 )
 def test_a_rule_that_cannot_be_counted_makes_the_answer_uncertain(

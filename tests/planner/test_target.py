@@ -247,7 +247,7 @@ def test_shedding_leaves_a_replica_where_a_name_sends_clients() -> None:
     stage = nine_each_in_a_full_fleet()
     stage.lose(NORTH)
     (short,) = find_drift(stage.snapshot, stage.policy)[stage.apps[1].application.name][1]
-    assert short.sentence.startswith("blog has 3 of 9 replicas")
+    assert "blog has only 3 of 9 replicas" in short.sentence
     stage.lose(EAST)
     assert (running(stage)[WEST], running(stage, "blog")[WEST]) == (5, 1)
 

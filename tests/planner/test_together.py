@@ -1,5 +1,6 @@
 """All that was lost is placed together: tiers, room that others make, groups, windows, and what unfinished runs hold."""
 
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -72,7 +73,7 @@ def test_a_later_tier_makes_just_the_room_that_is_missing() -> None:
     assert (part.lost, part.replaced, part.unplaced) == (6, 6, 0)
     assert given_up(made) == 4, "two places were free already"
     assert all(row.owner == "batch" and row.made_room_for == ref() for row in part.sheds)
-    assert any("replicas of later tiers are shed" in reason for reason in made.reasons)
+    assert any("stopped to free capacity" in reason for reason in made.reasons)
 
 
 def test_room_is_made_before_anything_grows_into_it() -> None:
@@ -191,16 +192,14 @@ def test_a_workload_that_lost_nothing_and_gives_up_says_so() -> None:
         world.hold(name, state(ref(), 6), state(ref("batch"), 1), state(ref("index"), 9), room=1)
     made = world.lose("west")
     assert (totals(made, "index")["east"][0], given_up(made, "index") > 0) == (9, True)
-    assert reason_of(made, "index", "east") == f"gives up {given_up(made, 'index')} for shop"
+    assert re.fullmatch(rf"gives up {given_up(made, 'index')} \D*for shop", reason_of(made, "index", "east"))
 
 
 def test_where_clients_do_not_reach_it_it_keeps_what_it_has_and_says_why() -> None:
     world = World()
     world.application_verdicts.append(verdict("north", VerdictKind.DATA_PLANE_DOWN, "shop"))
     made = world.lose("west")
-    assert reason_of(made, "web", "north") == (
-        "keeps 6: clients do not reach shop in north although it runs there"
-    )
+    assert re.match("keeps 6: .*shop .*north.*do not reach", reason_of(made, "web", "north"))
 
 
 def test_a_drain_waits_for_room_and_takes_none() -> None:

@@ -122,7 +122,7 @@ def test_labels_of_a_namespace_that_exists_are_set_only_by_adoption() -> None:
     world.objects["east"] = replace(seen, owned=seen.owned[1:])
     outcome = outcome_of(deploy(world))
     assert outcome.state is RunState.DONE
-    assert "--adopt` sets metadata.labels.team" in outcome.warnings[0].sentence
+    assert "--adopt` adopts it and sets the fields metadata.labels.team" in outcome.warnings[0].sentence
     (step,) = deploy(world, overrides=("not-ours",)).steps
     assert isinstance(step, ObjectStep)
     assert (step.object, step.force) == (NAMESPACE, True)

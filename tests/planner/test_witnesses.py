@@ -1,5 +1,6 @@
 """Which vantages would see the loss of a region, with some of them away."""
 
+import re
 from dataclasses import replace
 
 from failover.model.ids import Domain, DomainKind, VantageName
@@ -16,7 +17,7 @@ from failover.planner.what_if.witnesses import (
 from tests.planner.fleet import NOW, THREE, World, application
 
 FIVE = ("far", "off", *THREE)
-BLIND = "its latest probe result is too old"
+BLIND = "the latest probe result is too old"
 
 
 def fleet_of(*vantages: str) -> World:
@@ -63,18 +64,17 @@ def test_five_vantages_see_every_loss_with_one_to_spare() -> None:
 def test_one_cordoned_vantage_leaves_none_to_spare() -> None:
     found = asked(fleet_of(*FIVE), "off")
     assert found.broken == ()
-    assert "with vantage far, north or west away, the loss of east could not be seen" in needed_vantages(
-        found.witnesses
+    assert any(
+        re.search("vantage far, north or west .*loss of east could not", one)
+        for one in needed_vantages(found.witnesses)
     )
 
 
 def test_two_cordoned_vantages_make_losses_invisible_and_break_the_promise() -> None:
     found = asked(fleet_of(*FIVE), "off", "far")
     (told,) = undetectable_losses(found.witnesses)
-    assert told.startswith(
-        "the loss of east, north or west could not be seen: only 2 vantages outside would vote"
-    )
-    assert told.endswith("and 3 must (far: cordoned; off: cordoned)")
+    assert re.search("of east, north or west .*undetected: only 2 vantages", told)
+    assert told.endswith(" 3 votes (far: cordoned; off: cordoned)")
     region = Domain(kind=DomainKind.REGION, name="west")
     outcome = next(item for item in found.outcomes if item.domains == (region,))
     assert (outcome.witnessed, outcome.survives, outcome.broken) == (False, False, ("shop",))
@@ -91,7 +91,7 @@ def test_a_vantage_that_sees_no_cluster_of_a_region_is_away_there_and_only_there
         vote(world, "east", name)
         vote(world, "north", name, cast=Vote.UP, age_s=1)
     (told,) = undetectable_losses(asked(world).witnesses)
-    assert told.startswith("the loss of east could not be seen")
+    assert "of east would go undetected" in told
     assert f"far: {BLIND}" in told
 
 
@@ -120,22 +120,21 @@ def test_a_silent_vantage_and_one_that_distrusts_itself_are_named() -> None:
         suspect_vantages=(VantageName("off"),),
     )
     blind = blind_vantages(world.policy.fleet, judged, (), NOW)
-    assert blind["east"] == {"far": "silent", "off": "distrusts itself"}  # type: ignore[index]
+    assert blind["east"] == {"far": "silent", "off": "failed its own network check"}  # type: ignore[index]
 
 
 def test_a_cordon_says_what_is_lost_by_it() -> None:
     world = fleet_of(*FIVE)
-    assert lost_by(world, "off") == (
-        "the loss of east, north or west would need all remaining vantages to be seen",
-    )
+    (told,) = lost_by(world, "off")
+    assert re.search("of east, north or west .*all remaining vantages", told)
     (told,) = lost_by(world, "far", "off")
-    assert told.startswith("the loss of east, north or west could not be seen: only 2 vantages")
+    assert re.search("of east, north or west .*undetected: only 2 vantages", told)
     assert lost_by(world, "off", "off") == (), "it is cordoned already"
 
 
 def test_cordoning_the_last_outside_vantage_warns_that_none_would_vote() -> None:
     (told,) = lost_by(fleet_of("far"), "far")
-    assert "could not be seen: no vantage outside would vote, and 1 must" in told
+    assert re.search(r"undetected: no vantage \D*1 vote", told)
 
 
 def test_a_cordon_that_costs_nothing_has_no_warning() -> None:

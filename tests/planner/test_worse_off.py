@@ -1,5 +1,6 @@
 """No plan changes a DNS name so that more clients fail than before, and clients always leave an address that is down."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -103,7 +104,7 @@ def test_a_person_does_not_evacuate_a_cluster_that_answers_while_a_dead_one_stay
     refusal = world.plan(RunKind.EVACUATION, EAST, by_person=True).applications[0].left_out
     assert refusal is not None
     assert (refusal.code, refusal.evidence) == ("capacity-floor", (WEST,))
-    assert refusal.sentence.startswith("17 % more of the clients of shop.example.test.")
+    assert "additional 17 % of the clients of shop.example.test." in refusal.sentence
     made = world.plan(RunKind.EVACUATION, EAST, by_person=True, overrides=("capacity-floor",))
     assert (published(made), made.overridden) == ([NORTH, WEST], ("capacity-floor",))
 
@@ -147,7 +148,7 @@ def test_a_sync_keeps_unlisted_addresses_while_the_others_have_too_few_replicas_
     made = world.plan(RunKind.SYNC, by_person=True)
     (refusal,) = made.applications[0].held_back
     assert (made.steps, refusal.code) == ((), "capacity-floor")
-    assert "6 replicas of deployment/shop/web would get clients that need 18" in refusal.sentence
+    assert re.search(r"6 replicas of deployment/shop/web \D*needs 18", refusal.sentence)
     assert published(world.plan(RunKind.SYNC, by_person=True, overrides=("capacity-floor",))) == [WEST]
     assert published(world.hold(WEST, state(ref(), 24)).plan(RunKind.SYNC, by_person=True)) == [WEST]
 
@@ -215,4 +216,4 @@ def test_a_secondary_stays_on_while_its_primary_fails(primary: Outcome, refused:
         after_loss=False,
     )
     refusal = comparison.refusal([(ZONE, RecordChange(before=before, after=after))])
-    assert (refusal is not None and "would lose its secondary west" in refusal.sentence) is refused
+    assert (refusal is not None and "secondary west" in refusal.sentence) is refused

@@ -248,7 +248,7 @@ PLUGINS = (
     Case(
         name="plugin-other-version",
         user=plugin("certify", version=V1, interactiveMode="Never"),
-        refused="answers in",
+        refused="returned apiVersion",
     ),
     Case(name="plugin-at-terminal", user=plugin("aws", interactiveMode="Always"), refused="interactiveMode"),
     Case(name="plugin-without-mode", user=plugin("aws", version=V1), refused="interactiveMode"),
@@ -319,7 +319,7 @@ FILES = (
         top={"users": [{"name": "c-user", "user": TOKEN}] * 2},
         refused="two entries 'c-user'",
     ),
-    Case(name="number-as-token", user={"token": 123456}, refused="token is not text"),
+    Case(name="number-as-token", user={"token": 123456}, refused="token is not a string"),
     Case(name="date-as-user", change=lambda text: text.replace("token: ", "as: 2026-01-01\n    token: ")),
     Case(
         name="merged",

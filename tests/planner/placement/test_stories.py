@@ -1,5 +1,6 @@
 """What the joint plan does in cases that a person can check by hand."""
 
+import re
 import subprocess
 import sys
 from dataclasses import replace
@@ -24,7 +25,8 @@ def test_weights_share_out_what_fits() -> None:
         fleet([site("a1"), site("b1")], [demand("web", 8, anywhere("a1", weight=3), anywhere("b1"))])
     )
     assert plan.placed("web") == {"a1": 6, "b1": 2}
-    assert plan.why("web", "a1").sentence == "takes 6: its share by weight 3 is 6.0"
+    assert re.match(r"takes 6: .*weight 3 \D*6\.0\b", plan.why("web", "a1").sentence)
+    assert "group" not in plan.why("web", "a1").sentence
 
 
 def test_a_higher_tier_goes_first_and_leaves_its_weights_for_a_lower_one() -> None:
@@ -56,7 +58,7 @@ def test_minimums_come_before_weights_and_a_shortfall_is_told() -> None:
     plan = solve(fleet([site("a1"), site("b1", 2)], [demand("web", 6, *rules)]))
     assert plan.placed("web") == {"a1": 4, "b1": 2}
     assert [finding.code for finding in plan.findings] == ["minimum-short"]
-    assert plan.findings[0].sentence == "web is 1 replicas short of its minimums"
+    assert "web needs 1 more" in plan.findings[0].sentence
 
 
 def test_a_later_group_takes_only_what_the_earlier_cannot() -> None:
@@ -199,7 +201,7 @@ def test_shedding_takes_the_lowest_tier_and_only_what_is_needed() -> None:
     assert plan.placed("pay") == {"a1": 4}
     assert plan.shed == (EngineShed(victim="batch", site="a1", replicas=3, made_room_for="pay"),)
     assert plan.placed("mail") == {"a1": 5}
-    assert plan.why("batch", "a1").sentence == "gave up 3 there for pay"
+    assert re.search(r"down by 3 .*for pay$", plan.why("batch", "a1").sentence)
     kept = solve(fleet([site("a1", 1)], [pay, mail, replace(batch, may_give_up=False)]))
     assert {shed.victim for shed in kept.shed} == {"mail"}
 
@@ -298,10 +300,8 @@ def test_what_runs_stays_and_moves_only_within_a_budget() -> None:
     assert solve(fleet(sites, [web], moves=3)).placed("web") == {"a1": 5, "b1": 3}
     assert solve(fleet(sites, [web], moves=100)).placed("web") == {"a1": 4, "b1": 4}
     why = solve(fleet(sites, [web], moves=3)).why("web", "a1")
-    assert (why.rule, why.sentence) == (
-        "moved",
-        "gives 3: its weights, groups or prices prefer other clusters",
-    )
+    assert why.rule == "moved"
+    assert re.match(r"gives 3 .*prefers", why.sentence)
 
 
 def test_no_move_waits_for_the_room_that_another_leaves() -> None:

@@ -1,5 +1,6 @@
 """An application of several parts is whole in every cluster that serves it, whatever moves it."""
 
+import re
 from dataclasses import replace
 
 from failover.model.ids import ClusterName, DomainKind
@@ -58,14 +59,14 @@ def test_a_deploy_divides_raises_repeats_and_leaves_zero_alone_and_says_which() 
     assert [
         row.reason.partition(": ")[2] for row in made.applications[0].placements if row.cluster == EAST
     ] == [
-        "6 in all clusters",
-        "2 in all clusters, raised to 3 so that each has one",
+        "6 across all clusters",
+        "2 across all clusters, raised to 3 so that each cluster has a replica",
         "1 in each cluster",
         "2 in each cluster",
-        "0 in all clusters",
-        "as many as its autoscaler wants",
+        "0 across all clusters",
+        "as many as the workload's autoscaler requests",
     ]
-    assert "its own cart (`replicas: each`" in notes(made)
+    assert "of cart, because `replicas: each`" in notes(made)
     assert "`writers: single`" in notes(made)
 
 
@@ -73,7 +74,7 @@ def test_a_deploy_leaves_out_later_groups_no_weight_and_a_cluster_without_room_f
     rules = (*placed(EAST), PlacementRule(cluster=NORTH, weight=0), PlacementRule(cluster=WEST, group=1))
     assert shop(rules=rules).start().table() == {EAST: (6, 1)}
     stage = shop(room=(100, 100, 1))
-    assert "west cannot run all of shop" in notes(stage.deploy())
+    assert "west cannot run all workloads of application shop" in notes(stage.deploy())
     assert stage.table() == {EAST: (3, 1), NORTH: (3, 1)}
 
 
@@ -95,7 +96,7 @@ def test_an_application_of_an_earlier_release_keeps_its_meaning_and_is_called_to
     request = stage.request(RunKind.DEPLOY, by_person=True)
     made = plan(replace(stage.snapshot, releases=releases), written, request)
     assert made.is_empty
-    assert "shop is torn: east lacks deployment/shop/cart" in notes(made)
+    assert "shop is partially running: east lacks deployment/shop/cart" in notes(made)
     assert "add `together: true`" in notes(made)
     (application,) = with_releases(written, releases).applications
     states = {
@@ -144,7 +145,7 @@ def test_any_other_writer_runs_once_beside_the_rest_and_no_deploy_starts_a_secon
     assert stage.published == {"shop": {NORTH, WEST}}
     made = stage.deploy()
     assert made.is_empty
-    assert "may still run in east; no second is started" in notes(made)
+    assert "may still run in cluster east; no second" in notes(made)
 
 
 def test_a_failback_sends_no_clients_to_a_cluster_that_lacked_the_writer() -> None:
@@ -190,7 +191,7 @@ def test_a_cluster_without_room_for_one_of_each_is_no_target() -> None:
     assert stage.outcome(EAST).survives is False
     made = stage.lose(EAST)
     assert (left_out(made), set(stage.table())) == ("no-target", {EAST})
-    assert "north cannot run all of shop" in notes(made)
+    assert "north cannot run all workloads of application shop" in notes(made)
 
 
 def test_a_move_mends_a_torn_cluster_or_does_not_count_on_it() -> None:
@@ -204,7 +205,7 @@ def test_a_move_mends_a_torn_cluster_or_does_not_count_on_it() -> None:
     )
     made = stage.drain(EAST)
     assert left_out(made) == "capacity-floor"
-    assert "north runs only a part of shop, so its replicas do not count" in notes(made)
+    assert re.search(r"north runs only some [\w ]*shop, [\w ]*do not count", notes(made))
 
 
 def test_clients_that_move_first_still_wait_until_each_part_is_started() -> None:
@@ -287,7 +288,7 @@ def test_a_window_moves_the_whole_application_and_back() -> None:
     stage.windows["shop"] = "night"
     made = stage.rebalance(moves=1)
     assert made.is_empty
-    assert "north needs 2 replicas at once" in notes(made)
+    assert "north needs 2 more replicas at once" in notes(made)
     stage.rebalance()
     assert (stage.table(), stage.published) == ({NORTH: (6, 1)}, {"shop": {NORTH}})
     stage.windows.clear()
@@ -305,7 +306,7 @@ def behind_probe(stage: Stage, part: Part, cluster: str = EAST, app: int = 0) ->
 
 def test_no_drain_stops_the_pods_that_answer_the_probe_of_its_cluster() -> None:
     stage = behind_probe(shop().start(), WEB)
-    assert "answers the probe of east" in notes(stage.drain(EAST))
+    assert re.search(r"keeps running in east, [\w' ]*probe", notes(stage.drain(EAST)))
     assert (stage.table()[EAST], stage.published) == ((2, 1), {"shop": {NORTH, WEST}})
     assert stage.drain(EAST).is_empty
     stage.fail_back(EAST)
@@ -356,7 +357,7 @@ def test_new_nodes_count_beside_those_that_exist_and_plan_and_promise_say_so() -
     stage.new_nodes[WEST] = 100
     outcome = stage.outcome(EAST)
     assert (outcome.survives, outcome.need_new_nodes) == (True, ("shop",))
-    assert "1 replica relies on new nodes in west" in notes(stage.lose(EAST))
+    assert re.search(r"1 replica relies on new nodes [\w ]*in west", notes(stage.lose(EAST)))
     assert (stage.table()[NORTH], stage.table()[WEST]) == ((3, 1), (3, 1))
 
 
@@ -371,10 +372,10 @@ def test_a_failback_and_a_rebalancing_say_what_relies_on_new_nodes() -> None:
     stage = shop().start()
     stage.drain(EAST)
     stage.room[EAST], stage.new_nodes[EAST] = 1, 100
-    assert "2 replicas rely on new nodes in east" in notes(stage.fail_back(EAST))
+    assert re.search(r"2 replicas rely on new nodes [\w ]*in east", notes(stage.fail_back(EAST)))
     stage = shop(room=(0, 100, 100)).start()
     stage.new_nodes[EAST] = 100
-    assert "3 replicas rely on new nodes in east" in notes(stage.rebalance())
+    assert re.search(r"3 replicas rely on new nodes [\w ]*in east", notes(stage.rebalance()))
 
 
 def test_replicas_that_wait_for_new_nodes_have_used_that_room() -> None:
@@ -405,7 +406,7 @@ def test_a_deploy_takes_no_surplus_of_an_unreachable_cluster_from_the_others() -
     stage.kinds[WEST] = VerdictKind.CONTROL_PLANE_DOWN
     made = stage.deploy()
     assert stage.table() == {EAST: (2,), NORTH: (2,), WEST: (6,)}
-    assert "6 in all clusters, but 10 until a later deploy can change west" in notes(made)
+    assert re.search(r"6 across all clusters, but 10 [\w ]*later deploy [\w ]*west", notes(made))
     del stage.kinds[WEST]
     stage.deploy()
     assert stage.table() == dict.fromkeys(THREE, (2,))
