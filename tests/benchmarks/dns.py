@@ -55,7 +55,7 @@ async def _race(name: str) -> list[Figure]:
                 wrong[0 if not values else 1] += values not in allowed
                 await asyncio.sleep(0)
 
-        # The twin has no name servers to ask.
+        # The fake has no name servers to ask.
         servers = () if isinstance(world, FakeWorld) else world.zone.authoritative
         asking = [ask_on(server, current.name, allowed, stop, asked) for server in servers]
         looking, who = asyncio.gather(look(), *asking), Writer()

@@ -10,7 +10,7 @@ from tests.servers.bind import BindPair
 from tests.servers.pairs import MixedPair
 from tests.servers.tiers import BIND, KNOT, LMDB, POWERDNS
 
-PLACES = ("twin", "lab", "bind", "bind_knot", "knot", "powerdns", "powerdns-lmdb", "route53", "clouddns")
+PLACES = ("fake", "lab", "bind", "bind_knot", "knot", "powerdns", "powerdns-lmdb", "route53", "clouddns")
 TIERS = {"bind": BIND, "bind_knot": KNOT, "knot": KNOT, "powerdns": POWERDNS, "powerdns-lmdb": LMDB}
 
 Place = FakeWorld | LabWorld | PairWorld | Route53World | CloudDNSWorld
@@ -47,7 +47,7 @@ def _made(name: str, folder: Path, pair: BindPair | MixedPair | None, told: dict
     if pair is not None:
         pair.start()
         return BindWorld(pair) if isinstance(pair, BindPair) else PairWorld(pair)
-    if name == "twin":
+    if name == "fake":
         return FakeWorld()
     if name == "lab":
         return LabWorld(folder)

@@ -1,6 +1,6 @@
 """1,000 objects of one application in 100 clusters: the first deploy, a comparison, one changed object, and memory.
 
-The clusters are twins in the controller's own process, and answer at once: what is measured is our own work. The store is the
+The clusters are fakes in the controller's own process, and answer at once: what is measured is our own work. The store is the
 real one, on disk.
 """
 
@@ -40,16 +40,16 @@ FRESH_S = 15.0
 
 
 def measure() -> list[Figure]:
-    """Play it in a process of its own, and the twins alone in another one."""
+    """Play it in a process of its own, and the fakes alone in another one."""
     context = multiprocessing.get_context("spawn")
     with context.Pool(1, maxtasksperchild=1) as pool:
         found = pool.apply(_played)
-        twins = pool.apply(_twins_alone)
+        fakes = pool.apply(_fakes_alone)
     return [
         _figure(f"{OBJECTS:,} objects in {CLUSTERS} clusters: first deploy", "s", 500, found["deploy"]),
         _figure("the same: `diff` without a change", "s", 20, found["diff"]),
-        _figure("the same: resident after it, without the twins", "MiB", 300, found["memory"] - twins),
-        _figure("the same: highest while it runs, without the twins", "MiB", 800, found["highest"] - twins),
+        _figure("the same: resident after it, without the fakes", "MiB", 300, found["memory"] - fakes),
+        _figure("the same: highest while it runs, without the fakes", "MiB", 800, found["highest"] - fakes),
         _figure(f"one changed ConfigMap at {CLUSTERS} clusters, p99", "s", 1.3, found["change"]),
     ]
 
@@ -138,7 +138,7 @@ def _last_of_hundred(fleet: FakeFleet) -> float:
     return quantiles(took, n=100)[-1]
 
 
-def _twins_alone() -> float:
+def _fakes_alone() -> float:
     """Resident memory of a process that holds the same objects, without a controller."""
     return_freed_memory()
     fleet_policy = _large()

@@ -1,6 +1,6 @@
 """A cluster was away while 1,000 objects were deployed: how long it takes to get them, once it is back and stable.
 
-The clusters are twins in the controller's own process, and answer at once. The store is the real one, on disk.
+The clusters are fakes in the controller's own process, and answer at once. The store is the real one, on disk.
 """
 
 import asyncio

@@ -103,7 +103,7 @@ def fail_back(fleet: Fleet, fault: Fault, outage: Outage) -> Failback:
 
 def _predicted_detection_s(fleet: Fleet) -> float:
     said = fleet.laptop.type("failover validate")
-    (seconds,) = re.findall(r"\(([\d.]+) s in 99 of 100 cases\) where it is silent", " ".join(said.split()))
+    (seconds,) = re.findall(r"([\d.]+) s in 99 of 100 cases\) if probes time out", " ".join(said.split()))
     return float(seconds)
 
 

@@ -114,7 +114,7 @@ def test_an_upgrade_takes_a_backup_and_keeps_the_journal(fleet: Fleet, user: Ins
     assert {
         user.get(name, "pod/failover-controller-0")["spec"]["containers"][0]["image"] for name in REGIONS
     } == {IMAGE}
-    assert "1 anchors stand" in user.type(f"failover audit verify --anchor {before}")
+    assert "1 anchor" in user.type(f"failover audit verify --anchor {before}")
     assert fleet.runs() == runs
     (backup,) = (fleet.laptop.home / BACKUPS).iterdir()
     with fleet.rig.earlier_release():
@@ -142,7 +142,7 @@ def test_volumes_grow_and_backups_are_scheduled_without_a_restart(fleet: Fleet, 
     for job in ("first", "second"):
         east.kubectl(f"-n failover create job {job} --from cronjob/failover-backup")
         east.kubectl(f"-n failover wait job/{job} --for condition=Complete --timeout 180s")
-    assert re.search(r"journal is verified.*\n.* is deleted", east.kubectl("-n failover logs job/second"))
+    assert re.search(r"journal is verified.*\ndeleted ", east.kubectl("-n failover logs job/second"))
 
 
 def test_rotated_tokens_are_refused_and_an_older_laptop_does_not_bring_them_back(
@@ -157,9 +157,7 @@ def test_rotated_tokens_are_refused_and_an_older_laptop_does_not_bring_them_back
         fleet.laptop.type(asking)
         fleet.laptop.write(KUBECONFIG.format(name), text, 0o600)
         assert "Unauthorized" in fleet.laptop.type(asking, 1)
-    assert "The east.yaml of this machine is one that the controllers have replaced" in user.type(
-        "failover install --yes"
-    )
+    assert "`--older-file east.yaml`" in user.type("failover install --yes")
     assert user.get("west", "secret/failover-files")["data"] == delivered
     user.type("failover validate --live")
     assert (user.pods(), fleet.pages(began)) == (before, [])
@@ -188,7 +186,7 @@ def test_a_restore_brings_the_backup_and_offers_no_rollback(fleet: Fleet, user: 
     )
     leaver.unlink()
     kill_once_a_volume_goes(user, "failover install --restore east:latest --yes")
-    assert "and that has not ended" in user.type("failover install --yes", exits.REFUSED)
+    assert "restore has not finished" in user.type("failover install --yes", exits.REFUSED)
     user.type("failover install --restore east:latest --yes")
     assert fleet.runs() == runs
     assert list(Path(fleet.laptop.home, BACKUPS).glob("*-before-restore"))

@@ -77,17 +77,17 @@ def test_the_persons_values_win(own: Data, cluster: Data, read: tuple[str, str])
     site.values = with_proposals(site)
     assert read in site.values["service"]["annotations"].items()
     assert (site.values["storageClass"], "newStorageClass" in site.values) == ("mine", False)
-    assert "internal load balancer" in next(clouds.describe_new_ports(site))
+    assert "at an internal" in next(clouds.describe_new_ports(site))
 
 
 @pytest.mark.parametrize(
     ("cluster", "own", "words"),
     [
-        (EKS, {SCHEME: "internal"}, "will be public"),
-        (EKS, clouds.NLB_BY_CONTROLLER | {INTERNAL: "true"}, "will be public"),
-        (GKE, {SCHEME: "internal", INTERNAL: "true"}, "will be public"),
-        (GKE, {"networking.gke.io/load-balancer-type": "Internal"}, "internal load balancer"),
-        ({}, {SCHEME: "internal"}, "public unless its provider reads"),
+        (EKS, {SCHEME: "internal"}, "will be public at"),
+        (EKS, clouds.NLB_BY_CONTROLLER | {INTERNAL: "true"}, "will be public at"),
+        (GKE, {SCHEME: "internal", INTERNAL: "true"}, "will be public at"),
+        (GKE, {"networking.gke.io/load-balancer-type": "Internal"}, "at an internal"),
+        ({}, {SCHEME: "internal"}, "public if"),
     ],
 )
 def test_the_plan_counts_only_annotations_that_are_read(cluster: Data, own: Data, words: str) -> None:
@@ -148,8 +148,8 @@ def test_the_chart_sets_architecture_quota_and_live_page() -> None:
         (("west=own:2",), ["one:1", "own:2"]),
         (("west=own:2", "one:2"), ["one:2", "own:2"]),
         (("east=a:2", "west=b:2"), ["a:2", "b:2"]),
-        (("one:2",), "west has an image of its own"),
-        (("south=one:2",), "south is none of"),
+        (("one:2",), "own:1.*--image west=IMAGE"),
+        (("south=one:2",), "--image: south .*east, west"),
     ],
 )
 def test_images_stay_until_they_are_named(given: tuple[str, ...], expected: list[str] | str) -> None:
@@ -199,7 +199,7 @@ def test_other_people_learn_of_new_addresses() -> None:
 
 def test_the_end_of_a_members_certificate_is_told(tmp_path: Path) -> None:
     file, life, now = tmp_path / "tls.crt", timedelta(days=730), datetime.now(UTC)
-    assert "its end is unknown" in warning_of(file, now)
+    assert "expiry date is unknown" in warning_of(file, now)
     file.write_bytes(new_authority("ca", life).issue("etcd", ["localhost"], life)["tls.crt"])
     assert warning_of(file, now) == ""
-    assert "ends on" in warning_of(file, now + life - timedelta(days=10))
+    assert "expires on" in warning_of(file, now + life - timedelta(days=10))

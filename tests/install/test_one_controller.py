@@ -1,6 +1,7 @@
 """From a store on a laptop to one controller in a cluster, to a new CA, and to three controllers. In order."""
 
 import json
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -24,7 +25,7 @@ def test_it_takes_the_store_along(fleet: Installation) -> None:
     policies.change_spec(fleet.rig, "fleet", profile="fast")
     fleet.type("failover pause --reason 'on the laptop'")
     plan = fleet.type(f"failover install east --image {IMAGE}", exits.USAGE)
-    assert "does not survive the loss of east" in plan
+    assert re.search("only one controller.* cluster east .*nothing fails over", plan)
     assert "west has no endpoint" in plan
     assert "etcd's image" not in plan
     fleet.type(f"failover join west --endpoint {INGRESS_SERVICE}")
@@ -60,8 +61,8 @@ def test_it_grows_to_three_with_a_new_ca(fleet: Installation) -> None:
     status = fleet.status()
     assert status["pause"]["reason"] == "on the laptop"
     assert (status["doubt"], len(status["controllers"])) == ("", 3)
-    assert "west is not replaced" in fleet.type("failover install --replace west", exits.USAGE)
-    assert "you do not name central, west" in fleet.type("failover install east --yes", exits.REFUSED)
+    assert re.search("west [^.]*not replaced", fleet.type("failover install --replace west", exits.USAGE))
+    assert "omits central, west" in fleet.type("failover install east --yes", exits.REFUSED)
 
 
 def test_certificates_are_renewed_without_a_gap_and_only_one_command_works(fleet: Installation) -> None:

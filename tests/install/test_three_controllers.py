@@ -100,7 +100,7 @@ def on_node_ports(fleet: Installation) -> str:
 
 
 def test_bad_input_is_named_and_changes_nothing(fleet: Installation) -> None:
-    assert "survive the loss of neither" in fleet.type(INSTALL.replace(" central", ""), exits.USAGE)
+    assert "two controllers cannot" in fleet.type(INSTALL.replace(" central", ""), exits.USAGE)
     fleet.laptop.write(
         "wrong.yaml", "service: {type: NodePort, address: a.test, loadBalancerSourceRanges: [192.0.2.0/24]}"
     )
@@ -131,7 +131,7 @@ def test_the_printed_chart_passes_a_dry_run(fleet: Installation) -> None:
         fleet.type(f"helm lint --strict chart --values printed/{name}/values.yaml")
         said = fleet.regions[name].kubectl(f"{DRY_RUN} printed/{name}/manifests.yaml")
         assert ("statefulset.apps/failover-etcd" in said, "Warning" in said) == (True, False), said
-    assert "east does not have these values yet" in fleet.type(f"{INSTALL} --gitops", exits.ERROR)
+    assert re.search("east does not have .*`--print DIR`", fleet.type(f"{INSTALL} --gitops", exits.ERROR))
     assert releases(fleet) == []
 
 
@@ -175,10 +175,10 @@ def test_the_same_command_goes_on_after_an_interruption(fleet: Installation) -> 
     command = child_of(interrupted.pid)
     assert command is not None
     os.kill(command, signal.SIGINT)
-    assert "goes on from here" in words(interrupted.communicate()[0])
+    assert "same command again" in words(interrupted.communicate()[0])
     assert interrupted.returncode == exits.INTERRUPTED
 
-    assert "`mode: auto` in web" in fleet.type(line)
+    assert re.search("`mode: auto` [^:]* web:", fleet.type(line))
     wait_until_only_a_deploy_is_missing(fleet)
     assert fleet.pages() == []
 
@@ -205,8 +205,8 @@ def test_a_second_run_changes_nothing_and_names_a_blocked_port(fleet: Installati
         shown = fleet.type("failover install --timeout 60", exits.ERROR)
     finally:
         west.unblock(2380)
-    assert re.search("east: it does not reach the member of etcd in west .* port 2380", shown)
-    assert "every path works" in fleet.type("failover install")
+    assert re.search("east: [^:]*cannot reach the etcd member in west .* port 2380", shown)
+    assert "can reach each other" in fleet.type("failover install")
     assert (fleet.pods(), releases(fleet), revisions(fleet)) == before
 
 
@@ -263,7 +263,7 @@ def test_the_leaders_cluster_is_lost_and_replaced(fleet: Installation) -> None:
     assert fleet.pages() == [*earlier_pages, f"incident/{lost}"]
     assert re.search(f"{lost} .*DOWN", fleet.type("failover status"))
     assert re.search(
-        f"{lost} cannot be asked.* an incident: region {lost} is DOWN.*--replace {lost}",
+        f"cannot access context {lost}.* an incident: region {lost} is DOWN.*--replace {lost}",
         fleet.type("failover install --renew --yes", exits.ERROR),
     )
 

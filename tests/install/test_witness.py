@@ -67,14 +67,14 @@ def test_a_witness_makes_three_of_two_sites(fleet: Installation) -> None:
     write_policies(fleet)
     images = f"--image {IMAGE} --image central={NEXT_IMAGE}"
     line = f"failover install east west central {images} {policies.REFERENCE_OPTIONS} --yes {PATIENTLY}"
-    assert "Install a provisioner of volumes there (docs/guides/eks.md)" in fleet.type(line, exits.ERROR)
+    assert re.search("volume provisioner [^.]*docs/guides/eks.md", fleet.type(line, exits.ERROR))
     fleet.regions["east"].apply(EBS_DRIVER)
 
     with preferred_arm_node(fleet.regions["central"]) as refused:
         shown = fleet.type(line)
     assert [name.rpartition("-")[0] for name in refused] == ["failover-check"], "one trial went to arm64"
-    assert re.search("east is EKS, .*aws-load-balancer-type: nlb.* a new StorageClass failover", shown)
-    assert "can be no target" not in shown
+    assert re.search("east runs on EKS, .*aws-load-balancer-type: nlb.* a new StorageClass failover", shown)
+    assert "cannot receive replicas" not in shown
     assert "west: ports 7443, 7480, 2379, 2380 will be public" in shown
     assert re.search(r"The live page is at https://[\d.]+:7480", shown)
     service = fleet.get("west", "service/failover")
@@ -132,8 +132,10 @@ def test_no_controller_restarts_while_a_loss_is_unanswered(fleet: Installation) 
     for port in INGRESS_PORTS:
         east.block(port)
     fleet.until("the verdict on east", lambda: "DATA_PLANE_DOWN" in fleet.laptop.type("failover status"))
-    assert "`--override outage` goes ahead" in fleet.type("failover install --renew --yes", exits.REFUSED)
-    assert "Overridden, outage" in fleet.type("failover install --renew --override outage", exits.USAGE)
+    assert "`--override outage`" in fleet.type("failover install --renew --yes", exits.REFUSED)
+    assert "Overriding the rule outage" in fleet.type(
+        "failover install --renew --override outage", exits.USAGE
+    )
     assert fleet.pods() == before
     for port in INGRESS_PORTS:
         east.unblock(port)

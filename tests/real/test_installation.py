@@ -84,13 +84,13 @@ STEERING = (
 TOLD = (
     ("north-1: the API server refuses the token in /", "north-1.token: renew it"),
     (
-        "south-1: may not patch deployments.apps/scale web in namespace shop",
+        "south-1: does not allow failover to patch deployments.apps/scale web in namespace shop",
         "`failover rbac --cluster south-1`",
     ),
-    ("west-1: does not refuse a controller that no longer leads", "`failover rbac --fence --cluster west-1`"),
+    ("west-1: does not reject writes", "`failover rbac --fence --cluster west-1`"),
     ("example-test: shop.example.test. HTTPS sends clients to north-1.example.test.", "or remove it"),
-    ("example-test: shop.example.test. belongs to external-dns (owner prod)", "Exclude the name there"),
-    ("vantage third: has no vote", "see that `failover vantage --name third` runs"),
+    ("example-test: shop.example.test. belongs to external-dns (owner prod)", "Exclude the DNS name"),
+    ("vantage third: cannot vote", "`failover vantage --name third`"),
 )
 """Of each fault its place and its remedy."""
 
@@ -126,11 +126,8 @@ class Engineer:
         }
 
     def here(self, text: str, **names: str) -> str:
-        """The text with what this machine has instead. `names`: more of it, `_` for `-`."""
-        for old, new in {
-            **self.instead,
-            **{key.replace("_", "-"): new for key, new in names.items()},
-        }.items():
+        """The text with what this machine has instead. `names`: more of it."""
+        for old, new in (names | self.instead).items():
             text = text.replace(old, new)
         return text
 
@@ -167,12 +164,12 @@ class Engineer:
     def install(self, cluster: str, *, fence: bool = True) -> None:
         """Step 3. Without a fence it is not followed to the letter."""
         account, kubeconfig, renewal = blocks(3)
-        self.type(account if fence else account.replace("--fence ", ""), eu_west_a1=cluster)
-        self.type(kubeconfig, eu_west_a1=cluster)
+        self.type(account if fence else account.replace("--fence ", ""), east=cluster)
+        self.type(kubeconfig, east=cluster)
         deadline = time.monotonic() + PATIENCE_S
         while True:
             try:
-                self.type(renewal, eu_west_a1=cluster)
+                self.type(renewal, east=cluster)
                 return
             except AssertionError:  # an API server takes a moment to know a new right
                 if time.monotonic() > deadline:

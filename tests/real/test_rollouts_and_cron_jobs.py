@@ -212,7 +212,9 @@ def test_the_drained_cluster_gets_a_version_only_after_its_promotion(world: tupl
         return str(rollout["spec"]["template"]["spec"]["containers"][0]["image"])
 
     write_web(fleet.policies, "app:3")
-    assert "keeps its version" in " ".join(fleet.failover("deploy", "web", "--all-at-once", "--yes").split())
+    assert f"updates {NORTH} after" in " ".join(
+        fleet.failover("deploy", "web", "--all-at-once", "--yes").split()
+    )
     for name in (SOUTH, WEST):
         argo[name].wait_phase("web", "Paused", namespace="web")
         assert image_in_the_north() == "app:2"
