@@ -40,6 +40,9 @@ class Space:
 
 
 def quota_space(file_bytes: int, in_use_bytes: int, quota_bytes: int) -> Space:
-    """etcd reuses the free pages of its file, but refuses every write once the file itself has reached the quota."""
+    """Return how much of etcd's quota is used.
+
+    etcd reuses the free pages of its file, but refuses every write once the file itself has reached the quota.
+    """
     counts_file = not in_use_bytes or file_bytes >= quota_bytes
     return Space(used_bytes=file_bytes if counts_file else in_use_bytes, size_bytes=quota_bytes)

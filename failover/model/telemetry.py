@@ -61,7 +61,9 @@ EVENT_NAMES = (
     *("workload.taken-back", "zone.drift", "zone.quota", "notify.sent", "notify.failed", "request.refused"),
     *("baselines.recovered", "baselines.trouble", "pages.recovered", "pages.trouble", "drill.waits"),
 )
-"""Their counters exist from the start: `increase()` does not see the first event of a series that begins at 1."""
+"""The events whose counters exist from the start, because Prometheus's `increase()` misses the first event of a series that begins
+at 1.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,4 +1,4 @@
-"""How fast a fleet is probed and judged. Durations are in seconds (`_s`)."""
+"""The policy's timing settings for probes, outage confirmation, cluster inventories and the leader's lease. `_s` means seconds."""
 
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -16,7 +16,16 @@ class Profile(StrEnum):
 
 @dataclass(frozen=True, kw_only=True)
 class Timing:
-    """Intervals, limits and waits. The defaults are those of the profile `balanced`; the loader checks how they relate."""
+    """Intervals, limits and waits. The defaults are those of the profile `balanced`; the policy loader checks how they relate.
+
+    * `interval_s`, `jitter`, `timeout_s`: the timing of probes.
+    * `fall`, `rise`: the failed or successful probes in a row after which a vantage votes down or up.
+    * `confirm_s`: how long an outage must last before automation acts. `confirm_without_dissent_s` applies while the quorum
+    needs every reporting vantage, so that none is left to contradict it.
+    * `hold_down_*`: when a cluster counts as flapping, and for how long it then receives no replicas.
+    * `stable_s`: how long a region must be healthy before a failback.
+    * `objective`: the errors and latency that still count as healthy.
+    """
 
     profile: Profile = Profile.BALANCED
     interval_s: float = 5.0

@@ -1,4 +1,9 @@
-"""Verdicts on clusters and applications, with the votes and evidence that led to them."""
+"""Data types for verdicts, the health states such as HEALTHY or DOWN, and for the votes and probe results behind them.
+
+A verdict's subject is a cluster, or one application in a cluster. A signal is what the vantages probe: the data plane (the
+clients' endpoint) or the control plane (the API server). A vantage is outside if it is in another region than the subject.
+`later(x)` declares a field with the default x that is left out of the JSON while it has that value.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -63,8 +68,10 @@ _SERVE = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VoteView:
-    """One vantage's vote and its ground. `measured_mono`: its latest sample, by the controller's monotonic clock (None: never
-    seen). `reason` for unknown.
+    """One vantage's vote, with the probe results behind it.
+
+    `measured_mono` is the time of its latest probe on the controller's monotonic clock, or None if it never reported. `reason`
+    explains a vote of `unknown`.
     """
 
     vantage: VantageName
@@ -78,7 +85,7 @@ class VoteView:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SignalView:
-    """One signal of one subject. `quorum` of `configured` vantages that may vote on it."""
+    """The votes on one signal of one subject. `configured` vantages may vote, and `quorum` of them must agree."""
 
     signal: Signal
     state: SignalState
@@ -100,14 +107,17 @@ class Evidence:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verdict:
-    """The fleet's view of one subject.
+    """The health of one subject, derived from the votes on its `data` plane and `control` plane.
 
-    `confirmed`: the quorum has held for `confirm_needed_s`, without an outside success. `confirming_s`: how long so far
-    (None: the clock is not running). `first_failure_mono`: of the present unbroken series over all vantages;
-    `last_success_mono`: latest outside success (proof of life). `hold_down_until`: not eligible before (wall).
-    `dissent_possible`: at least quorum + 1 outside vantages have a fresh vote. `data_confirmed`: the data plane alone has
-    held so long, which is enough to steer, even where DOWN still waits for its control plane. `missed_percent`: of the
-    outside probes of late, those that missed the objective (0 where fewer than a quorum saw any).
+    * `confirmed`: the quorum has held for `confirm_needed_s`, and no outside probe succeeded meanwhile.
+    * `confirming_s`: how long the quorum has held so far; None if no confirmation is in progress.
+    * `data_confirmed`: the data plane's failure is confirmed. That is enough to move traffic, even while DOWN still waits for
+    the control plane.
+    * `first_failure_mono`: when the current unbroken series of failures began, over all vantages.
+    * `last_success_mono`: when an outside probe last succeeded.
+    * `hold_down_until`: the wall time before which a flapping cluster receives no replicas.
+    * `dissent_possible`: at least quorum + 1 outside vantages have a fresh vote, so one could contradict the quorum.
+    * `missed_percent`: the share of recent outside probes that missed the health objective; 0 if fewer than a quorum saw any.
     """
 
     subject: Subject
@@ -173,7 +183,10 @@ class Freeze:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WarmUp:
-    """No automatic change yet (I7). `cause`: start, leadership, clock-jump, un-freeze, policy. `vantages_ready` of `quorum`."""
+    """A period in which automation changes nothing, because it waits for enough probe results (I7).
+
+    `cause` is start, leadership, clock-jump, un-freeze or policy. `quorum` vantages must be ready, and `vantages_ready` are.
+    """
 
     since: datetime
     cause: str

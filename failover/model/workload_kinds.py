@@ -1,4 +1,4 @@
-"""The kinds whose replicas are divided over clusters: those that are workloads by default, and how any other is addressed."""
+"""Lists the Kubernetes kinds that failover scales by default, and describes how to address any scalable kind in the API."""
 
 from dataclasses import dataclass
 
@@ -29,7 +29,7 @@ DEFAULT_KINDS = {
 
 
 def guessed_plural(kind: str) -> str:
-    """The resource of a kind by the rule that kubectl guesses by; it holds for all built-in kinds."""
+    """Guess a kind's resource name as kubectl does, for example `ingresses` for Ingress. This is right for all built-in kinds."""
     name = kind.lower()
     if name == "endpoints":
         return name

@@ -1,4 +1,8 @@
-"""DNS zones, and the DNS names that publish an application, as the compiled policy describes them."""
+"""DNS zones, and the DNS names that publish an application, as the compiled policy describes them.
+
+A zone's fence is the marker that makes it reject changes from a former leader. A provider is silent while it does not answer.
+`later(x)` declares a field with the default x that is left out of the JSON while it has that value.
+"""
 
 from dataclasses import dataclass
 from enum import StrEnum

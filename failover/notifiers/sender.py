@@ -1,4 +1,8 @@
-"""The `Sender` port over HTTP and apprise. It reads a notifier's files for each message, so a new secret needs no restart."""
+"""Sends notifications over HTTP or through the apprise library, as the implementation of the `Sender` interface.
+
+A notifier is a destination in the policy, and its receiver is the service behind it, such as PagerDuty. The files with a
+notifier's URL and secret are read for each message, so a new secret needs no restart.
+"""
 
 import asyncio
 import os
@@ -58,6 +62,7 @@ class NetworkSender:
         self._threads: dict[str, Future[None]] = {}
 
     async def check(self, notifier: Notifier) -> str:
+        """Check that the notifier's files are usable, without sending anything. Return a warning, or "" if there is none."""
         endpoint, warning = await in_thread(partial(read_endpoint, notifier))
         if notifier.type is NotifierType.APPRISE:
             await in_thread(partial(open_service, endpoint.url))

@@ -1,6 +1,10 @@
-"""Groups conditions into alerts, called topics in the code, so that one incident pages once.
+"""Groups conditions, the findings that `failover status` shows, into alerts, so that one incident pages once.
 
-Each incident gets one alert, and so does each condition that is not a consequence of an incident.
+An incident is the confirmed loss or intermittent failure of clusters in one region, and gets one alert. Its consequences get
+none: if `east` is down, the missing replicas of `shop` send no second page. Most other conditions get their own alert.
+
+An alert is open from being sent until it is resolved. A condition's `Scope` holds the regions, clusters and applications that
+it concerns; the parameters named `placed` pair each condition with its scope.
 """
 
 from collections import Counter
@@ -78,7 +82,7 @@ The incident covers `moving`, and a drill's `EVENT_CODES` covers the two drill c
 again, and becomes `no-controller` if none does.
 """
 EVENT_CODES = frozenset({"drill-began", "drill-ended"})
-"""Notifications of events. Their thread stays open while the status lists the drill, so that no leader sends them again."""
+"""Notifications of events. Their alert stays open while the status lists the drill, so that no leader sends them again."""
 MANUAL_ACTION_AFTER_S, MINOR_AFTER_S, UNCONFIRMED_AFTER_S = 10.0, 15.0, 90.0
 RESOLVE_AFTER_S = 20.0
 """How long a condition must be gone before its alert is resolved. If the condition returns sooner, the same alert continues."""
@@ -314,7 +318,10 @@ def _begins_incident(condition: Condition, scope: Scope, confirmed: set[str]) ->
 
 
 def _unsettled_regions(status: Status, placed: Iterable[tuple[Condition, Scope]], scopes: Scopes) -> set[str]:
-    """Regions that are not healthy, are held down, or have a run or a decision open. A warm-up says nothing about any."""
+    """Return the regions that are unhealthy, are in a hold-down after flapping, or have an unfinished run or decision.
+
+    UNKNOWN does not count as unhealthy during a warm-up, while the controller still collects probe results.
+    """
     well = ("HEALTHY", "SERVING", *(("UNKNOWN",) if status["warm_up"] else ()))
     found = {
         one["region"]
@@ -330,6 +337,7 @@ def _unsettled_regions(status: Status, placed: Iterable[tuple[Condition, Scope]]
 def _incident_alert(
     status: Status, region: str, causes: Sequence[tuple[Condition, Scope]], calm_s: float
 ) -> PagingAlert:
+    """Build a region's incident alert. `calm_s` is how long the `causes` must be gone before the alert is resolved."""
     first = causes[0][0]
     applications = sorted({name for _, scope in causes for name in scope.applications})
     clusters = {name for _, scope in causes for name in scope.clusters}

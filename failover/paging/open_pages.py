@@ -1,6 +1,10 @@
-"""Backs up the open pages in the clusters' fence ConfigMaps, and restores them into an outbox (I45).
+"""Converts the open pages (notifications sent but not yet resolved) into a backup, and restores them from it.
 
-The backup lets a controller resolve pages that its store never recorded, or lost when it was restored.
+The backup, or copy, is kept in a few clusters, in the ConfigMap that also fences former leaders. It lets a controller resolve
+pages that its store never recorded, or lost when it was restored (invariant I45).
+
+Pages are restored into the outbox, which tracks each occurrence of an alert as a `Thread`. `later(x)` declares a field with the
+default x that is left out of the JSON while it has that value.
 """
 
 from collections.abc import Collection, Iterable
@@ -105,7 +109,7 @@ def open_pages(outbox: Outbox) -> list[OpenPage]:
 def pages_that_fit(
     pages: Iterable[OpenPage], bytes_max: int = PAGES_BYTES_MAX
 ) -> tuple[tuple[OpenPage, ...], int]:
-    """The pages for a copy, and the number of those that do not fit. Pages come before warnings, and older ones first.
+    """Return the entries that fit into a backup, and the number left out. The severity `page` comes first, then older entries.
 
     Of two entries for one thread, the later one counts.
     """
@@ -136,7 +140,7 @@ def adopt(outbox: Outbox, pages: Iterable[OpenPage], notifiers: Collection[str])
 
 
 def _merge_threads(own: Thread, found: Thread) -> Thread:
-    """Return `own`, with a resolution also pending at every notifier where `found` is open."""
+    """Return the outbox's thread `own`, with a resolution also pending wherever the backup's thread `found` is open."""
     for theirs in found.deliveries:
         managed = own.at(theirs.notifier)
         if managed is None:
@@ -149,6 +153,7 @@ def _merge_threads(own: Thread, found: Thread) -> Thread:
 
 
 def _thread_of(page: OpenPage, notifiers: Collection[str]) -> Thread:
+    """Rebuild a thread from its backup, keeping only the deliveries to `notifiers`."""
     alert = PagingAlert(
         key=page.key,
         code=page.code,

@@ -153,7 +153,9 @@ def matches_filters(notifier: Notifier, alert: PagingAlert) -> bool:
 def record_cleared_alerts(
     outbox: Outbox, holding: Collection[str], gone: Collection[str], now: datetime
 ) -> Outbox:
-    """Update `calm_since` of open threads: set it for alerts that are `gone`, and clear it for those still `holding`. Others keep
+    """Record in each open thread's `calm_since` when its alert cleared.
+
+    The time is set for the alert keys in `gone`, and removed for those in `holding`, which are still active. Other threads keep
     their time.
     """
 
@@ -185,9 +187,11 @@ def advance(
     now: datetime,
     gives_up: bool = True,
 ) -> Outbox:
-    """Begins and ends the threads with these keys, gives open threads to the notifiers that want them, and drops finished ones.
+    """Begin and end the threads with the keys in `begin` and `end`, assign open threads to matching notifiers, and drop finished
+    ones.
 
-    `gives_up`: also drops those that no receiver has taken for `GIVE_UP_AFTER`.
+    `holding` has the active alerts by key. With `gives_up`, a thread that is still undelivered `GIVE_UP_AFTER` after its end is
+    dropped too.
     """
     names, threads = {one.name for one in notifiers}, []
     latest = {one.topic.key: one.began + timedelta(milliseconds=1) for one in outbox.threads}
@@ -254,6 +258,7 @@ def after_attempt(
 
 
 def after_interruption(outbox: Outbox, sent: Thread, notifier: str) -> Outbox:
+    """Record that an attempt to send was interrupted, so that the receiver may or may not have the page."""
     thread = outbox.find(sent)
     before = thread.at(notifier)
     return (
@@ -277,7 +282,8 @@ def route_to_fallback(outbox: Outbox, notifier: Notifier, only: Thread | None = 
 
 
 def merge_outboxes(base: Outbox, managed: Outbox, stored: Outbox, *, keep_open: bool) -> Outbox:
-    """Apply this controller's changes since `base` to the stored outbox, which another controller may have changed meanwhile.
+    """Apply this controller's changes, from `base` to `managed`, to the `stored` outbox, which another controller may have
+    changed.
 
     `keep_open`: no other controller has ended threads, so an open thread that the store lacks was lost when a backup was
     restored.

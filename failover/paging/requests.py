@@ -96,7 +96,7 @@ def _escape_for_slack(text: str, longest: int) -> str:
 
 
 def slack(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerRequest:
-    """An incoming webhook. Only the two links of the policy are markup; everything else is `plain_text`."""
+    """Build a request for a Slack incoming webhook. Only the links to the runbook and the live page are markup."""
 
     def block(kind: str, text: str, longest: int = SLACK_SECTION_MAX) -> dict[str, Any]:
         return {
@@ -163,7 +163,7 @@ def signature(secret: str, message_id: str, timestamp: int, body: bytes) -> str:
 
 
 def webhook(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerRequest:
-    """Standard Webhooks. Each attempt of a message has the same `webhook-id`."""
+    """Build a request in the Standard Webhooks format. Each attempt to send a message has the same `webhook-id`."""
     data = {key: value for key, value in to_plain(message).items() if key != "valid_s"}
     at = message.ended if message.event is MessageEvent.RESOLVED else message.began
     body = _json({"type": f"failover.{message.event}", "timestamp": to_plain(at), "data": data})

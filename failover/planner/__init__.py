@@ -1,7 +1,8 @@
 """Decides what to do about a failure: `plan(snapshot, policy, request) -> Plan`.
 
-Pure: no clock, no random, no I/O, no await, so the same input gives the same bytes. Guards live in `execution`: the
-planner leaves an application out only where its own part cannot be planned safely.
+The planner uses no clock, randomness, I/O or await, so the same input gives a byte-identical plan. The safety rules (guards)
+are checked later, in `execution`. The planner leaves an application out only if that application's changes cannot be planned
+safely.
 """
 
 from failover.planner.desired.difference import DriftItem

@@ -1,1 +1,4 @@
-"""How well clients are served, and whether a change makes that worse. The guards use the same rules. No steps are built here."""
+"""Estimates how well an application's clients are served, and whether a proposed change makes that worse.
+
+The planner and the safety rules (guards) share these calculations. This package builds no plan steps.
+"""
