@@ -116,7 +116,7 @@ def test_a_controller_that_dies_in_the_middle_is_waited_for_no_longer(tmp_path: 
 def test_a_defect_of_the_controller_is_not_taken_for_silence(tmp_path: Path) -> None:
     with (
         a_controller(tmp_path),
-        pytest.raises(Stop, match=r"runs, but has failed at this command \(HTTP 500"),
+        pytest.raises(Stop, match=r"is running.*failed \(HTTP 500"),
     ):
         ask_controller(tmp_path, {"verb": "defect"})
 
@@ -125,7 +125,7 @@ def test_a_frozen_controller_still_takes_connections_and_answers_nothing(tmp_pat
     with socket.socket(socket.AF_UNIX) as frozen:
         frozen.bind(str(tmp_path / SOCKET_NAME))
         frozen.listen()
-        with pytest.raises(Unreachable, match="nothing came back"):
+        with pytest.raises(Unreachable, match="no response within"):
             ask_controller(tmp_path, {"verb": "pause"})
 
 

@@ -34,7 +34,7 @@ def test_a_no_break_space_is_read_as_a_space_and_named(
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ("    token", "\ttoken", r":4:1: .*a tab stands here"),
+        ("    token", "\ttoken", r":4:1: .*a tab\b"),
         ("s3cr3t", '"s3cr3t', r":4:12: .*quote that begins here is not closed"),
         ("s3cr3t", "*s3cr3t", r":4:12: .*needs quotes"),
         ("s3cr3t", "!s3cr3t", r":4:12: .*needs quotes"),

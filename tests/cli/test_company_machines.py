@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import re
 import sys
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -84,7 +85,7 @@ async def test_a_certificate_is_verified_behind_the_proxy(
     ("answer", "words"),
     [
         (b"HTTP/1.1 407 hunter2", "needs a valid user and password"),
-        (b"HTTP/1.1 403 Forbidden", "allows no CONNECT"),
+        (b"HTTP/1.1 403 Forbidden", "not allow CONNECT"),
         (b"HTTP/1.1 502 Bad Gateway", "cannot reach the controller"),
         (b"hunter2", "gave no HTTP answer"),
     ],
@@ -112,7 +113,9 @@ async def test_a_refusal_names_the_proxy_without_its_credentials(
 async def test_a_dead_proxy_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     address = f"{HOST}:{closed_port()}"
     monkeypatch.setenv("HTTPS_PROXY", f"carol:hunter2@{address}")
-    assert f"the proxy {address} of HTTPS_PROXY cannot be reached" in await failure_of(CONTEXT)
+    assert re.search(
+        rf"proxy {re.escape(address)} .*HTTPS_PROXY.* cannot be reached", await failure_of(CONTEXT)
+    )
 
 
 @pytest.mark.parametrize(
@@ -172,7 +175,7 @@ def test_the_environment_gives_a_whole_context(monkeypatch: pytest.MonkeyPatch, 
         ({"CA": None, "CA_FILE": os.devnull}, "is empty"),
         ({"CONTROLLERS": TOKEN}, "must list addresses"),
         ({"CONTROLLERS": ","}, "must list addresses"),
-        ({"TOKEN": f"Bearer {TOKEN}"}, "one word"),
+        ({"TOKEN": f"Bearer {TOKEN}"}, "without spaces"),
         ({"CONFIG": "config"}, "are both set"),
     ],
 )

@@ -1,5 +1,6 @@
 """`--connection-drain` and `--keep-running` reach the controller, and an older controller cannot ignore them."""
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -67,11 +68,11 @@ def test_without_the_flags_an_older_controller_gets_no_new_field(sent: Sent, tmp
 
 
 def test_a_duration_needs_its_unit(sent: Sent, tmp_path: Path) -> None:
-    assert "is no duration" in typed("drain north --connection-drain 25", tmp_path).output
+    assert "not a valid duration" in typed("drain north --connection-drain 25", tmp_path).output
     assert not sent
 
 
 def test_the_plan_says_what_happens_to_open_connections(plain_plan: dict[str, Any]) -> None:
     text = shown(plain_plan)
-    assert "the last replicas of shop in north-1 stop without a wait" in text
+    assert re.search(r"last replicas [\w ]*shop [\w ]*north-1 stop without a wait", text)
     assert "limit the age of connections at the ingress" in text

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
@@ -183,7 +184,7 @@ async def test_what_somebody_edited_is_told_by_the_journal_without_a_controller(
     """Both providers and every server agree on what was edited: only the journal knows better."""
     code, rows = await rows_of(look, providers, capsys)
     assert code == exit_codes.DONE
-    assert all("is not known" in row["drift_unknown"] for row in rows), (
+    assert all("cannot be read from the journal" in row["drift_unknown"] for row in rows), (
         "no journal is no word that all is well"
     )
     name, kind = await providers.journal()
@@ -194,7 +195,8 @@ async def test_what_somebody_edited_is_told_by_the_journal_without_a_controller(
     code, rows = await rows_of(look, providers, capsys)
     assert code == exit_codes.UNHEALTHY
     (sentence,) = rows[0]["drift"]
-    assert sentence.startswith(f"{name} {kind} holds 198.51.100.21, but the last run wrote 198.51.100.11")
+    assert sentence.startswith(f"{name} {kind} ")
+    assert re.search(r"198\.51\.100\.21\D*last run wrote 198\.51\.100\.11", sentence)
     await asyncio.to_thread(
         look, Place(state=providers.state, policies=providers.policies), [], render.Format.TABLE
     )
@@ -313,7 +315,7 @@ async def test_verify_shows_the_serial_of_each_server_and_how_far_behind_the_las
 
 
 async def test_what_cannot_be_meant_is_said_in_a_sentence(providers: TwoProviders) -> None:
-    with pytest.raises(UsageError, match="there is no zone 'azure'; there are aws, google"):
+    with pytest.raises(UsageError, match=r"no zone 'azure'.* aws, google"):
         await asyncio.to_thread(
             show_status,
             Place(state=providers.state, policies=providers.policies),

@@ -1,6 +1,7 @@
 """`failover dns discover` prints lines that work when they are pasted, and the reason that a run would have against a name."""
 
 import json
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -83,9 +84,9 @@ async def test_the_printed_lines_make_a_policy_whose_names_can_be_changed(
         "south-1 south 30 30 %",
         "0 0 % standby",
         "aws_route53_record: lifecycle { ignore_changes = [weighted_routing_policy] }",
-        "it leads to west-1 alone",
+        "only to west-1",
         "`failover dns adopt public`",
-        "hold no cluster's endpoint: mail.example.test.",
+        "no cluster's endpoint: mail.example.test.",
     ):
         assert said in words
     folder.publish(*yaml.safe_load("\n".join(lines)))
@@ -136,9 +137,13 @@ REFUSED = {
         alias("north", GeoLocation={"CountryCode": "*"}),
         alias("south", GeoLocation={"CountryCode": "US"}),
     ],
-    "all of its weights are 0": [alias("north", Weight=0), alias("south", Weight=0)],
-    "no AAAA member": [alias("north", Weight=1), alias("south", Weight=1), alias("north", "AAAA", Weight=1)],
-    "routing control of ARC": [alias("north", Weight=1, HealthCheckId="control"), alias("south", Weight=1)],
+    "all weights": [alias("north", Weight=0), alias("south", Weight=0)],
+    "no AAAA routing record": [
+        alias("north", Weight=1),
+        alias("south", Weight=1),
+        alias("north", "AAAA", Weight=1),
+    ],
+    "ARC routing control": [alias("north", Weight=1, HealthCheckId="control"), alias("south", Weight=1)],
     "routing records of its own": [
         alias("west", name="inner.example.test.", Weight=1),
         alias("north", Weight=1),
@@ -195,17 +200,18 @@ async def test_every_name_of_the_policy_appears_with_its_reason(
     )
     rows = {name.removesuffix(".example.test."): row for name, row in (await found(folder)).items()}
     reasons = {
-        "aliased": "write `steer: true`",
-        "global": "and to no cluster",
+        "aliased": "set `steer: true`",
+        "global": "not to any cluster",
         "shop.cloud": "is delegated to ns.example.net.",
-        "lacking": "no member leads to the endpoint of west-1",
-        "absent": "it has no records",
+        "lacking": "`steer: {west-1: SET-IDENTIFIER}`",
+        "absent": "has no records",
     }
     shown = await folder.run("dns discover public")
     for name, reason in reasons.items():
         assert reason in rows[name]["reason"]
         assert rows[name]["reason"] in shown
-    assert rows["new"]["next"] == ["it has no records yet: `failover sync shop` creates them"]
+    (step,) = rows["new"]["next"]
+    assert re.search(r"no records.*`failover sync shop`", step)
     for name in ("aliased", "lacking"):
         assert rows[name]["policy"] == {
             "name": f"{name}.example.test",
@@ -260,13 +266,13 @@ async def test_an_rfc2136_zone_shows_the_names_of_the_policy(tmp_path: Path, fol
     finally:
         await world.close()
     assert (rows[SHOP]["reason"], rows[SHOP]["members"][0]["cluster"]) == ("", "north-1")
-    assert "a CNAME stands in its place" in rows["www.example.test."]["reason"]
+    assert "CNAME record already exists" in rows["www.example.test."]["reason"]
 
 
 async def test_a_zone_that_is_unknown_or_unread_is_an_error(aws: Route53World, folder_of: Folders) -> None:
     folder = folder_of(aws.zone)
-    assert "no name leads to the endpoint of a cluster" in await folder.run("dns discover public")
+    assert "no DNS name points to" in await folder.run("dns discover public")
     await folder.run("dns discover other", exit_codes.USAGE)
-    assert "there are public" in folder.told
+    assert "zones: public" in folder.told
     aws.fake.faults.errors = True
     assert await folder.run("dns discover public", exit_codes.ERROR) == ""

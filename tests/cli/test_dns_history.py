@@ -112,10 +112,10 @@ async def test_a_name_or_a_zone_is_shown_alone_and_the_newest_are_kept(
     show_history(Place(state=tmp_path, policies=POLICIES), "ledger.example.test", 50, render.Format.JSON)
     assert json.loads(capsys.readouterr().out) == [], "the policies have it, and nothing ever changed it"
     with pytest.raises(
-        UsageError, match=r"no zone or name 'nobody\.example\.test'.*zones are example-test, example-test-2"
+        UsageError, match=r"no zone .*'nobody\.example\.test'.*zones are example-test, example-test-2"
     ):
         show_history(Place(state=tmp_path, policies=POLICIES), "nobody.example.test", 50, render.Format.JSON)
-    with pytest.raises(UsageError, match="no zone or name 'shop'"):
+    with pytest.raises(UsageError, match=r"no zone or DNS name 'shop'"):
         show_history(Place(state=tmp_path, policies=tmp_path / "gone"), "shop", 50, render.Format.JSON)
     show_history(Place(state=tmp_path, policies=POLICIES), "", 1, render.Format.JSON)
     assert [row["result"] for row in json.loads(capsys.readouterr().out)] == ["rejected"]

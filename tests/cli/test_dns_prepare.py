@@ -3,6 +3,7 @@
 import asyncio
 import io
 import json
+import re
 import sys
 from collections.abc import Callable
 from dataclasses import replace
@@ -101,7 +102,7 @@ async def test_with_every_check_in_place_only_the_records_are_confirmed(person: 
     assert person.verbs == ["plan", "start"]
     checks = dict(person.providers.aws.checks)
     assert all(f"health check {number} was created" in person.told for number in checks)
-    assert "the health checks are attached to the weighted records" in person.told
+    assert "attached to the weighted records" in person.told
     assert await person.prepares("aws") == exit_codes.DONE
     assert person.told.count("Type aws") == 1
     assert all(f"health check {number} exists already" in person.told for number in checks)
@@ -135,7 +136,7 @@ async def test_no_check_is_created_while_they_cannot_be_listed(person: Person) -
 
 
 async def test_no_check_is_created_that_the_person_was_not_shown(person: Person) -> None:
-    with pytest.raises(UsageError, match=f"one for {ADDRESSES[1]} is missing as well"):
+    with pytest.raises(UsageError, match=f"{ADDRESSES[1]} is now missing"):
         await prepare_zone(load_directory(person.providers.policies), "aws", ADDRESSES[:1])
     assert person.providers.aws.checks == {}
 
@@ -149,7 +150,7 @@ async def test_a_latency_name_gets_the_one_check_that_always_fails_and_keeps_its
     folder, before = folder_of(aws.zone), aws.fake.rows()
     folder.publish(STEERED | {"clusters": ["north-1", "south-1"]})
     await folder.run("dns prepare public", exit_codes.USAGE)
-    assert "the one that always fails" in folder.told
+    assert "always fails" in folder.told
     assert aws.fake.checks == {}
     made = json.loads(await folder.run("dns prepare public --yes -o json"))
     (number,) = aws.fake.checks
@@ -170,9 +171,7 @@ async def test_weighted_members_need_no_check(
     folder = folder_of(aws.zone)
     folder.publish(STEERED)
     await folder.run("dns prepare public")
-    assert (
-        "nothing to do in zone public: no steered name of the policy has latency or failover" in folder.told
-    )
+    assert re.search(r"nothing to do in zone public: .*no latency or failover", folder.told)
     assert aws.fake.checks == {}
 
 
@@ -190,4 +189,4 @@ async def test_another_provider_needs_none(
 ) -> None:
     folder = folder_of(google.zone)
     await folder.run("dns prepare public")
-    assert "nothing to do in zone public: it is at clouddns" in folder.told
+    assert re.search(r"nothing to do in zone public: .*clouddns", folder.told)

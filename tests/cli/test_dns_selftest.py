@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import signal
 import sys
 from collections.abc import Callable
@@ -9,6 +10,7 @@ from collections.abc import Callable
 import pytest
 
 from failover.cli import exit_codes
+from failover.controller.diagnostics.zone_selftest import BY_CHECK, STALE_CHANGE, STALE_FENCE
 from tests.dnszones.conftest import only_loopback
 from tests.dnszones.worlds import Route53World
 from tests.support.zone_folder import SHOP, ZoneFolder, aws, folder_of
@@ -31,13 +33,13 @@ async def test_the_table_and_the_exit_code_say_whether_all_holds(
 ) -> None:
     folder = folder_of(aws.zone)
     shown = " ".join((await folder.run("dns selftest public --yes")).split())
-    assert "a stale fence is refused holds" in shown
-    assert "by the failing check skipped" in shown
+    assert f"{STALE_FENCE} holds" in shown
+    assert f"{BY_CHECK[0]} skipped" in shown
     assert shown.endswith("public: passed")
     aws.fake.faults.lax_weights = True
     shown = " ".join((await folder.run("dns selftest public --yes", exit_codes.UNHEALTHY)).split())
-    assert "a stale change is refused as a whole fails" in shown
-    assert shown.endswith("not passed: 1 failed, 0 could not be seen")
+    assert f"{STALE_CHANGE} fails" in shown
+    assert re.search(r"not passed: 1 failed, 0 [a-z ]+$", shown)
     assert not json.loads(await folder.run("dns selftest public --yes -o json", exit_codes.UNHEALTHY))[
         "passed"
     ]

@@ -60,7 +60,7 @@ def journal(tmp_path: Path) -> Journal:
 def test_a_drill_is_followed_with_its_runs(journal: Journal, capsys: pytest.CaptureFixture[str]) -> None:
     run_drill._follow(journal, "monthly-12", 0)
     lines = capsys.readouterr().err.splitlines()
-    assert "asked for by ada@desk" in lines[0]
+    assert "requested by ada@desk" in lines[0]
     assert "opened by drill/monthly-12" in lines[1]
     assert "monthly-12 measured: shop" in lines[-1]
 

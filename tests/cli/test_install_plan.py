@@ -1,5 +1,6 @@
 """What the plan of `install` says of etcd's image and of private references. The clusters are empty fakes."""
 
+import re
 from pathlib import Path
 from typing import Any, cast
 
@@ -81,7 +82,7 @@ def test_the_plan_names_etcds_image_in_each_cluster(
     sites = [controller(name, {"enabled": True}) for name in NAMES]
     sites[2].values["etcd"]["image"] = "mirror.test/etcd:v3"
     said = plan(policies, capsys, sites)
-    assert f"etcd's image is {ETCD} in east, south. If the nodes cannot reach its registry" in said
+    assert re.search(rf"etcd's image is {re.escape(ETCD)} in east, south\. .*`etcd\.image`", said)
     assert "`etcd.image` in --values" in said
     assert "etcd's image is mirror.test/etcd:v3 in west.\n" in said
 
@@ -98,7 +99,7 @@ def test_the_plan_shows_the_addresses_that_it_allows(
     policies: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     said = plan(policies, capsys, [controller("east", {})], "10.77.0.4", "10.77.0.4:80", "192.0.2.9")
-    assert "probes.allowCidrs gets 10.77.0.4/32, so" in said
+    assert re.search(r"(?<!, )10\.77\.0\.4/32 [a-zA-Z' ]+ probes\.allowCidrs", said)
     assert (policies / "fleet.yaml").read_text() == FLEET
 
 

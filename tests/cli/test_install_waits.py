@@ -1,5 +1,6 @@
 """What `install` says while it waits for a pod, and after it has given up. The clusters are fakes with scripted pods."""
 
+import re
 from collections.abc import Iterator, Sequence
 from typing import Any, cast
 from urllib.parse import parse_qs
@@ -183,7 +184,7 @@ def test_a_failed_pull_names_the_image_and_its_own_remedy(
 def test_an_image_that_does_not_run_is_reported_with_the_events() -> None:
     ended = {"terminated": {"exitCode": 255, "message": "exec format error"}}
     said = given_up(east([event("Started", "Started container")]), pod(controller=ended))
-    assert f"the image {OURS} does not run there: exec format error" in said
+    assert re.search(rf"{re.escape(OURS)} does not run.*: exec format error", said)
     assert "Normal Started: Started container" in said
 
 

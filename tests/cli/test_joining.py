@@ -1,5 +1,6 @@
 """The documents that `failover join` and `failover init` write."""
 
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -53,11 +54,11 @@ def test_assumed_room_is_added_once_and_keeps_what_a_person_wrote() -> None:
     own = f"# mine\n{yaml.safe_dump(DOCUMENT)}"
     text = document_text(own, DOCUMENT, GROWS)
     assert text.startswith(own)
-    assert "# It grows. A guess" in text
+    assert re.search(r"# It grows\. .*a guess", text)
     assert yaml.safe_load(text)["spec"]["assumedFree"] == {"cpu": "64", "memory": "256Gi", "pods": "640"}
     assert document_text(text, yaml.safe_load(text), GROWS) == text
     moved = yaml.safe_load(text.replace("east", "west"))
-    assert "A guess" in document_text(text, moved, GROWS)
+    assert "a guess" in document_text(text, moved, GROWS)
     for said in ({}, {"cpu": "3"}):
         mine = {**DOCUMENT, "spec": {"assumedFree": said}}
         assert yaml.safe_load(document_text(own, mine, GROWS)) == mine

@@ -1,5 +1,7 @@
 """What `validate --live` takes from the vantages of a running controller."""
 
+import re
+
 from failover.controller.diagnostics.live_check import problems_from_vantages
 from failover.health.votes import HIDDEN
 from tests.cli.statuses import Row, healthy_fleet
@@ -24,10 +26,8 @@ def test_a_silent_vantage_and_a_cluster_that_could_be_no_target_are_problems() -
     status["clusters"][0] |= {"verdict": "CONTROL_PLANE_UNKNOWN", "sentence": "nobody can ask it"}
     silent, north = told(status)
     assert silent[0] == "vantage elsewhere"
-    assert silent[1].startswith(
-        "has no vote: it is silent; see that `failover vantage --name elsewhere` runs"
-    )
-    assert north == ("north-1", "can be no target: nobody can ask it", False)
+    assert re.match(r"cannot vote: .*no reports.*`failover vantage --name elsewhere`", silent[1])
+    assert north == ("north-1", "cannot receive replicas: nobody can ask it", False)
     assert not silent[2]
 
 
@@ -57,5 +57,5 @@ def test_api_servers_that_a_quorum_could_never_see_down_are_one_warning() -> Non
         hide(cluster, 3)
     ((target, sentence, warning),) = told(status)
     assert target == "south-1, west-1"
-    assert "only the controller's own reading" in sentence
+    assert "only the controller's own" in sentence
     assert warning

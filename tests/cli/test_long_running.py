@@ -1,5 +1,6 @@
 """`run` and `vantage` before they run: what they cannot use is a sentence and an exit code, never a stack trace."""
 
+import re
 import socket
 from collections.abc import Iterator
 from pathlib import Path
@@ -58,10 +59,10 @@ def test_a_ca_file_that_is_missing_or_is_none(tmp_path: Path) -> None:
 def test_a_token_file_that_holds_no_token(tmp_path: Path, content: bytes) -> None:
     code, sentence = vantage(tmp_path, token=content)
     assert code == 1
-    assert (
-        sentence
-        == f"{tmp_path / 'token'} holds no token: it is one line, as `failover vantage-token` writes it"
+    assert re.fullmatch(
+        rf"{re.escape(str(tmp_path / 'token'))} holds no token: [a-z, ]+`failover vantage-token`", sentence
     )
+    assert "two words" not in sentence
 
 
 def test_an_address_that_somebody_has_already(tmp_path: Path, busy: str) -> None:

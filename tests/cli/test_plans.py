@@ -2,6 +2,7 @@
 
 import io
 import json
+import re
 from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Any
@@ -58,7 +59,7 @@ def test_an_application_that_is_left_out_shows_no_change() -> None:
         "evidence": [],
     }
     text = shown(answer)
-    assert "left out, nothing of it changes: busy: run x is under way" in text
+    assert re.search(r"left out[^:]*: busy: run x is under way", text)
     assert "6 -> 0" not in text
     assert "198.51.100.11" not in text
 
@@ -75,7 +76,7 @@ def test_a_failback_shows_the_real_share_of_each_stage() -> None:
         answer = await controller.command({**DRAIN, "kind": "failback"})
         assert answer["refusals"] == []
         text = shown(answer)
-        assert "stage 1, then 33 % of all clients are back there: shop.example.test. A" in text
+        assert re.search(r"stage 1,\D*33 % of all clients[^:]*: shop\.example\.test\. A", text)
         await fleet.stop()
 
     run_virtual(story())

@@ -11,6 +11,7 @@ from tests.cli.statuses import healthy_fleet
 from tests.cli.test_status_screen import screen
 
 Row = dict[str, Any]
+REMEDY_LABEL = "verification requires:"
 NOT_FOUND = "shop.lab.test: HTTP 404, while north-1 passes"
 
 
@@ -61,7 +62,7 @@ def test_a_low_screen_never_leaves_out_a_failing_application() -> None:
 
 def test_the_status_of_an_earlier_release_is_unverified() -> None:
     assert "6/6 unverified shop.lab.test." in row_of("shop", screen(healthy_fleet(), columns=140))
-    assert "unverified what would verify it: a controller of this release" in explained(healthy_fleet())
+    assert f"unverified {REMEDY_LABEL} upgrading the controller" in explained(healthy_fleet())
 
 
 def test_explain_gives_the_state_of_each_cluster() -> None:
@@ -70,15 +71,13 @@ def test_explain_gives_the_state_of_each_cluster() -> None:
     assert (
         "north-1 2/2 ready serving: the check passes south-1 2/2 ready failing west-1 2/2 ready empty" in said
     )
-    assert "what would verify it" not in said
+    assert REMEDY_LABEL not in said
 
 
-@pytest.mark.parametrize(
-    ("named", "remedy"), [(True, "a `probe` with a path"), (False, "a DNS name under `dns`")]
-)
+@pytest.mark.parametrize(("named", "remedy"), [(True, "a `probe` with a path"), (False, "under `dns`")])
 def test_explain_says_what_would_verify_an_application(named: bool, remedy: str) -> None:
     status = with_services(
         healthy_fleet(), shop="unverified", clusters=("unverified",) * 3, reason="HTTP 401"
     )
     status["applications"][-1]["records"] *= named
-    assert remedy in explained(status).partition("unverified: HTTP 401 what would verify it:")[2]
+    assert remedy in explained(status).partition(f"unverified: HTTP 401 {REMEDY_LABEL}")[2]

@@ -1,6 +1,7 @@
 """`failover simulate` as a person meets it: what it says of a seed, of a story in a file, and of what it does not know."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -29,13 +30,13 @@ def test_a_story_that_is_kept_is_played_again_to_the_same_log(tmp_path: Path) ->
     drawn = failover(
         "simulate", "--seed", "3", *MILD, "--shrink", "--save", str(kept), "-o", "json", state=tmp_path
     )
-    assert "seed 3 holds: there is nothing to shrink" in drawn.stderr
+    assert re.search(r"seed 3 passed.*--shrink", drawn.stderr)
     again = tmp_path / "again.json"
     told = failover(
         "simulate", "--story", str(kept), "--shrink", "--save", str(again), "-o", "json", state=tmp_path
     )
     assert told.returncode == 0, told.stderr
-    assert "seed 3 holds: there is nothing to shrink" in told.stderr
+    assert re.search(r"seed 3 passed.*--shrink", told.stderr)
     assert again.read_text() == kept.read_text()
     assert json.loads(told.stdout)["digest"] == json.loads(drawn.stdout)["digest"]
 
@@ -44,7 +45,7 @@ def test_a_sweep_says_what_it_met_and_never_met(tmp_path: Path) -> None:
     done = failover("simulate", "--seeds", "1..2", *MILD, "--processes", "1", state=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "2 of 2 seeds, 0 failed" in done.stderr
-    assert "never met: " in done.stdout
+    assert "never covered: " in done.stdout
     assert "data at risk 0, clients harmed or people misled 0, lesser 0" in done.stdout
     assert done.stdout.strip().endswith("0 failed")
 
@@ -54,15 +55,15 @@ def test_a_sweep_says_what_it_met_and_never_met(tmp_path: Path) -> None:
     [
         (["--seed", "3", "--faults", "region-kiled"], "did you mean 'region-killed'?"),
         (["--seed", "3", "--faults", "zzz"], "`failover simulate --list-faults` shows all"),
-        (["--seed", "3", "--faults", "state-lost"], "state-lost belongs to scenarios"),
+        (["--seed", "3", "--faults", "state-lost"], "state-lost can be used only in a scenario"),
         (["--seeds", "5..3"], "between 1 and 1000000 seeds"),
         (["--seeds", "few"], "--seeds takes A..B, not 'few'"),
-        (["--seeds", "1..2", "--save", "x.json"], "--save would mean nothing with --seeds"),
-        (["--shrink", "--log"], "--log, --shrink would mean nothing with --seeds"),
-        (["--seed", "0", "--seeds", "1..2"], "--seeds would mean nothing with --seed"),
+        (["--seeds", "1..2", "--save", "x.json"], "--save cannot be used with --seeds"),
+        (["--shrink", "--log"], "--log, --shrink cannot be used with --seeds"),
+        (["--seed", "0", "--seeds", "1..2"], "--seeds cannot be used with --seed"),
         (
             ["--scenario", "dyn-2016", "--hours", "1", "--marks"],
-            "--marks, --hours would mean nothing with --scenario",
+            "--marks, --hours cannot be used with --scenario",
         ),
         (["--seeds", "1..2", "--unfixed", "nowhere.txt"], "--unfixed nowhere.txt: No such file or directory"),
         (["--story", "nowhere.json"], "--story nowhere.json: No such file or directory"),

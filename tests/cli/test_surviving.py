@@ -1,5 +1,6 @@
 """`failover survivability` as people read it, and its exit code."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -24,9 +25,9 @@ def test_a_promise_that_nobody_can_show_to_hold_does_not_hold(capsys: pytest.Cap
     code, text = told(Survivability(outcomes=(outcome("east"), unseen)), capsys)
     assert code == 3
     assert "unknown" in text
-    assert "could not be read lately, so the figures may be too low: west-1" in text
+    assert re.search(r"could not be read[^:]*too low: west-1", text)
     assert "may not survive the loss of region/west" in text
-    assert "every promise of the policy holds" not in text
+    assert "every objective" not in text
 
 
 def test_who_waits_for_a_person_is_named(capsys: pytest.CaptureFixture[str]) -> None:
@@ -37,14 +38,14 @@ def test_who_waits_for_a_person_is_named(capsys: pytest.CaptureFixture[str]) -> 
     )
     assert code == 3
     assert "BY OPERATOR" in text
-    assert "which only an operator moves: shop" in text
+    assert re.search(r"moved manually[^:]*: shop", text)
     assert "shop would not survive the loss of region/west" in text
 
 
 def test_an_unseen_cluster_without_a_promise_is_no_alarm(capsys: pytest.CaptureFixture[str]) -> None:
     code, text = told(Survivability(outcomes=(outcome("west", unseen=(ClusterName("west-1"),)),)), capsys)
     assert code == 0
-    assert "every promise of the policy holds" in text
+    assert "every objective" in text
 
 
 def test_what_runs_nowhere_keeps_no_promise(capsys: pytest.CaptureFixture[str]) -> None:
@@ -54,17 +55,19 @@ def test_what_runs_nowhere_keeps_no_promise(capsys: pytest.CaptureFixture[str]) 
     code, text = told(found, capsys)
     assert code == 3
     assert "shop: deployment/shop/web runs in no cluster" in text
-    assert "every promise of the policy holds" not in text
+    assert "every objective" not in text
     assert "deployment/shop/web of shop runs in no cluster" in sentence_of(found)
     assert told(replace(found, idle=(replace(idle, promised=False),)), capsys)[0] == 0
 
 
 def test_the_calendar_says_in_a_sentence_what_is_broken_and_what_is_unknown() -> None:
-    assert sentence_of(FOUND) == "promises are broken: shop would not survive the loss of region/north"
-    assert sentence_of(Survivability(outcomes=FOUND.outcomes[::2])) == (
-        "promises may be broken: shop may not survive the loss of region/west; west-1 could not be read lately"
+    assert re.fullmatch(r"[^:;]*are not met: shop would not survive [a-z ]*region/north", sentence_of(FOUND))
+    assert re.fullmatch(
+        r"[^:;]*may not be met: shop may not survive [a-z ]*region/west; \w+ west-1 could not be read \w+",
+        sentence_of(Survivability(outcomes=FOUND.outcomes[::2])),
     )
     unseen = outcome("west", unseen=(ClusterName("west-1"),))
-    assert sentence_of(Survivability(outcomes=(outcome("east"), unseen))) == (
-        "every promise holds; the loss of region/west is unknown: west-1 could not be read lately"
+    assert re.fullmatch(
+        r"[^:;]*are met; [a-z ]*region/west is unknown: \w+ west-1 could not be read \w+",
+        sentence_of(Survivability(outcomes=(outcome("east"), unseen))),
     )

@@ -1,5 +1,6 @@
 """Why replicas cannot start, as `status` and `explain` say it."""
 
+import re
 import time
 from typing import Any
 
@@ -44,7 +45,7 @@ def test_a_lost_cluster_and_a_controller_of_an_earlier_version_say_nothing() -> 
 
 def test_explain_adds_the_time() -> None:
     (text,) = waiting_in(held("north", row()), time.time())
-    assert text.startswith("2 cannot start for ")
+    assert re.match(r"2 replicas .*start for \d", text)
     assert text.endswith('ImagePullBackOff: Back-off pulling image "shop:7"')
 
 

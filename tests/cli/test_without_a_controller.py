@@ -71,7 +71,7 @@ def test_a_dead_controllers_word_is_marked_and_a_plan_takes_no_lease(shop: Shop)
     assert "shop: 18 of 18 ready" in done.stderr
     assert answers(shop.lab, "shop") == AWAY
     told = shop.failover("status")
-    assert "Replicas and DNS records are newer" in words(told.stdout)
+    assert re.search(r"replica [a-z ]*DNS records [a-z ]*newer", words(told.stdout))
     assert re.search(r"shop auto \d+ s 18/18 [^/]*shop.lab.test. A 127.0.1.2, 127.0.1.3 ", words(told.stdout))
     found = json.loads(shop.failover("status", "-o", "json").stdout)
     assert {item["name"]: item["verdict"] for item in found["clusters"]}["north-1"] == "DOWN"
@@ -95,7 +95,7 @@ def test_a_command_that_has_read_no_cluster_waits_and_says_so(shop: Shop) -> Non
     line = [sys.executable, "-m", "failover", "drain", "region/north", "--yes"]
     with subprocess.Popen(line, env=shop.environment, stderr=subprocess.PIPE, text=True) as command:
         assert command.stderr is not None
-        told = any("waiting for the first reading of" in one for one in command.stderr)
+        told = any("waiting for the first list" in one for one in command.stderr)
         for name in regions:
             shop.lab.send_signal(name, signal.SIGCONT)
         rest = command.stderr.read()
@@ -131,7 +131,7 @@ def test_a_frozen_controller_is_told_from_a_busy_one_and_overruled_by_name_only(
     done = shop.failover("pause", "--reason", "x")
     assert done.returncode == 4, done.stderr
     assert "holds the lease for" in done.stderr
-    assert "and does not answer (nothing came back within 3 s)" in done.stderr
+    assert re.search(r"does not answer \(\D*within 3 s\)", done.stderr)
     assert "--take-over" in done.stderr
     refused = shop.failover("drain", "region/north", "--yes")
     assert refused.returncode == 4, "refused before anybody has to type a name"
@@ -139,11 +139,11 @@ def test_a_frozen_controller_is_told_from_a_busy_one_and_overruled_by_name_only(
     before = journal(shop)
     planned = shop.failover("plan", "region/north", "--kind", "drain")
     assert planned.returncode == 0, planned.stderr
-    assert "works without it and changes nothing" in planned.stderr
+    assert "command is read-only" in planned.stderr
     assert journal(shop) == before
     done = shop.failover("pause", "--reason", "x", "--take-over")
     assert done.returncode == 0, done.stderr
-    assert "it is overruled (--take-over)" in done.stderr
+    assert "as leader (--take-over)" in done.stderr
     assert journal(shop)[1] == before[1] + 1
     shop.lab.send_signal("controller", signal.SIGCONT)
     assert shop.until(lambda status: status["leader"]["epoch"] > before[1] + 1)["pause"]

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import socket
 import ssl
 import sys
@@ -209,11 +210,12 @@ async def test_a_new_balancer_stops_a_change_and_its_read_back(
     zone, who, written = world.open(), Writer(), owned(world)
     (shop,) = (await zone.read([record("shop")], [SHOP])).record_sets
     world.fake.balancers, world.fake.page_max = {"a.example.test": True, "Shop.example.test": True}, 1
-    with pytest.raises(Rejected, match="load balancer of this name"):
+    with pytest.raises(Rejected, match="`provider: cloudflare-lb`"):
         await zone.change(who.permit(), who.change("plan", (shop, record("shop", WEST))))
     assert owned(world) == written
     last = (await zone.verify([shop]))[-1]
-    assert (last.matches, last.detail) == (False, f"{shop.label} has a load balancer")
+    assert not last.matches
+    assert re.fullmatch(rf"{re.escape(shop.label)} has a load balancer[^;]*", last.detail)
     world.fake.balancers = {"shop.example.test": False, "*.example.test": True}
     await move(world, record("shop", WEST))
 
@@ -329,7 +331,7 @@ async def test_a_key_that_cannot_be_taken_out_fails_no_change_and_is_named(world
     await create(world.open(), shop)
     (problem,) = await world.open().check([shop.key])
     assert problem.warning
-    assert f"{shop.label} still has the key failover_epoch" in problem.sentence
+    assert re.search(rf"{re.escape(shop.label)} still has .*failover_epoch", problem.sentence)
 
 
 @azure
@@ -355,7 +357,7 @@ async def test_a_write_waits_for_an_operation_that_is_pending(
 async def test_a_newer_epoch_in_the_metadata_fences_off_before_the_fence_does(world: VendorWorld) -> None:
     await create(world.open(), record("shop", EAST))
     world.fake.sets["shop", "A"]["metadata"] = {"failover_epoch": "2"}
-    with pytest.raises(FencedOff, match="epoch 2"):
+    with pytest.raises(FencedOff, match=r"failover_epoch\D*2\b"):
         await move(world, record("shop", WEST))
 
 

@@ -74,8 +74,8 @@ async def test_a_balancer_of_the_same_name_is_named(
 ) -> None:
     world.fake.set_records("shop", "A", 60, *values)
     world.fake.balancers = {SHOP.rstrip("."): True}
-    assert "load balancer of this name" in await validated(folder)
-    assert "load balancer of this name" in await said(folder, "dns status", UNHEALTHY)
+    assert "`provider: cloudflare-lb`" in await validated(folder)
+    assert "`provider: cloudflare-lb`" in await said(folder, "dns status", UNHEALTHY)
     (row,) = json.loads(await folder.run("dns discover public -o json"))["names"]
     assert "provider: cloudflare-lb" in row["reason"]
     assert (row["policy"], row["next"]) == (None, [])
@@ -87,7 +87,7 @@ async def test_balancers_that_may_not_be_listed_are_one_warning(
 ) -> None:
     world.fake.balancers = None
     folder.publish(NAME, NAME | {"name": f"www.{SHOP}"})
-    assert (await validated(folder)).count("balancers are unknown") == 1
+    assert (await validated(folder)).count("cannot check for Cloudflare load balancers") == 1
     assert (await said(folder, "dns status")).count("Zone, Load Balancers, Read") == 1
     await folder.run("dns selftest public --yes")
 
@@ -112,4 +112,4 @@ async def test_each_type_has_its_terraform_resource_and_an_alias_has_none(
         ("azurerm_dns_cname_record", "lifecycle { ignore_changes = [record] }"),
     ]
     assert alias["terraform"] is None
-    assert alias["reason"].endswith("put plain records in its place")
+    assert alias["reason"].endswith("plain records yourself")

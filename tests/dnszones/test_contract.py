@@ -1,4 +1,4 @@
-"""The contract of the DNSZone port. The same tests run on the twin, the lab's servers, BIND, Knot, PowerDNS and the
+"""The contract of the DNSZone port. The same tests run on the fake, the lab's servers, BIND, Knot, PowerDNS and the
 stand-ins.
 """
 
@@ -142,7 +142,7 @@ async def test_a_stale_leader_is_fenced_off(world: World) -> None:
 @pytest.mark.parametrize("honest", [True, False], ids=["fence read", "fence ignored"])
 @pytest.mark.parametrize(
     ("other", "sentence"),
-    [(Writer(owner="fleet-2"), "belongs to fleet-2"), (Writer(holder="controller-b"), "holds our epoch")],
+    [(Writer(owner="fleet-2"), "belongs to fleet-2"), (Writer(holder="controller-b"), "same epoch")],
     ids=["owner", "holder"],
 )
 async def test_a_fence_of_another_owner_or_holder_shuts_us_out(
@@ -175,9 +175,9 @@ async def test_what_must_never_be_sent_is_rejected(world: World) -> None:
     unsound = {
         "must not be empty": who.change("p", (shop, replace(shop, values=()))),
         "outside the zone": who.change("p", (None, record("shop", EAST, apex="example.org"))),
-        "another name or type": who.change("p", (record("www", EAST), shop)),
+        "name or type": who.change("p", (record("www", EAST), shop)),
         "twice": who.change("p", (None, shop), (None, record("shop", WEST))),
-        "never at the apex": who.change(
+        "at the apex": who.change(
             "p",
             (
                 None,
@@ -190,9 +190,9 @@ async def test_what_must_never_be_sent_is_rejected(world: World) -> None:
     for sentence, change in unsound.items():
         with pytest.raises(Rejected, match=sentence):
             await zone.change(who.permit(), change)
-    with pytest.raises(Rejected, match="permit"):
+    with pytest.raises(Rejected, match="zone mismatch"):
         await zone.change(replace(who.permit(), target="another"), who.change("p", (None, shop)))
-    with pytest.raises(Rejected, match="epoch"):
+    with pytest.raises(Rejected, match="term 7"):
         await zone.change(Writer(epoch=7).permit(), who.change("p", (None, shop)))
     for kind in ("NS", "SOA", "DS", "MX"):
         with pytest.raises(Rejected, match="never read or changed"):
@@ -225,7 +225,7 @@ async def test_as_many_names_as_told_fit_one_change_and_too_many_are_refused_wit
     assert len(held) == able
     assert set(held.values()) == {(NORTH,)}
     many = [(None, record(f"more{number}", EAST, WEST)) for number in range(2000)]
-    with pytest.raises(Rejected, match="2000 names do not fit"):
+    with pytest.raises(Rejected, match=r"2000 DNS names (do not fit|are too many)"):
         await zone.change(who.permit(), who.change("plan-2", *many, fence_before=who.fence("plan-1")))
 
 
@@ -246,7 +246,7 @@ async def test_twelve_writers_race_and_one_wins_each_round(world: World) -> None
             await asyncio.sleep(0)
 
     await until_effective(zones[0], current)
-    # By DNS too, at every server: the twin alone has none.
+    # By DNS too, at every server: the fake alone has none.
     servers = () if isinstance(world, FakeWorld) else world.zone.authoritative
     counts = [[0, 0] for _ in servers]
     asking = [
@@ -310,7 +310,7 @@ async def test_weights_are_kept_where_there_are_any_and_refused_where_not(world:
     await zone.change(who.permit(), who.change("plan-1", (None, weighted)))
     assert (await zone.read([plain], [SHOP])).record_sets == (weighted,)
     await until_effective(zone, weighted)
-    with pytest.raises(Rejected, match="equal split"):
+    with pytest.raises(Rejected, match="all weights are 0"):
         await zone.change(
             who.permit(),
             who.change(
@@ -326,7 +326,7 @@ async def test_weights_are_kept_where_there_are_any_and_refused_where_not(world:
     await zone.change(who.permit(), who.change("plan-2", (weighted, moved), fence_before=who.fence("plan-1")))
     assert (await zone.read([plain], [SHOP])).record_sets == (moved,)
     answers = await zone.verify([weighted])
-    assert any("other weights" in answer.detail for answer in answers)
+    assert any("unexpected weights" in answer.detail for answer in answers)
     await zone.change(who.permit(), who.change("plan-3", (moved, plain), fence_before=who.fence("plan-2")))
     assert (await zone.read([plain], [SHOP])).record_sets == (plain,)
 

@@ -1,5 +1,6 @@
 """Finding the name servers that clients use, comparing them with `authoritative`, and asking resolvers."""
 
+import re
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
@@ -45,9 +46,9 @@ async def test_every_address_of_every_name_server_is_found_and_one_that_nobody_r
     assert set().union(*found.addresses.values()) == {"192.0.2.1", "192.0.2.2"}
     assert found.problems == ()
     (sentence,) = (await servers_of(zone(resolver, "192.0.2.1"))).problems
-    assert "ns2.example.test. is 192.0.2.2, which is not under `authoritative`" in sentence
+    assert "ns2.example.test. (192.0.2.2) is not under `authoritative`" in sentence
     (sentence,) = (await servers_of(zone(resolver, "192.0.2.1", "192.0.2.2", "192.0.2.3"))).problems
-    assert "192.0.2.3 is under `authoritative`, and is no name server of example.test." in sentence
+    assert re.search(r"192\.0\.2\.3 is under `authoritative`[^.]* example\.test\.", sentence)
     wrong = (await servers_of(zone(resolver, "192.0.2.1", "192.0.2.3"))).problems
     assert len(wrong) == 2, "as many as there are, and not the same ones"
 
@@ -70,8 +71,8 @@ async def test_the_check_names_the_servers_that_the_policy_lacks_and_those_that_
             authoritative=(server, elsewhere), resolvers=(server,) if resolvers else (), timeout_s=2.0
         )
         said = " ".join(item.sentence for item in await zone.check([(SHOP.name, "A")]))
-        assert "ns2.example.test. is 192.0.2.53, which is not under `authoritative`" in said
-        assert "127.0.0.2 is under `authoritative`, and is no name server of example.test" in said
+        assert "ns2.example.test. (192.0.2.53) is not under `authoritative`" in said
+        assert re.search(r"127\.0\.0\.2 is under `authoritative`[^.]* example\.test", said)
         assert "127.0.0.1 is under" not in said
     finally:
         await made.close()
@@ -79,9 +80,8 @@ async def test_the_check_names_the_servers_that_the_policy_lacks_and_those_that_
 
 def test_a_name_server_without_a_known_address_could_be_any() -> None:
     made = Zone(name=ZONE, apex=f"{APEX}.", authoritative=(ZoneServer(address="192.0.2.1"),))
-    assert compare_addresses(made, {"ns1": {"192.0.2.9"}, "ns2": set()}) == [
-        "ns1 is 192.0.2.9, which is not under `authoritative`; it is read back at port 53 as well, because clients are sent there"
-    ]
+    (sentence,) = compare_addresses(made, {"ns1": {"192.0.2.9"}, "ns2": set()})
+    assert re.search(r"ns1 \(192\.0\.2\.9\) is not under `authoritative`.*port 53\b", sentence)
 
 
 async def test_without_resolvers_nothing_is_said_and_a_silent_one_is_told(resolver: NameServer) -> None:

@@ -1,5 +1,6 @@
 """Records around a managed name: what a failover takes along, and what `validate --live` names."""
 
+import re
 from dataclasses import replace
 
 import dns.asyncquery
@@ -36,7 +37,7 @@ EXTERNAL_DNS = '"heritage=external-dns,external-dns/owner=blue,external-dns/reso
         ({("shop-txt.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "belongs to external-dns"),
         ({("a-shop-externaldns.example.test.", "TXT"): (EXTERNAL_DNS,)}, True, "belongs to external-dns"),
         ({("a-shop-staging.example.test.", "TXT"): (EXTERNAL_DNS,)}, None, ""),
-        ({("a-shop.example.test.", "TXT"): (f'"{"Qm9v+/" * 20}=="',)}, False, "an encrypted mark of external-dns"),
+        ({("a-shop.example.test.", "TXT"): (f'"{"Qm9v+/" * 20}=="',)}, False, "encrypted ownership record"),
         ({("shop.example.test.", "TXT"): (f'"{"Qm9v+/" * 20}=="',)}, None, ""),
         ({("_owner.a.shop.example.test.", "TXT"): ('"*octodns*"',)}, True, "belongs to octoDNS"),
         ({("shop.example.test.", "TXT"): ('"v=spf1 -all"',)}, None, ""),
@@ -54,9 +55,9 @@ EXTERNAL_DNS = '"heritage=external-dns,external-dns/owner=blue,external-dns/reso
         (
             {("shop.example.test.", "HTTPS"): (f'1 . alpn="h2" ipv4hint="{EAST}"',)},
             False,
-            "ipv4hint changes together with the A record",
+            "ipv4hint parameter together with the A record",
         ),
-        ({("shop.example.test.", "HTTPS"): ("1 . ipv6hint=2001:db8::10",)}, True, "remove its ipv6hint, or publish AAAA"),
+        ({("shop.example.test.", "HTTPS"): ("1 . ipv6hint=2001:db8::10",)}, True, "ipv6hint parameter, or let the policy publish AAAA"),
         ({("_8443._https.shop.example.test.", "HTTPS"): (f"1 . ipv4hint={EAST}",)}, True, "remove its ipv4hint"),
         ({("web_shop.example.test.", "HTTPS"): (f"1 . ipv4hint={EAST}",)}, None, ""),
         ({("shop.example.test.", "NS"): ("gslb.example.net.",)}, True, "is delegated to gslb.example.net."),
@@ -74,7 +75,7 @@ def test_names_below_a_wildcard_that_it_does_not_answer_for() -> None:
     found = findings(wild, {("blue.example.test.", "A"): (EAST,)}, AROUND, "example.test.")
     assert [item.stays for item in found] == [False, True]
     assert "shop.example.test." in found[0].sentence, "the fence of `shop` makes this name exist"
-    assert "blue.example.test. A leads to east" in found[1].sentence
+    assert re.search(r"blue\.example\.test\. A [a-z ]*to east", found[1].sentence)
 
 
 def test_hints_follow_the_addresses_of_their_own_name_only() -> None:

@@ -1,6 +1,7 @@
 """An owner's files, attributes and TTLs at Cloudflare and Azure DNS, and the lines that `dns discover` offers for them."""
 
 import json
+import re
 from typing import Any
 
 import pytest
@@ -89,7 +90,7 @@ async def test_the_offered_ttl_keeps_the_owners(
         world.fake.set_records(name, "A", ttl, *ALL)
     written = owned(world)
     (step,) = (await discovered(folder, SHOP))["next"]
-    assert f"write `ttl: {offered}s` to keep it" in step
+    assert f"`ttl: {offered}s` to keep" in step
     assert (await discovered(folder, "www.example.test."))["policy"]["ttl"] == f"{offered}s"
     for values in (ALL[1:], (NORTH,), ALL):
         await move(world, record("www", *values, ttl=offered))
@@ -110,7 +111,7 @@ async def test_the_offered_ttl_is_one_that_a_policy_may_have(
 ) -> None:
     world.fake.set_records("www", "A", ttl, *ALL)
     row = await discovered(folder, "www.example.test.")
-    assert f"its TTL is {ttl} s, and a change writes the policy's {offered} s" in row["next"]
+    assert any(re.search(rf"TTL is {ttl} s\D*policy's {offered} s$", step) for step in row["next"])
     folder.publish(row["policy"])
     await folder.run("validate")
 
@@ -129,7 +130,7 @@ async def test_a_selftest_without_the_right_to_write_fails_at_its_first_step(
 ) -> None:
     world.fake.faults.denied = True
     told = await said(folder, "dns selftest public --yes", UNHEALTHY)
-    assert ("dnszones/A/write" if world.zone.provider == "azure" else "lacks a right") in told
+    assert ("dnszones/A/write" if world.zone.provider == "azure" else "lacks a permission") in told
     assert "1 failed" in told
     assert told.count("not tried") == 4
 
@@ -138,5 +139,5 @@ async def test_a_selftest_without_the_right_to_write_fails_at_its_first_step(
 async def test_the_warning_of_parts_counts_addresses_and_promises_nothing_atomic(folder: ZoneFolder) -> None:
     folder.publish(*(NAME | {"name": f"a{number}.{SHOP}"} for number in range(4)))
     told = await said(folder, "validate")
-    assert "4 names with 12 values in zone public, more than one change at azure holds (10 short" in told
+    assert re.search(r"4 DNS names with 12 values in zone public\D*azure\D*10 values", told)
     assert "atomic" not in told

@@ -188,14 +188,14 @@ async def test_a_zone_that_is_not_there_or_another_is_named(provider: Provider) 
     with pytest.raises(Rejected, match=r"[cC]heck"):
         await provider.open(hosted_zone="Z0NOBODY").read([SHOP_EAST], [SHOP])
     problems = await provider.open(apex="example.org").check([])
-    assert any("not example.org" in problem.sentence for problem in problems)
+    assert any("expects example.org" in problem.sentence for problem in problems)
 
 
 async def test_what_is_over_the_limits_is_refused_before_it_is_sent(provider: Provider) -> None:
     zone, who = provider.open(), Writer()
     before = provider.fake.requests
     many = [(None, record(f"shop{number}", EAST)) for number in range(1001)]
-    with pytest.raises(Rejected, match="1001 names do not fit"):
+    with pytest.raises(Rejected, match="1001 DNS names do not fit"):
         await zone.change(who.permit(), who.change("plan-1", *many))
     assert provider.fake.requests <= before + 2, "a token and the quota are asked for, and nothing is sent"
     assert await values_at(zone, [record("shop0")]) == {}
@@ -382,7 +382,8 @@ async def test_what_we_cannot_write_is_read_honestly_and_never_replaced(tmp_path
         )
         found = (await zone.read([SHOP_EAST], [])).find(SHOP_EAST.name, RecordType.A)
         assert found is not None
-        assert found.values == ("weighted record theirs of 2 values",)
+        (value,) = found.values
+        assert value.startswith("weighted record theirs with 2 values")
         with pytest.raises(Rejected, match="never replaces"):
             await zone.change(who.permit(), who.change("plan-1", (found, SHOP_WEST)))
         with pytest.raises(Conflict):

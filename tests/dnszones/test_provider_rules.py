@@ -113,7 +113,7 @@ async def test_a_private_zone_without_resolvers_passes_the_check_with_a_warning(
     for world in (route53, clouddns):
         world.fake.private = True
         (problem,) = await world.open().check([SHOP_A])
-        assert "is private" in problem.sentence
+        assert "private zone" in problem.sentence
         assert "`resolvers`" in problem.sentence
         assert problem.warning
 
@@ -125,7 +125,7 @@ async def test_aliases_and_records_of_a_traffic_policy_are_read_as_unwritable(
     plain = RRSet(name=SHOP_EAST.name, kind="A", ttl=60, values=(EAST,))
     for one, words in (
         (replace(plain, values=(), alias="lb.example.net."), "alias of lb.example.net"),
-        (replace(plain, instance="7a"), "record of traffic policy instance 7a"),
+        (replace(plain, instance="7a"), "traffic policy instance 7a"),
     ):
         route53.fake.rrsets[one.key] = one
         route53.fake.publish()

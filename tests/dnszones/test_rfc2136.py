@@ -119,7 +119,7 @@ async def test_the_key_file_is_private_or_not_read(lab: LabWorld, tmp_path: Path
         ('key "a" { algorithm hmac-md5; secret "MDEyMzQ1Njc4OWFiY2RlZg=="; };', "not supported"),
         ('key "a" { algorithm hmac-sha256; secret "?"; };', "not base64"),
         ('key "a" { algorithm hmac-sha256; secret "MDEy"; };', "24 bits"),
-        ('key "a" { algorithm hmac-sha256; port 53; };', "nothing else"),
+        ('key "a" { algorithm hmac-sha256; port 53; };', "only `algorithm"),
         ('key "a" { algorithm hmac-sha256; secret "MDEyMzQ1Njc4OWFiY2RlZg=="; }; key', "nothing after"),
     ],
 )
@@ -167,7 +167,7 @@ def test_a_long_fence_survives_its_strings() -> None:
 
 async def test_a_server_without_authority_over_the_name_is_no_source_of_absence(lab: LabWorld) -> None:
     await lab.outside("deep", "NS", 60, "ns.elsewhere.test.")
-    with pytest.raises(Rejected, match="authority"):
+    with pytest.raises(Rejected, match="no AA flag"):
         await lab.open().read([record("shop.deep", EAST)], [])
 
 
@@ -290,7 +290,7 @@ async def test_a_key_that_may_not_change_https_records_fails_over_all_the_same(l
     await lab.outside("shop", "HTTPS", 60, f"1 . ipv4hint={EAST}")
     lab.faults(0).refused_type = "HTTPS"
     problems = [item.sentence for item in await zone.check([SHOP_EAST.key]) if not item.warning]
-    assert ["grant it HTTPS as well" in sentence for sentence in problems] == [True]
+    assert ["allow the key to update HTTPS" in sentence for sentence in problems] == [True]
     await zone.change(who.permit(), who.change("plan-1", (SHOP_EAST, SHOP_WEST), fence_before=fence))
     assert await values_at(zone, [SHOP_EAST]) == {SHOP_EAST.name: SHOP_WEST.values}
 

@@ -97,7 +97,7 @@ async def test_a_check_that_was_deleted_makes_no_stranger_of_the_record_beside_i
     later = world.opened()
     assert (await later.read([PLAIN], [SHOP])).record_sets == (WEIGHTED,), "ours, and its values are known"
     problems = [item.sentence for item in await later.check([(PLAIN.name, "A")])]
-    assert any(f"{WEST} has no health check" in item and "dns prepare" in item for item in problems)
+    assert any(f"{WEST} has no Route 53 health check" in item and "dns prepare" in item for item in problems)
     moved = replace(WEIGHTED, weights=(100, 50))
     await write(later, WEIGHTED, moved, 1)
     assert world.beside() == {EAST: made[EAST], WEST: ""}
@@ -260,7 +260,7 @@ async def test_the_warning_of_missing_checks_ends_with_the_change_that_attaches_
         return " ".join(item.sentence for item in await controller.check([(PLAIN.name, "A")]))
 
     await write(controller, None, WEIGHTED, 0)
-    assert f"{EAST}, {WEST} have no health checks that match their probes" in await warnings()
+    assert f"{EAST}, {WEST} have no Route 53 health checks" in await warnings()
     await command.prepare(clusters())
     await write(controller, WEIGHTED, WEIGHTED, 1)
-    assert "no health check" not in await warnings()
+    assert "no Route 53 health check" not in await warnings()

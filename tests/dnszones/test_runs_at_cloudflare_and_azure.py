@@ -2,6 +2,7 @@
 
 import asyncio
 import copy
+import re
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -173,7 +174,7 @@ async def test_a_loss_behind_a_balancer_is_no_success(world: VendorWorld) -> Non
         )
         (run,) = runs.values()
         assert outcome_of(run.plan, run).state is RunState.PARTIAL
-        assert "load balancer of this name" in run.sentence
+        assert "`provider: cloudflare-lb`" in run.sentence
     assert await held_at(world) == ALL
 
 
@@ -229,7 +230,8 @@ async def test_many_applications_move_although_their_requests_outlast_a_permit(
     async with story(made) as told:
         told.fleet.kill_cluster(NORTH)
         await told.fleet.until(lambda: ALL[0] not in [one["content"] for one in owned(world)], seconds=90)
-        assert not [line for line in told.fleet.log.lines if "permit" in line]
+        refused_permit = re.compile(r"permit|for sending .*expired|safety checks|approved in leader term")
+        assert not [line for line in told.fleet.log.lines if refused_permit.search(line)]
         assert all(
             progress.attempts <= 1
             for run in told.controller.context.runs.values()

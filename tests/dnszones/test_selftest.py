@@ -1,6 +1,7 @@
 """A selftest passes at sound providers, finds each way in which one can be lax, and touches only its scratch names."""
 
 import asyncio
+import re
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -132,7 +133,7 @@ async def test_members_that_are_answered_although_they_are_off_fail(aws: Route53
         BY_CHECK[0]: "fails",
         BY_CHECK[1]: "unknown",
     }
-    assert "still answers with the member that is off" in rows[BY_CHECK[0]]["detail"]
+    assert "still answers with the disabled" in rows[BY_CHECK[0]]["detail"]
     assert aws.fake.rows() == []
 
 
@@ -239,7 +240,9 @@ async def test_two_at_once_report_no_failure_and_leave_nothing(world: World, ste
     for rows in both:
         assert isinstance(rows, dict), rows
         assert {row["result"] for row in rows.values()} <= {"unknown"}, rows
-        assert not rows or any("another selftest" in row["detail"] for row in rows.values()), rows
+        assert not rows or any(
+            re.search(r"another (DNS )?selftest", row["detail"]) for row in rows.values()
+        ), rows
     assert (await selftest(fleet(world.zone), ZONE))["left_over"] == 0
 
 
@@ -266,7 +269,7 @@ async def test_no_other_name_is_deleted_whatever_the_permit(world: World) -> Non
     shop, zone = record("shop", "198.51.100.11"), world.open()
     await world.outside("shop", "A", 60, *shop.values)
     for key in (shop.key, (PLAIN, "NS")):
-        with pytest.raises(Rejected, match="is no scratch record"):
+        with pytest.raises(Rejected, match="only its own temporary records"):
             await zone.remove_scratch(Writer().permit(), [(PLAIN, "A"), key], None)
     scratch = ScratchZone(fleet(world.zone), world.zone)
     with pytest.raises(Refused):
@@ -276,6 +279,6 @@ async def test_no_other_name_is_deleted_whatever_the_permit(world: World) -> Non
 
 async def test_no_other_name_gets_latency_records(aws: Route53World) -> None:
     latency = replace(record("shop", "192.0.2.1", "192.0.2.2"), routing=Routing.LATENCY)
-    with pytest.raises(Rejected, match="is no scratch name"):
+    with pytest.raises(Rejected, match="its own temporary names"):
         await aws.open().change(Writer().permit(), Writer().change("plan", (None, latency)))
     assert aws.fake.rows() == []

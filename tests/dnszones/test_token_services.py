@@ -204,7 +204,7 @@ async def test_a_passing_failure_of_googles_token_service_is_not_bad_credentials
     key = json.loads(Path(world.zone.credentials_file).read_text()) | {"token_uri": service.url}
     zone, who = world.open(credentials_file=private(tmp_path / "key", json.dumps(key))), Writer()
     service.answers = [answer]
-    with pytest.raises(Unavailable, match="token service fails for now"):
+    with pytest.raises(Unavailable, match=r"token service .*temporarily"):
         await zone.change(who.permit(), who.change("plan-1", (None, SHOP_EAST)))
     service.answers = [(400, '{"error": "invalid_grant"}')]
     with pytest.raises(LocalFault, match="expired or were revoked"):

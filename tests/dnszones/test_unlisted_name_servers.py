@@ -214,7 +214,7 @@ async def test_what_another_provider_of_the_zone_lists_is_that_ones_and_what_nob
     (answer,) = await shared.answers(asking(asked))
     assert [item.address for item in asked] == ["192.0.2.3"]
     assert not answer.answered
-    assert "unclear which provider" in answer.detail
+    assert "which DNS provider" in answer.detail
     own = delegated(LISTED, [0.0], names, own=True)
     own.beside((other,))
     (answer,) = await own.answers(asking(asked))
@@ -251,7 +251,7 @@ async def test_a_name_server_without_an_address_is_named_where_resolvers_could_h
     zone = replace(LISTED, resolvers=(ZoneServer(address=server.address, port=server.port),))
     (answer,) = await delegated(zone, [0.0], {}).answers(asking([]))
     assert answer.server == "ns1.example.test."
-    assert "no address" in answer.detail
+    assert "cannot resolve" in answer.detail
     await server.stop()
 
 

@@ -194,7 +194,7 @@ async def test_failover_cnames_in_a_private_zone(aws: Route53World | MinistackWo
         assert await owner.always_fails(now["primary"])
         assert now["secondary"] == checks["south"]
         run = await told.fail_back()
-    assert any("return in one stage" in note for note in run.plan.applications[0].notes)
+    assert any("fails back in one step" in note for note in run.plan.applications[0].notes)
     (seen,) = [step.verification for step in run.steps.values() if step.verification]
     assert [one.server for one in seen.servers] == ["route53 API"]
     assert await owner.rows() == before
@@ -309,7 +309,7 @@ async def test_a_member_returns_after_its_owner_has_renamed_it_and_deleted_its_c
         del route53.fake.checks[check]
         run = await told.fail_back()
     assert await owner.of("HealthCheckId") == {"ireland": None, "south": None}
-    assert any(f"its own, {check}, was deleted" in note for note in run.plan.applications[0].notes)
+    assert any(f"{check} was deleted" in note for note in run.plan.applications[0].notes)
 
 
 async def test_a_failback_goes_on_while_the_owner_edits_another_member(clouddns: CloudDNSWorld) -> None:

@@ -1,5 +1,6 @@
 """Records that cannot be steered or changed: the live check, plans and survivability say so before any incident."""
 
+import re
 import time
 from collections.abc import Sequence
 from dataclasses import replace
@@ -48,36 +49,41 @@ async def looked_at(policy: Policy, *, prepared: bool = True) -> tuple[list[Perm
     )
 
 
+def mentions(sentence: str, words: str) -> bool:
+    """In `words`, … stands for any text."""
+    return re.search(".*".join(map(re.escape, words.split("…"))), sentence) is not None
+
+
 async def assert_refused(policy: Policy, words: str, **how: Any) -> None:
     found, snapshot = await looked_at(policy, **how)
-    assert any(words in one.sentence for one in found if not one.warning), found
+    assert any(mentions(one.sentence, words) for one in found if not one.warning), found
     (part,) = what_if(snapshot, policy, NORTH).applications
     assert not part.records
     (outcome,) = survivability(snapshot, policy, [NORTH]).outcomes
-    assert [words in one.sentence and one.certain for one in outcome.names] == [True]
+    assert [mentions(one.sentence, words) and one.certain for one in outcome.names] == [True]
     assert outcome.survives is False
 
 
 @pytest.mark.parametrize(
     ("rows", "words"),
     [
-        ([], "failover creates none"),
-        ([BOTH[0], alias("legacy", Weight=1)], "no member leads to the endpoint of south-1"),
+        ([], "has no records… create the routing records"),
+        ([BOTH[0], alias("legacy", Weight=1)], "`steer: {south-1: SET-IDENTIFIER}`"),
         (
             [valued("both", "A", ADDRESSES["north"], ADDRESSES["south"], Weight=1)],
             "leads to north-1 and south-1",
         ),
-        ([*BOTH, alias("again", target=host("north"), Weight=1)], "north-1 has several members"),
-        ([*BOTH, alias("north", "AAAA", Weight=1)], "south-1 has an A member and no AAAA member"),
+        ([*BOTH, alias("again", target=host("north"), Weight=1)], "north-1 has several"),
+        ([*BOTH, alias("north", "AAAA", Weight=1)], "south-1 has an A … no AAAA"),
         (
             [*BOTH, alias("north", "AAAA", Weight=1), alias("south", "AAAA", Weight=0)],
-            "only one of A and AAAA",
+            "only one of its A and AAAA",
         ),
         (
             [*BOTH, alias("north", "AAAA", Region="eu-west-1"), alias("south", "AAAA", Region="us-east-1")],
             "routed differently",
         ),
-        ([alias("north", Weight=0), alias("south", Weight=0)], "all of its weights are 0"),
+        ([alias("north", Weight=0), alias("south", Weight=0)], "all weights … are 0"),
         (
             [
                 alias("north", GeoLocation={"ContinentCode": "EU"}),
@@ -116,7 +122,7 @@ async def test_a_record_of_a_traffic_policy_is_refused(route53: Route53World) ->
     route53.fake.rrsets |= {
         key: replace(one, instance="i-1") for key, one in route53.fake.rrsets.items() if one.alias
     }
-    await assert_refused(steering(route53.zone, "north", "south"), "made by a traffic policy")
+    await assert_refused(steering(route53.zone, "north", "south"), "Route 53 traffic policy")
 
 
 async def test_members_with_routing_controls_are_refused(route53: Route53World) -> None:
@@ -126,7 +132,7 @@ async def test_members_with_routing_controls_are_refused(route53: Route53World) 
     route53.fake.put(
         alias("north", Failover="PRIMARY", HealthCheckId=check), alias("south", Failover="SECONDARY")
     )
-    await assert_refused(steering(route53.zone, "north", "south"), "routing control of ARC")
+    await assert_refused(steering(route53.zone, "north", "south"), "ARC routing control")
 
 
 async def test_latency_members_need_the_check_that_always_fails(route53: Route53World) -> None:
@@ -170,23 +176,23 @@ async def test_routing_by_geography_is_refused_at_cloud_dns(clouddns: CloudDNSWo
         (
             BOTH,
             RecordType.A,
-            "it is an alias of dualstack.north-1.example.net., which failover never replaces: write `steer: true`",
+            "an alias of dualstack.north-1.example.net., … never replaces: set `steer: true`",
         ),
-        (BOTH, RecordType.CNAME, "beside which no CNAME can stand: write `steer: true`"),
+        (BOTH, RecordType.CNAME, "with a CNAME: set `steer: true`"),
         (
             [valued(one, "CNAME", host(one), Weight=100) for one in ("north", "south")],
             RecordType.CNAME,
-            "it has weighted records",
+            "has weighted records",
         ),
         (
             [valued("primary", "CNAME", host("north"), Failover="PRIMARY")],
             RecordType.CNAME,
-            "it is a failover record primary,",
+            "is a failover record primary,",
         ),
         (
             [valued(one, "A", ADDRESSES[one], Weight=100) for one in ("north", "south")],
             RecordType.A,
-            "it has weighted records",
+            "has weighted records",
         ),
     ],
 )
@@ -202,7 +208,7 @@ async def test_a_name_without_steer_promises_no_change_of_routing_records(
 @pytest.mark.parametrize(
     ("row", "words"),
     [
-        (valued("", "A", "192.0.2.200"), "leads to 192.0.2.200 and to no cluster"),
+        (valued("", "A", "192.0.2.200"), "192.0.2.200 and not to any cluster"),
         (
             alias("north", "AAAA", Weight=1),
             "AAAA sends clients to alias of dualstack.north-1.example.net. (north-1)",
@@ -270,8 +276,6 @@ async def test_the_loss_of_a_names_only_cluster_is_not_survived(
     policy = steering(route53.zone, "north")
     _, snapshot = await looked_at(policy)
     (outcome,) = survivability(snapshot, policy, [NORTH]).outcomes
-    assert [(one.certain, "has no cluster left" in one.sentence) for one in outcome.names] == [
-        (certain, True)
-    ]
+    assert [(one.certain, "has nothing left" in one.sentence) for one in outcome.names] == [(certain, True)]
     (unread,) = survivability(replace(snapshot, zones=()), policy, [NORTH]).outcomes
     assert [(one.certain, "could not be read" in one.sentence) for one in unread.names] == [(False, True)]

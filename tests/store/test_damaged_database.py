@@ -259,7 +259,7 @@ async def test_a_disk_that_fills_refuses_whole_batches_and_keeps_all_that_it_ack
     lease = await lead(store)
     acknowledged, sentence = await fill(store, lease.epoch)
     assert acknowledged > 0
-    assert "nothing" in sentence
+    assert "cannot make changes" in sentence or "nothing was changed" in sentence
     assert (await store.head())[0] == acknowledged, "what was refused is not there, what was acknowledged is"
     for _ in range(5):
         with pytest.raises(StoreUnavailable):

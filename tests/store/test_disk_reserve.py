@@ -57,7 +57,7 @@ async def test_a_disaster_on_a_full_disk_is_journaled_in_the_reserve(disk: Disk)
         if number == 10:
             disk.fill()  # what filled the disk goes on writing
     assert len(await store.entries()) == 600
-    assert "make room" in store.disk_warning
+    assert "free up" in store.disk_warning
     with pytest.raises(StoreUnavailable, match="full"):
         await store.append_batch(lease.epoch, [("run", said("x" * 20 * MIB))])
     disk.clear()
@@ -70,7 +70,7 @@ async def test_a_disaster_on_a_full_disk_is_journaled_in_the_reserve(disk: Disk)
 def test_the_file_stands_only_where_the_disk_has_room_for_twice_as_much(small_disk: Path) -> None:
     large = DiskReserve(small_disk, 400 * 1024)
     large.keep(0.0)
-    assert "make room" in large.warning
+    assert "free up" in large.warning
     assert not (small_disk / FILE_NAME).exists()
     small = DiskReserve(small_disk, 100 * 1024)
     small.keep(0.0)

@@ -131,7 +131,7 @@ def test_no_store_and_strange_files_are_sentences(tmp_path: Path) -> None:
     other = sqlite3.connect(tmp_path / "failover.db")
     other.execute("CREATE TABLE songs (name TEXT)")
     other.close()
-    with pytest.raises(NoStore, match="not a database of failover"):
+    with pytest.raises(NoStore, match="not a failover database"):
         open_reader(tmp_path)
 
 

@@ -148,7 +148,7 @@ async def test_a_backup_has_the_journal_up_to_its_documents_while_the_store_grow
     )
     assert verified(tmp_path / "backup") == before
     await write(tmp_path / "backup", 1)
-    with pytest.raises(StoreDoubt, match="no longer has journal entry 1"):
+    with pytest.raises(StoreDoubt, match=r"journal entry 1\b.*no longer has"):
         write_backup(tmp_path / "broken", contents, lambda _: None)
     assert not has_store(tmp_path / "broken")
 

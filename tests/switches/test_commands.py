@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import threading
 from collections.abc import AsyncIterator, Sequence
 from typing import Any
@@ -76,7 +77,7 @@ async def test_the_selftest_undoes_no_change_between_its_reading_and_its_write(r
 
     other.vendor.touch = late  # type: ignore[method-assign]
     result, detail = write_of(await selftest(rig.policy, "public", acting={other.name: other}))
-    assert (result, "changed during the write" in detail, rig.served) == ("unknown", True, ["south"])
+    assert (result, "changed during a write" in detail, rig.served) == ("unknown", True, ["south"])
 
 
 @only("arc")
@@ -125,8 +126,8 @@ async def test_status_and_discovery_tell_our_switches_from_the_owners(stored: Ri
     assert (await roles(stored))["west-1"] == "switched on by failover"
     shown = " ".join((await run("dns status")).split())
     assert "1 of 1" in shown
-    assert "failover has switched north-1 off" in shown
-    assert "failover has switched west-1 on" in shown
+    assert "switched traffic to north-1 off" in shown
+    assert "switched traffic to west-1 on" in shown
     await run("dns verify")
     assert not await live_problems(stored)
     stored.fake.put(*written)
@@ -142,13 +143,13 @@ async def test_without_a_store_that_can_be_read_they_say_unknown(rig: Rig, damag
     await rig.switch(west=True)
     assert (await roles(rig))["west-1"] == "on, unknown by whom"
     shown = " ".join((await rig.folder.run("dns status")).split())
-    assert "unknown public: warning: it is unknown which members failover has switched" in shown
+    assert "unknown public: warning: it is unknown which" in shown
 
 
 @only("cloudflare-lb")
 async def test_a_pool_that_only_the_store_lists_is_not_simply_called_missing(rig: Rig) -> None:
     await rig.switch(north=False)
-    assert "is listed only with the store" in " ".join((await rig.folder.run("dns status", 3)).split())
+    assert "does not see pools" in " ".join((await rig.folder.run("dns status", 3)).split())
 
 
 async def live_problems(rig: Rig) -> list[str]:
@@ -183,6 +184,6 @@ async def test_status_compares_two_providers_of_one_name(stored: Rig) -> None:
         await stored.folder.run("dns status")
         await stored.switch(north=False)
         shown = " ".join((await stored.folder.run("dns status", 3)).split())
-        assert "holds south-1, and north-1, south-1 at second" in shown
+        assert re.search(r"to south-1 in this zone\D* north-1, south-1 at second", shown)
     finally:
         await second.fake.stop()

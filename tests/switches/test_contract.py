@@ -54,7 +54,7 @@ async def test_a_stale_change_a_deposed_controller_and_an_expired_permit_send_no
     with pytest.raises(Conflict):
         await rig.send(stale)
     change = await rig.planned(north=True)
-    with pytest.raises(Unavailable, match="permit"):
+    with pytest.raises(Unavailable, match=r"for sending .*expired"):
         await rig.send(change, seconds=-1)
     await rig.lead()
     with pytest.raises(FencedOff):
@@ -148,4 +148,4 @@ async def test_a_policy_must_accept_the_fence_and_steer(rig: Rig) -> None:
     rig.folder.publish(STEERED | {"steer": False})
     said = " ".join((await rig.folder.run("validate", 1) + rig.folder.told).split())
     assert "fence: best-effort" in said
-    assert "holds no records" in said
+    assert "stores no DNS records" in said

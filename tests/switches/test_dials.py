@@ -122,7 +122,7 @@ async def test_a_load_balancers_arn_finds_the_cluster_with_its_host_name(
 
 async def test_an_elastic_ip_is_named_by_its_region(rig: Rig) -> None:
     rig.members[0]["EndpointDescriptions"][0]["EndpointId"] = "eipalloc-0123"
-    assert "no member leads to the endpoint of north-1" in (await rig.read()).unwritable
+    assert "`steer: {north-1: SET-IDENTIFIER}`" in (await rig.read()).unwritable
     rig.folder.publish(STEERED | {"steer": {"north-1": "eu-west-1"}})
     rig.zone = rig.open()
     await rig.switch(north=False)

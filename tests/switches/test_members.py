@@ -2,6 +2,7 @@
 
 import codecs
 import json
+import re
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -54,7 +55,7 @@ async def test_a_pool_that_cannot_serve_is_named_and_takes_nothing_over(
     rig.members[1] |= pool
     rig.members[1]["origins"][0] |= origin
     assert (rig.served, (await rig.read()).answered) == (["north"], ("north-1",))
-    assert "so it gets no clients" in await warnings(rig)
+    assert "pool gets no clients" in await warnings(rig)
     with pytest.raises(Rejected):
         await rig.switch(north=False)
 
@@ -90,7 +91,7 @@ async def test_a_stopped_endpoint_takes_nothing_over_and_stays_enabled(rig: Rig)
 @only("traffic-manager")
 async def test_nothing_goes_off_for_a_standby_that_turns_out_to_be_stopped(rig: Rig) -> None:
     rig.fake.monitored = {"west-1": "Stopped"}
-    with pytest.raises(OutcomeUnknown, match="last member"):
+    with pytest.raises(OutcomeUnknown, match="disable the last"):
         await rig.switch(north=False, south=False, west=True)
     assert rig.served == ["south"]
 
@@ -130,7 +131,7 @@ async def test_the_places_of_a_pool_without_a_successor_are_named(rig: Rig) -> N
     rig.members[0] |= {"id": NEW, "name": "other"}
     rig.members[0]["origins"].append({"address": "192.0.2.77", "enabled": True})
     balancer["default_pools"].append(NEW)
-    assert "restores region_pools/WEU, region_pools/ENAM, country_pools/DE, fallback_pool:" in await warnings(
+    assert "fields region_pools/WEU, region_pools/ENAM, country_pools/DE, fallback_pool:" in await warnings(
         rig
     )
 
@@ -191,7 +192,7 @@ async def test_a_balancer_by_place_has_no_shares_and_a_failback_finds_its_new_po
     async with story(policy, north=2, south=2, west=2) as told:
         await told.lose_north()
         (run,) = told.controller.context.runs.values()
-        assert any("the shares are unknown" in one for one in run.plan.applications[0].notes)
+        assert any("shares are unknown" in one for one in run.plan.applications[0].notes)
         rig.fake.held[NAME]["pools"][0]["id"] = NEW
         balancer["default_pools"].append(NEW)
         # The controller switches that pool off again. A failback planned meanwhile would rightly fail as outdated.
@@ -212,4 +213,7 @@ async def test_the_loss_of_the_only_pool_that_can_serve_is_not_survived(rig: Rig
     async with story(policy, north=2, south=2, west=2) as told:
         found = await told.controller.context.survivability()
     said = {one.sentence for outcome in found.outcomes for one in outcome.names if one.certain}
-    assert f"without north-1, {NAME} of shop has no cluster left" in said
+    assert any(
+        re.search(rf"north-1 is lost, [\w ]*{re.escape(NAME)} [\w ]*shop has nothing left[a-z ]*$", one)
+        for one in said
+    )

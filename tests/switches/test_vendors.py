@@ -83,7 +83,7 @@ async def test_pools_in_failover_order_return_to_their_place_among_the_owners_ed
 async def test_rules_that_choose_pools_and_a_pool_deleted_while_off_are_named(rig: Rig) -> None:
     await rig.switch(north=False)
     del rig.row["pools"][0]
-    assert "no member leads to the endpoint of north-1" in (await rig.read()).unwritable
+    assert "`steer: {north-1: SET-IDENTIFIER}`" in (await rig.read()).unwritable
     rig.row["balancer"]["rules"] = [{"name": "api", "overrides": {"default_pools": [SOUTH]}}]
     assert "rule 'api'" in (await rig.read()).unwritable
 
@@ -93,7 +93,7 @@ async def test_priorities_and_a_geographic_profile(rig: Rig) -> None:
     rig.row["profile"]["properties"]["trafficRoutingMethod"] = "Priority"
     assert (await rig.read()).answered == ("north-1",)
     rig.row["profile"]["properties"]["trafficRoutingMethod"] = "Geographic"
-    with pytest.raises(Rejected, match="no substitute"):
+    with pytest.raises(Rejected, match="nest a Priority profile"):
         await rig.switch(north=False)
 
 
@@ -206,7 +206,7 @@ async def test_more_than_ten_controls_go_on_first_and_wait_for_the_safety_rule(r
 async def test_a_safety_rule_that_refuses_the_second_call_leaves_the_standbys_on(rig: Rig) -> None:
     old, new = many_controls(rig)
     rig.fake.on_range = (8, 14)
-    with pytest.raises(OutcomeUnknown, match="safetyrule/lab; a part of the change was accepted"):
+    with pytest.raises(OutcomeUnknown, match=r"safetyrule/lab; .*accepted a part"):
         await rig.switch(**dict.fromkeys(old, False), **dict.fromkeys(new, True))
     held = await rig.read()
     assert {f"{one}-1" for one in new} <= set(held.answered)
@@ -217,4 +217,4 @@ async def test_a_safety_rule_that_refuses_the_second_call_leaves_the_standbys_on
 async def test_two_names_do_not_share_members(rig: Rig) -> None:
     rig.folder.publish(STEERED, STEERED | {"name": "www.example.test"})
     rig.zone = rig.open()
-    assert "www.example.test. has the same members" in (await rig.read()).unwritable
+    assert "www.example.test. shares" in (await rig.read()).unwritable

@@ -229,7 +229,7 @@ async def test_a_renewed_certificate_is_served_and_a_broken_one_is_told(
         assert second != first
         key.write_text("half of a")
         assert await shown() == second, "the last good pair stays"
-        assert "cannot be used" in watched.warning(NOW)
+        assert f"{key} cannot be used" in watched.warning(NOW)
         write(authority, tmp_path)
         assert await shown() not in (first, second)
         assert watched.warning(NOW) == ""
@@ -237,7 +237,7 @@ async def test_a_renewed_certificate_is_served_and_a_broken_one_is_told(
     assert watched.warning(NOW - timedelta(days=10)) == "", (
         "a certificate of a month is not renewed after ten days"
     )
-    assert "ends on 2026-03-02" in watched.warning(NOW)
+    assert "expires on 2026-03-02" in watched.warning(NOW)
     early = NOW - timedelta(days=5)
     assert (bool(watched.warning(early)), watched.pages(early), watched.pages(NOW)) == (True, False, True)
-    assert "ended on 2026-03-02" in watched.warning(NOW + timedelta(days=1))
+    assert "expired on 2026-03-02" in watched.warning(NOW + timedelta(days=1))

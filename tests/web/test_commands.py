@@ -108,7 +108,7 @@ async def test_what_is_no_command_is_400(tmp_path: Path, body: bytes) -> None:
         headers = {"Content-Type": "application/json"}
         async with client.post(COMMAND_PATH, data=body, headers=headers) as response:
             assert response.status == 400
-            assert (await response.text()).startswith("not a command")
+            assert "not a valid command" in await response.text()
     assert controller.commands == []
 
 

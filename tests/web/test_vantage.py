@@ -1,6 +1,7 @@
 """The vantage process with a small controller over TLS: it probes, reports, and continues while the controller is away."""
 
 import asyncio
+import re
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -118,7 +119,7 @@ async def test_a_vantage_whose_clock_is_a_year_ahead_convicts_nobody(controller:
         (ahead,) = there.app[CLOCKS].values()
     said = {item.sequence - 10**6: item for item in heard(controller) if item.sequence >= 10**6}
     assert [said[number].outcome for number in (0, 1)] == [Outcome.LOCAL, Outcome.TLS]
-    assert said[0].detail.startswith("our clock is 365 days ahead of the controller's: ")
+    assert re.match(r"[^:]*clock is 365 days ahead of the controller's: ", said[0].detail)
     assert format_offset(ahead) == "365 days ahead of"
 
 
@@ -218,7 +219,7 @@ async def test_a_vantage_whose_references_are_silent_says_that_it_suspects_itsel
     controller.policy = replace(controller.policy, fleet=replace(fleet, vantages=named))
     async with served(controller) as there, looking(there):
         await until(lambda: any(report.suspect for report in controller.reports))
-    assert controller.reports[-1].suspect == "only 0 of 3 references answer (silent: east, west, far)"
+    assert re.fullmatch(r"only 0 of 3 reference.*: east, west, far\)", controller.reports[-1].suspect)
 
 
 async def test_when_it_is_stopped_it_probes_nothing_more(controller: SmallController) -> None:

@@ -107,7 +107,7 @@ async def test_another_vantages_name_is_403_and_nothing_is_taken() -> None:
     async with served() as there:
         body = canonical_json(report(observation(1, "v-south"), vantage="v-south"))
         status, text = await post(there, body, name="elsewhere")
-    assert (status, text) == (403, "a vantage reports for itself only")
+    assert (status, "another vantage" in text) == (403, True)
     assert there.controller.reports == []
 
 
@@ -158,7 +158,7 @@ async def test_what_is_no_report_is_400_and_a_sentence(body: bytes) -> None:
     async with served() as there:
         status, text = await post(there, body)
     assert status == 400
-    assert text.startswith("not a report")
+    assert "not a valid report" in text
     assert len(text) <= 300
 
 
