@@ -121,7 +121,7 @@ def play_case(number: int) -> Case | None:
 
 
 def gives_reason(world: SimulatedWorld) -> bool:
-    """True if `failover status` shows something that a person can act on. It always says that no controller acts."""
+    """True if `failover status` shows something that a person can act on. It always reports a missing leader."""
     process = world.acting
     if process is None or process.controller is None or not process.responsive:
         return True
@@ -131,8 +131,8 @@ def gives_reason(world: SimulatedWorld) -> bool:
     told = any(
         one.shown is Shown.TASK or one.code in ("zone", "zone-unreadable", "name-server") for one in found
     )
-    # While automation confirms a loss, warms up or decides, the headline has the command that does not wait.
-    return told or waits or any(one.doing.endswith("does not wait.") for one in found)
+    # While automation confirms a loss, warms up or decides, the headline has the command that moves traffic now.
+    return told or waits or any("To move traffic now" in one.doing for one in found)
 
 
 def play_cases(numbers: Sequence[int], processes: int) -> Iterator[Case]:

@@ -42,7 +42,7 @@ def test_a_switch_a_fenced_promotion_and_a_clone(tmp_path: Path) -> None:
 def test_a_lost_write_before_the_printed_time_is_a_violation() -> None:
     early, late = "2026-01-01T12:00:03+00:00", "2026-01-01T12:00:04+00:00"
     assert check_recovery_point({"first_lost": late, "safe_until": early}) == []
-    assert check_recovery_point({"first_lost": early, "safe_until": late}) == [
-        "the write of 12:00:03.0 UTC is lost, and the plan said safe until 12:00:04.0 UTC"
-    ]
+    (violation,) = check_recovery_point({"first_lost": early, "safe_until": late})
+    assert "12:00:03.0 UTC is lost" in violation
+    assert "until 12:00:04.0 UTC" in violation
     assert check_recovery_point({"first_lost": early, "safe_until": None}) != []

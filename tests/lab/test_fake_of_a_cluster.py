@@ -1,4 +1,4 @@
-"""The twin of a cluster puts whole replicas on nodes."""
+"""The fake of a cluster puts whole replicas on nodes."""
 
 from failover.controller.clock import SystemClock
 from failover.lab.fakes.cluster import ClusterWorld

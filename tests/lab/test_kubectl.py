@@ -81,7 +81,7 @@ async def test_every_group_can_be_discovered_and_short_names_lead_to_their_resou
 async def test_a_parameter_that_is_no_number_is_a_bad_request(tmp_path: Path, query: str) -> None:
     async with a_cluster(tmp_path) as client, client.get(f"/api/v1/pods?{query}") as response:
         assert response.status == 400, await response.text()
-        assert "no whole number" in (await response.json())["message"]
+        assert "integer" in (await response.json())["message"]
 
 
 def field(number: int, value: bytes) -> bytes:
@@ -138,7 +138,7 @@ async def test_can_i_is_answered_in_protobuf_and_in_json(
     "body", [b"", b"k8s\x00\x12\x7f", b"k8s\x00\x0b", b"\xff" * 20, b"k8s\x00" + b"\xff" * 12]
 )
 def test_what_is_no_review_is_no_review(body: bytes) -> None:
-    with pytest.raises(ValueError, match=r"it is not|it ends|wire type"):
+    with pytest.raises(ValueError, match=r"protobuf"):
         review_of(body, "SelfSubjectAccessReview")
 
 

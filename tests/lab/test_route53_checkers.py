@@ -140,7 +140,7 @@ def test_a_lab_is_served_by_the_providers_that_are_asked_for() -> None:
     for providers, weights, said in (
         (("route66",), False, "there is no DNS provider 'route66'"),
         (("rfc2136",), True, "rfc2136 has no weighted records"),
-        (("route53", "route53"), False, "each DNS provider once"),
+        (("route53", "route53"), False, "only once"),
     ):
         with pytest.raises(ScenarioError, match=said):
             dns_lab_options(providers, weights=weights)

@@ -54,16 +54,18 @@ def test_only_a_fence_may_have_stopped_the_controller_that_woke_up(lab: LabProce
 
 def test_a_change_that_never_came_to_a_provider_is_told(lab: LabProcesses) -> None:
     without = {provider: fences for provider, fences in EVERYWHERE.items() if provider != "route53"}
-    assert played(lab, without, FENCED) == [
-        "route53 never refused a change with an older epoch than its fence"
-    ]
-    wrong = played(lab, EVERYWHERE, {zone: "FencedOff" for zone in PROVIDERS if zone != "lab-test-clouddns"})
-    assert wrong == ["the thawed controller's change of zone lab-test-clouddns ended as: never sent "]
+    (wrong,) = played(lab, without, FENCED)
+    assert "provider route53" in wrong
+    (wrong,) = played(
+        lab, EVERYWHERE, {zone: "FencedOff" for zone in PROVIDERS if zone != "lab-test-clouddns"}
+    )
+    assert "zone lab-test-clouddns" in wrong
+    assert "never sent" in wrong
 
 
 @pytest.mark.parametrize("stands", [OLD, "", "v=spf1 -all"])
 def test_a_refusal_for_another_reason_than_a_newer_fence_does_not_count(
     lab: LabProcesses, stands: str
 ) -> None:
-    wrong = played(lab, {**EVERYWHERE, "rfc2136": (OLD, stands)}, FENCED)
-    assert wrong == ["rfc2136 never refused a change with an older epoch than its fence"]
+    (wrong,) = played(lab, {**EVERYWHERE, "rfc2136": (OLD, stands)}, FENCED)
+    assert "provider rfc2136" in wrong

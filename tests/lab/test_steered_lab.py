@@ -69,9 +69,9 @@ def test_the_policy_says_only_that_the_name_is_steered(provider: str, tmp_path: 
 
 
 def test_steering_needs_a_provider_with_routing_records_and_no_weights_of_ours() -> None:
-    with pytest.raises(ScenarioError, match="rfc2136 has no routing records"):
+    with pytest.raises(ScenarioError, match=r"routing records.*rfc2136"):
         dns_lab_options((), weights=False, steer=True)
-    with pytest.raises(ScenarioError, match="its owner's weights"):
+    with pytest.raises(ScenarioError, match="--weights or --steer"):
         dns_lab_options(("route53",), weights=True, steer=True)
 
 

@@ -97,7 +97,7 @@ def test_one_that_was_frozen_past_its_lease_wakes_up_to_refusals(shop: Shop) -> 
         shop.until(lambda seen: seen["leader"]["epoch"] > before["leader"]["epoch"])
         holder = shop.until(lambda seen: True)["leader"]["holder"]
         shop.lab.send_signal("controller", signal.SIGCONT)
-        shop.until(lambda seen: shop.lab.log_tail("controller").count("leader") > 1)
+        shop.until(lambda seen: "leader.lost" in shop.lab.log_tail("controller"))
         status = shop.status()
         assert status is not None
         assert status["leader"]["holder"] == holder

@@ -26,6 +26,7 @@ from failover.model.database_steps import DatabaseAction
 from failover.model.databases import Driver, Promote
 from failover.model.policy import Mode
 from failover.planner.databases import parts
+from tests.simulation.worlds import gaps_of
 from tests.support.policies import policy
 
 SEEDS = DATABASE_SEEDS[:1000]
@@ -60,7 +61,7 @@ def test_a_sweep_with_a_database_has_marks_of_its_own() -> None:
     found.refusals.update(coverage.DATABASE_ONLY_RULES)
     assert found.below_the_mark() == []
     del found.checks["I48 NoSecondWriter"]
-    assert found.below_the_mark() == ["oracle I48 NoSecondWriter: 0 of 1"]
+    assert gaps_of(found) == ["oracle I48 NoSecondWriter: 0 of 1"]
 
 
 def world_with(promote: Promote, shape: str) -> SimulatedWorld:
@@ -100,7 +101,7 @@ async def crash_at(point: int, loss: str, promote: Promote, shape: str) -> bool:
         left = [
             one
             for one in whole.unsettled()
-            if not (one.startswith("north-a1 does") and loss != "database-switched")
+            if not ("north-a1 does not replicate" in one and loss != "database-switched")
         ]
         return database.tenure > 0 and not left and all(run.closed for run in runs.by_id.values())
 

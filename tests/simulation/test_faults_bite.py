@@ -69,7 +69,7 @@ def test_survivors_lose_nodes_while_a_move_is_on_its_way() -> None:
         lost = ScheduledFault(number=number, fault="survivors-lose-nodes", at=26.0, seconds=115.0)
         played = play(5, [lost, killed], shape=SHAPES["small"], tell=True)
         assert played.violations == []
-        moments = [float(line.split()[0]) for line in played.lines if " lost: " in line]
+        moments = [float(line.split()[0]) for line in played.lines if " nodes in each of " in line]
         opened = [float(line.split()[0]) for line in played.lines if " run.opened " in line]
         struck += any(opened[0] <= moment <= opened[0] + 5.0 for moment in moments)
     assert struck
@@ -186,7 +186,7 @@ def test_only_lists_break_off() -> None:
         ports = {name: SimClusterPort(world, place, process) for name, place in world.clusters.items()}
         undo = begin(world, "api-list-breaks-off")
         (name,) = (name for name, place in world.clusters.items() if place.api)
-        with pytest.raises(Unavailable, match="broke off"):
+        with pytest.raises(Unavailable, match="first page"):
             await ports[name].inventory([WEB])
         (state,) = await ports[name].read_workloads([WEB])
         assert state.ready == 4
@@ -274,7 +274,9 @@ def test_moves_come_to_their_end_over_writes_that_are_not_answered() -> None:
         evacuations += played.runs["evacuation"]
         told += "\n".join(played.lines)
     assert evacuations
-    assert all(f" {word} before controller-1 sends" in told for word in ("fails", "silent", "isolated"))
+    injected = [line for line in told.splitlines() if "before controller-1 sends" in line]
+    for fault in ("fails", "silent", "isolated"):
+        assert any(f"'{fault}'" in line for line in injected), fault
 
 
 def test_a_write_is_given_up_as_late_as_the_shipped_adapter_gives_it_up() -> None:

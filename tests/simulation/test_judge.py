@@ -234,7 +234,7 @@ def test_unfixed_seeds_are_counted_and_pass_unless_data_is_at_risk(
     listed.write_text("3 I43,I44 no page\n")
     assert swept("3..3", listed)[0] == 0
     listed.write_text("\n3 I43\n")
-    with pytest.raises(UnfixedError, match="line 2 needs a seed, an invariant and the cause"):
+    with pytest.raises(UnfixedError, match=r"line 2 .*seed.*invariant.*cause"):
         read_unfixed(listed)
 
 

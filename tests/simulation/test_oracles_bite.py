@@ -155,20 +155,20 @@ CAUGHT_IN_STORIES = {
 }
 """Mutants that hardly any seed shows: the invariant, and the story in `corpus/` that breaks it."""
 CAUGHT_IN_LOSSES = {
-    "pages-for-consequences": (1, "a plain loss sent"),
-    "outlasts-the-failback": (2, "with failbacks between"),
+    "pages-for-consequences": (1, "instead of one"),
+    "outlasts-the-failback": (2, "separate outages"),
 }
 """Mutants that show in seeds whose only faults are losses: their number, and the oracle's words."""
 HALVES = (
-    ("forgets-the-fence", "I22", "took epoch", 11),
-    ("sends-after-the-lease", "I22", "lease had expired", 1),
-    ("drops-the-owners-check", "I46", "wrote that", 11),
-    ("returns-at-a-flat-weight", "I46", "as its owner wrote", 11),
-    ("pages-for-notices", "I45", "needs nobody", 5),
+    ("forgets-the-fence", "I22", "former leader", 11),
+    ("sends-after-the-lease", "I22", "applied too late", 1),
+    ("drops-the-owners-check", "I46", "forbidden change", 11),
+    ("returns-at-a-flat-weight", "I46", "record's owner", 11),
+    ("pages-for-notices", "I45", "no operator action", 5),
     ("pages-for-what-serves", "I45", "is untrue", 5),
     ("skips-jobs", "I29", "has no result", 25),
-    ("overlooks-windows", "I29", "window is not applied", 25),
-    ("forgets-pushes", "I29", "is not in force", 34),
+    ("overlooks-windows", "I29", "window of the policy", 25),
+    ("forgets-pushes", "I29", "stored policy", 34),
 )
 """Invariants that break in several ways: mutant, invariant, the words in which the oracle must catch it, and the first seed."""
 CAUGHT_BY_THE_JUDGE = (

@@ -140,7 +140,7 @@ def test_a_loader_that_takes_a_blank_file_does_not_pass(monkeypatch: pytest.Monk
     monkeypatch.setattr(PolicySource, "load", lambda source: blank)
     unmet = [sentence for _, sentence in simulate_scenario(SCRIPTS["google-2025-06"]).unmet]
     assert any(sentence.startswith("policy problems") for sentence in unmet)
-    assert any("has no verdict" in sentence for sentence in unmet)
+    assert any("no cluster or region" in sentence for sentence in unmet)
 
 
 # -- files that are wrong ----------------------------------------------------------------------------------------------------
@@ -156,11 +156,11 @@ def test_a_loader_that_takes_a_blank_file_does_not_pass(monkeypatch: pytest.Monk
         ("story: s\ndoes: d\ntimeline: [{at: 1}]\nexpect: {runs: []}", "exactly one of"),
         ("story: s\ndoes: d\ntimeline: [{at: 1, fault: ack, until: 3}]\nexpect: {runs: []}", "timeline.0.until"),
         ("story: s\ndoes: d\ntimeline: [{at: -1, fault: ack}]\nexpect: {runs: []}", "timeline.0.at"),
-        ("story: s\ndoes: d\ntimeline: [{at: 1, fault: ack}]\nexpect: {}", "asks nothing"),
+        ("story: s\ndoes: d\ntimeline: [{at: 1, fault: ack}]\nexpect: {}", "`expect` is empty"),
         ("story: s\ndoes: d\ntimeline: [{at: 1, fault: ack}]\nexpect: {verdicts: {nowhere: DOWN}}", "'nowhere'"),
         ("story: s\ndoes: d\ntimeline: [{at: 1, fault: ack}]\nexpect: {verdicts: {west: [DWON]}}", "no verdict 'DWON'"),
         ("story: s\ndoes: d\ntimeline: [{at: 1, fault: ack}]\nexpect: {records: {shop: [x]}}", "no cluster 'x'"),
-        ("story: s\ndoes: d\ntimeline: [{at: 1, command: {kind: drain}}]\nexpect: {runs: []}", "a verb"),
+        ("story: s\ndoes: d\ntimeline: [{at: 1, command: {kind: drain}}]\nexpect: {runs: []}", "`verb`"),
     ],
 )  # fmt: skip
 def test_a_file_that_is_wrong_is_told_in_a_sentence(text: str, sentence: str) -> None:
@@ -169,14 +169,14 @@ def test_a_file_that_is_wrong_is_told_in_a_sentence(text: str, sentence: str) ->
 
 
 def test_a_scenario_that_is_not_there_names_those_that_are() -> None:
-    with pytest.raises(ScenarioError, match=r"there is no scenario 'atlantis'; there are .*dyn-2016"):
+    with pytest.raises(ScenarioError, match=r"no scenario 'atlantis'.*dyn-2016"):
         load_script("atlantis")
 
 
 @pytest.mark.parametrize(
     ("moment", "sentence"),
     [
-        ("{at: 1, fault: region-killed, of: [atlantis], lasts: 3}", "has no atlantis to choose"),
+        ("{at: 1, fault: region-killed, of: [atlantis], lasts: 3}", "cannot target atlantis"),
         ("{at: 1, fault: ack, lasts: 3}", "leave out `lasts`"),
     ],
 )

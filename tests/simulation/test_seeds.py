@@ -25,6 +25,7 @@ from failover.lab.simulation.saved_seed import (
 from failover.lab.simulation.sweep import Sweep, shrink
 from failover.lab.simulation.unfixed import read_unfixed
 from failover.model.verdict import VerdictKind
+from tests.simulation.worlds import gaps_of
 
 CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.json"))
 """Stories that once showed a defect (of the controller or of an oracle); each says which."""
@@ -51,10 +52,10 @@ def test_a_story_is_played_as_it_was_kept(tmp_path: Path) -> None:
     [
         ("[", "not JSON"),
         ("[" * 100_000, "not JSON"),
-        ("[]", "it is no story"),
-        ('{"seed": 1, "shape": "round", "schedule": [], "about": ""}', "`shape` is one of whole"),
-        ('{"seed": true, "shape": "whole", "schedule": [], "about": ""}', "it is no story"),
-        ('{"seed": 1, "shape": "whole", "schedule": [{"number": 1, "fault": "bad-weather", "at": 1, "seconds": 1, "lasts": false}], "about": ""}', "fault 1 of `schedule` is none"),
+        ("[]", "not a valid saved seed"),
+        ('{"seed": 1, "shape": "round", "schedule": [], "about": ""}', "`shape` .* whole"),
+        ('{"seed": true, "shape": "whole", "schedule": [], "about": ""}', "not a valid saved seed"),
+        ('{"seed": 1, "shape": "whole", "schedule": [{"number": 1, "fault": "bad-weather", "at": 1, "seconds": 1, "lasts": false}], "about": ""}', "fault 1 of `schedule` .*bad-weather"),
         ('{"seed": 1, "shape": "whole", "schedule": [{"number": 1, "fault": "pause", "at": NaN, "seconds": 1, "lasts": false}], "about": ""}', "`at` and `seconds`"),
         (" " * (2 << 20), "larger than"),
     ],
@@ -117,7 +118,7 @@ def test_what_a_thousand_seeds_met_too_seldom_is_said() -> None:
     del found.refusals["held-down"]
     found.checks["I13 NeverEmpty"] = 0
     found.runs["steering"] = 119
-    assert found.below_the_mark() == [
+    assert gaps_of(found) == [
         "fault region-killed: 49 of 50",
         "refusal frozen: 0 of 20",
         "refusal held-down: 0 of 1",
@@ -131,7 +132,7 @@ def test_of_fewer_than_a_thousand_seeds_only_comparisons_are_asked() -> None:
     found = Sweep(seeds=300, checks=Counter(dict.fromkeys(coverage.MIN_COMPARISONS_PER_SEED, 600)))
     assert found.below_the_mark() == []
     found.checks["I44 RestingDivision"] = 17
-    assert found.below_the_mark() == ["oracle I44 RestingDivision: 17 of 600"]
+    assert gaps_of(found) == ["oracle I44 RestingDivision: 17 of 600"]
 
 
 def test_rules_that_are_excused_from_being_met_exist() -> None:

@@ -1,11 +1,13 @@
 """A world in virtual time, for tests of what single faults do to it."""
 
+import re
 from collections import Counter
 from collections.abc import Awaitable, Callable
 
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.fleet import API, SHAPES, WEB
+from failover.lab.simulation.sweep import Sweep
 from failover.lab.simulation.world import SimulatedWorld
 from failover.lab.virtual import run_virtual
 from failover.model.observation import Outcome, Signal
@@ -25,6 +27,11 @@ def begin(world: SimulatedWorld, kind: str, dice: int = 1) -> Undo:
     undo = FAULTS[kind].begin(world)
     assert callable(undo)
     return undo
+
+
+def gaps_of(sweep: Sweep) -> list[str]:
+    """The facts of each coverage gap, such as `run steering: 119 of 120`."""
+    return [re.sub(r" occurred .*(: \d+ of \d+).*", r"\1", gap) for gap in sweep.below_the_mark()]
 
 
 def ready(world: SimulatedWorld) -> dict[str, int]:

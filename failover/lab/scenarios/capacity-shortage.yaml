@@ -1,4 +1,4 @@
-story: A region is lost and the rest cannot hold everything. Thumbnails shed just the replicas that the shop needs, and get them back.
+story: A region fails, and the others lack the capacity for all replicas. The thumbnails application sheds only as many replicas as the shop needs, and gets them back after the failback.
 victim: north
 lab:
   nodes: 1

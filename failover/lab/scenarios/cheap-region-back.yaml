@@ -1,4 +1,4 @@
-story: The cheapest region is lost, and the next cheapest takes over. After the failback, a rebalancing moves four more replicas to the cheap region.
+story: The cheapest region fails, and the next cheapest takes over. After the failback, a rebalancing moves four more replicas to the cheapest region.
 victim: north
 lab:
   prices: {north: 0.01, south: 0.03, west: 0.05}

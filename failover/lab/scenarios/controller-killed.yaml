@@ -1,4 +1,4 @@
-story: The controller is killed during an evacuation. The next one finishes the same run.
+story: The controller is killed during an evacuation. A new controller finishes the same run.
 victim: north
 lab: {ready_s: 4.0}
 steps:

@@ -1,4 +1,4 @@
-story: A copy is cut off and says that all is well. Then the writer's region is lost. A person promotes the copy, and every write before the printed time is there. The old writer is fenced at its return.
+story: A standby database stops replicating but reports no error. Then the writer's region fails. An operator promotes the standby database, which has every write up to the recovery point. The old writer is fenced when it returns.
 victim: north
 lab:
   database: true

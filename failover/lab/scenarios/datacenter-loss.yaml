@@ -1,4 +1,4 @@
-story: One of two datacenters of a region fails. Only its own cluster is evacuated.
+story: One of a region's two datacenters fails. Only the cluster in that datacenter is evacuated.
 victim: north-b
 lab: {preset: five-clusters}
 steps:

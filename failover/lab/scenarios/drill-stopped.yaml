@@ -1,4 +1,4 @@
-story: During a drill, an application breaks where its clients were sent. Only requests by name notice it. The drill stops, and all clients come home.
+story: During a drill, an application fails in a region that took over its traffic. Only the test requests to its DNS name detect this. The drill stops and fails back.
 victim: south
 lab:
   drill: {domains: [region/north], how: region, hold: 10m}

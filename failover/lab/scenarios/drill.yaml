@@ -1,4 +1,4 @@
-story: A drill drains a region, holds it away and brings it back, while vantages ask for the applications by name. Its report is one HTML file.
+story: A drill drains a region, waits, and fails back, while vantages send test requests to the applications' DNS names. The report is one HTML file.
 victim: north
 lab:
   drill: {domains: [region/north], how: region, hold: 10s}

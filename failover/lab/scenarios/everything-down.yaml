@@ -1,4 +1,4 @@
-story: Every region fails at once. That is more likely a fault of our own, so all automation freezes.
+story: Every region fails at once. A monitoring fault is the more likely cause, so all automation freezes.
 victim: north
 steps:
   - wait-healthy

@@ -1,4 +1,4 @@
-story: A region is lost, with weighted records at Route 53 and Cloud DNS. It gets its traffic back in stages of 10, 50 and 100 % of its share.
+story: A region fails, with weighted records at Route 53 and Cloud DNS. The failback returns its traffic in stages of 10, 50 and 100 % of its share.
 victim: north
 lab: {dns: [route53, clouddns], weights: true}
 steps:

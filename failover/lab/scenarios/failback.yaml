@@ -1,4 +1,4 @@
-story: A region is lost and comes back. A person fails back to it, and everything is as it was.
+story: A region fails and recovers. An operator fails back, which restores the original replicas and DNS records.
 victim: north
 steps:
   - wait-healthy

@@ -1,4 +1,4 @@
-story: A region's data plane keeps failing and recovering. Traffic is steered away once, and then the region is held down.
+story: A region's data plane keeps failing and recovering. Traffic is moved away once, and the region is put in hold-down until it is stable.
 victim: north
 steps:
   - wait-healthy

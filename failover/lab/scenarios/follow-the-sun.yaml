@@ -1,4 +1,4 @@
-story: Day begins in the west, and a time window gives it more weight. Replicas move there, added before any is removed.
+story: Day begins in the west, and a time window raises that region's weight. Replicas are added there before any are removed elsewhere.
 victim: west
 lab:
   applications:

@@ -1,4 +1,4 @@
-story: One of two DNS providers is down while a region is lost. The other is changed, and a repair later updates the first.
+story: A region fails while one of two DNS providers is down. The records at the working provider are changed, and a repair later updates the other provider.
 victim: north
 lab: {dns: [rfc2136, route53]}
 steps:

@@ -1,4 +1,4 @@
-story: A region is lost and comes back, while Route 53's API and ARC's endpoint in us-east-1 are dead. Its routing control goes off and on, and everything ends as the owner wrote it.
+story: A region fails and recovers while Route 53's API and ARC's endpoint in us-east-1 are down. The region's routing control is turned off, and the failback restores the original settings.
 victim: north
 lab:
   dns: [arc]

@@ -1,4 +1,4 @@
-story: A region is lost and comes back, with the zone at Azure DNS. Its address goes out and in, and in the end its record set is as its owner wrote it.
+story: A region fails and recovers, with the zone at Azure DNS. Its address is removed from DNS, and the failback restores the original record set.
 victim: north
 lab:
   dns: [azure]

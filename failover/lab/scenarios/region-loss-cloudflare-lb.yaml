@@ -1,4 +1,4 @@
-story: A region is lost and comes back, behind a Cloudflare load balancer. Its pool, which is also the fallback, leaves the balancer and returns, and everything ends as the owner wrote it.
+story: A region behind a Cloudflare load balancer fails and recovers. Its pool, which is also the fallback pool, is removed from the load balancer. The failback restores the original settings.
 victim: north
 lab:
   dns: [cloudflare-lb]

@@ -1,4 +1,4 @@
-story: A region is lost and comes back, with the zone at Cloudflare. Its address goes out and in, and in the end its records are proxied, with their owner's comments and tags.
+story: A region fails and recovers, with the zone at Cloudflare. Its address is removed from DNS. The failback restores the proxied records with their original comments and tags.
 victim: north
 lab:
   dns: [cloudflare]

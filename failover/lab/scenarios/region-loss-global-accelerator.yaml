@@ -1,4 +1,4 @@
-story: A region is lost and comes back, behind AWS Global Accelerator. Its traffic dial goes to 0 and returns in two stages, and everything ends as the owner wrote it.
+story: A region behind AWS Global Accelerator fails and recovers. Its traffic dial is set to 0, and the failback restores the original value in two stages.
 victim: north
 lab:
   dns: [global-accelerator]

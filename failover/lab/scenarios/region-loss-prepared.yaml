@@ -1,9 +1,9 @@
-story: A region is lost while Route 53's API is down. Health checks that were prepared remove the region from the answers, and its replicas start elsewhere. Once the API is back, the DNS change follows.
+story: A region fails while Route 53's API is down. Health checks created in advance remove the region from DNS answers, and its replicas start elsewhere. The DNS records are changed once the API is back.
 victim: north
 lab: {dns: [route53], weights: true, prepare: true}
 steps:
   - wait-healthy
-  - command: [dns, prepare, lab-test, --yes, --reason, for the day on which the API is away]
+  - command: [dns, prepare, lab-test, --yes, --reason, in case the API is unreachable]
   - wait-run: {state: done, within: 120}
   - fault: {kind: dns-provider, target: route53, down: true}
   - sleep: 3

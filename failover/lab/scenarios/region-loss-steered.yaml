@@ -1,4 +1,4 @@
-story: A region is lost and comes back, with its owner's weighted aliases at Route 53. Its member goes off and on, and the records end as the owner wrote them.
+story: A region fails and recovers, with weighted aliases at Route 53 that another tool owns. The region's routing record is disabled, and the failback restores the original records.
 victim: north
 lab:
   dns: [route53]

@@ -1,4 +1,4 @@
-story: A region is lost and comes back, behind Azure Traffic Manager. Its endpoint is disabled and enabled again, and everything ends as the owner wrote it.
+story: A region behind Azure Traffic Manager fails and recovers. Its endpoint is disabled, and the failback restores the original settings.
 victim: north
 lab:
   dns: [traffic-manager]

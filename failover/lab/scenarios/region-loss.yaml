@@ -1,4 +1,4 @@
-story: A region is lost. Its replicas run elsewhere, and DNS no longer names it. Then it comes back, and nothing moves by itself.
+story: A region fails. Its replicas start in other regions, and its address is removed from DNS. When the region recovers, nothing moves back automatically.
 victim: north
 steps:
   - wait-healthy

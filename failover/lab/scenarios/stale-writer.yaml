@@ -1,4 +1,4 @@
-story: The controller is frozen just before it sends its DNS changes, and another one finishes the evacuation. The first then continues and sends them, and each provider's fence refuses them.
+story: The leader is frozen just before it sends its DNS changes, and a standby controller finishes the evacuation. The former leader then resumes and sends the changes. The fence at each DNS provider rejects them.
 victim: north
 lab:
   dns: [rfc2136, route53, clouddns]

@@ -1,4 +1,4 @@
-story: One vantage loses its path to a region that all others reach. Nothing moves.
+story: One vantage cannot reach a region that all other vantages still reach. Nothing moves.
 victim: north
 steps:
   - wait-healthy

@@ -19,7 +19,7 @@ from failover.controller.state.journal_state import JournalState
 from failover.execution.guards import admission, blast_radius, evidence, permits
 from failover.execution.runs import step_machine
 from failover.health import detector, intermittent, quorum, series, warmup
-from failover.lab.fakes import cluster as twin_cluster
+from failover.lab.fakes import cluster as fake_cluster
 from failover.lab.simulation import simulated_ports, simulated_targets, world
 from failover.model import api
 from failover.model.errors import StaleEpoch, StoreUnavailable
@@ -248,13 +248,13 @@ def deltas() -> list[Patch]:
 
     return [
         (simulated_ports.SimClusterPort, "_apply", apply),
-        (twin_cluster.InMemoryCluster, "_check_version", returns_none),
+        (fake_cluster.InMemoryCluster, "_check_version", returns_none),
     ]
 
 
 def no_precondition() -> list[Patch]:
     """The API server accepts writes with an old resource version."""
-    return [(twin_cluster.InMemoryCluster, "_check_version", returns_none)]
+    return [(fake_cluster.InMemoryCluster, "_check_version", returns_none)]
 
 
 def no_read_back() -> list[Patch]:
@@ -386,8 +386,8 @@ def forgets_the_fence() -> list[Patch]:
         (leadership.Leadership, "acting", lambda self, now: self.lease is not None),
         (Permit, "is_valid_at", lambda self, now: True),
         (permits, "_leadership_refusals", nothing),
-        (twin_cluster.InMemoryCluster, "_check_fence", returns_none),
-        (twin_cluster.InMemoryCluster, "_check_version", returns_none),
+        (fake_cluster.InMemoryCluster, "_check_fence", returns_none),
+        (fake_cluster.InMemoryCluster, "_check_version", returns_none),
         (record_steps, "_refuse_if_stale", returns_none),
     ]
 

@@ -148,7 +148,7 @@ def test_a_successor_that_lost_its_credentials_with_the_region_hands_over(tmp_pa
         restrict(world, unfit, ZONE, read=refused, change=refused)
         await world.until(lambda: len(world.addresses(ZONE, NAME)) == 2, seconds=120, step=1)
         assert world.acting() == list({"south", "west"} - {unfit})
-        assert "it can use zone example-test, and this controller cannot" in handovers(world)[0]
+        assert "can use zone example-test" in handovers(world)[0]
 
     play(story, tmp_path)
 
@@ -216,7 +216,7 @@ def test_a_standby_that_proves_nothing_is_never_fit(tmp_path: Path) -> None:
         await world.clock.sleep(2)
         assert ((await survives(world))["region/north"], warnings(world)) == (None, {})
         await world.until(lambda: len(warnings(world)) == 2, seconds=90, step=1)
-        assert "has not shown that it could act" in warnings(world)["west"]
+        assert "not confirmed" in warnings(world)["west"]
 
     play(story, tmp_path)
 

@@ -1,14 +1,14 @@
 story: |
-  AWS, the same day. The network load balancers' health checks met hosts
-  whose network was not yet set up: the same nodes failed one check and
-  passed the next. Each time they were taken out of DNS and put back,
-  capacity vanished in step, and the checking system itself slowed down under
-  the churn. Engineers ended it by switching automatic failover off by hand.
+  AWS, 20 October 2025. Network load balancers ran health checks on hosts
+  whose network was not yet set up, so the same nodes failed one check and
+  passed the next. The nodes were repeatedly removed from DNS and added
+  again. Each removal cost capacity, and the churn slowed down the health
+  check system itself. Engineers ended this by disabling automatic failover.
 does: |
-  A region goes up and down. It recovers each time before its evacuation is confirmed, so it stays
-  in DNS; replicas are prepared elsewhere meanwhile. The changes put it on hold-down: it is no target until it has been stable. When it finally fails for good,
-  it is evacuated once. When it flaps again on its return, nothing moves back: a failback needs a person and a stable
-  region.
+  A region fails repeatedly, but recovers each time before the outage is confirmed. It stays in DNS, while other
+  regions are pre-scaled. The flapping puts the region in hold-down: nothing is moved to it until it is stable.
+  When a failure finally lasts, the region is evacuated once. It flaps again while recovering, and nothing moves
+  back: a failback requires an operator and a stable region.
 seed: 3
 timeline:
   - {at: 5, fault: region-killed, of: [south], lasts: 17}

@@ -1,15 +1,15 @@
 story: |
-  AWS, 20 October 2025. Two workers applied DNS plans for one database endpoint. One was
-  delayed for so long that its old plan was written after a newer one, because its check
-  for staleness was itself out of date by then; the other worker's clean-up then deleted
-  that old plan, and with it every address of the endpoint. The record was empty, and
-  nothing could repair it but people: us-east-1 was impaired for some fifteen hours.
+  AWS, 20 October 2025. Two workers applied DNS plans for one database endpoint.
+  One worker was delayed so long after its staleness check that it wrote an old
+  plan over a newer one. The other worker's clean-up then deleted that old plan,
+  and with it every address of the endpoint. The empty DNS record had to be
+  repaired by hand, and us-east-1 was impaired for about fifteen hours.
 does: |
-  Two old plans arrive late. First, an update is delayed until a failback has published a newer plan. The fence with
-  epoch and plan is compared in the same atomic change, so the update is refused although the addresses look
-  unchanged. Then a controller is frozen between its intent and its update for longer than its lease. Its successor
-  finishes the run, and the frozen one wakes up with an expired permit. Nothing is ever cleaned up, and no record set
-  becomes empty.
+  Two old plans arrive late. First, a DNS update is delayed until a failback has published a newer plan. Every
+  update atomically checks the fence record, which holds the epoch and the plan, so the late update is rejected
+  although the addresses look unchanged. Then the leader is frozen for longer than its lease, after it has
+  journaled an update but before it sends it. A new leader finishes the run. When the former leader resumes, its
+  time limit for sending has expired. There is no clean-up step, and no record set becomes empty.
 policy: {per-hour: 4, per-day: 8}
 seed: 4
 timeline:

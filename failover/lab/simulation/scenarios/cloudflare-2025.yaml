@@ -1,14 +1,15 @@
 story: |
-  Cloudflare, 12 June 2025. The store behind Workers KV had its central copy at
-  one provider; when that failed, the services that keep configuration, identity
-  and assets in it failed with it for two and a half hours, while the network
-  that serves clients ran on. A control plane was lost together with its data,
-  and what depended on that could neither be changed nor recover by itself.
+  Cloudflare, 12 June 2025. Workers KV kept its central data store at one provider.
+  When that provider failed, the services that keep configuration, identity and
+  assets in KV failed for two and a half hours, while the network that serves
+  clients kept running. A control plane was lost together with its data, so
+  dependent services could not be changed and could not recover by themselves.
 does: |
-  The controller's machine and its whole journal are lost, and a new controller starts with an empty state. Clients
-  notice nothing. The vantages remember a longer journal, and the fences carry a later epoch, so the controller knows
-  that history is missing. It only observes and waits for a person, even when a region fails. After `resume` it
-  evacuates that region, with an epoch above every older one.
+  The controller's machine and its whole journal are lost, and a new controller starts with an empty state.
+  Clients are unaffected. The vantages remember a longer journal, and the fences carry a later epoch, so the
+  controller knows that history is missing. While the journal is unverified, the controller changes nothing,
+  even when a region fails. After an operator runs `failover resume`, the controller evacuates that region,
+  using an epoch above all earlier ones.
 policy: {per-hour: 4, per-day: 8}
 seed: 2
 timeline:

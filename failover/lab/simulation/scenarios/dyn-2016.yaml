@@ -1,14 +1,15 @@
 story: |
-  Dyn, 21 October 2016. A botnet flooded the name servers of one DNS
-  provider in waves. Names that were served by it alone did not resolve for
-  hours, on two continents, although every server behind them ran; those
-  with a second provider went on. Nobody who relied on Dyn alone could
-  change a record either, as the provider was the thing that was gone.
+  Dyn, 21 October 2016. A botnet flooded the name servers of one DNS provider
+  in waves. DNS names hosted only at Dyn did not resolve for hours on two
+  continents, although the servers behind them were running. DNS names with a
+  second provider kept working. Customers who relied on Dyn alone could not
+  change their records either, because the provider itself was down.
 does: |
-  All name servers of the zone stop answering, and a region fails. Replicas need no DNS: they are replaced at once.
-  Record sets that cannot be read are unknown, not empty, so the names wait, and `status` gives the reason. Between two
-  waves a run begins to change them. Its change gets no answer; it is read back and retried, and nothing is left half
-  changed. When the provider is back, the same run ends. (For a zone at two providers, see the lab scenario `provider-down`.)
+  All name servers of the zone stop answering, and a region fails. Replacement replicas start at once, because
+  they do not depend on DNS. Unreadable record sets count as unknown, not as empty, so the DNS changes wait and
+  `status` shows why. Between two waves, a run sends a DNS change and gets no answer. The controller reads the
+  records back and retries, so nothing is left half changed. The same run finishes when the provider is back.
+  (For a zone at two providers, see the lab scenario `provider-down`.)
 seed: 5
 timeline:
   - {at: 5, fault: dns-provider-gone, lasts: 70}

@@ -1,13 +1,13 @@
 story: |
-  Facebook, 4 October 2021. A command took down the company's own backbone. Every DNS
-  site checked whether it could reach the datacenters, could not, judged itself unhealthy
-  and withdrew its own announcements: correct in each place, catastrophic in all of them
-  together. Names stopped resolving everywhere although the machines behind them ran, and
-  the tools to mend it needed the network that was gone. It took about six hours.
+  Facebook, 4 October 2021. A command took down the company's backbone. Every DNS
+  site found that it could not reach the datacenters, declared itself unhealthy and
+  withdrew its routes. That is correct for one site, but catastrophic for all at
+  once. DNS names stopped resolving everywhere although the servers were running,
+  and the repair tools needed the failed network. Recovery took about six hours.
 does: |
-  The controller loses its own network. It reaches nothing and hears nothing. That is no evidence against any region,
-  so no cluster is declared down, nothing moves, and DNS stays as it is. A region that really fails meanwhile has to
-  wait. When the network is back, the detectors warm up, and the region is evacuated.
+  The controller loses its own network, so it reaches no cluster and receives no reports. That is not evidence
+  that a region has failed: no cluster is declared down, nothing moves, and DNS is unchanged. One region really
+  fails during this time. It is evacuated once the network is back and the failure detectors have warmed up.
 timeline:
   - {at: 5, fault: own-network-gone, lasts: 90}
   - {at: 30, fault: region-killed, of: [west], lasts: 200}

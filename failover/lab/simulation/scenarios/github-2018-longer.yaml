@@ -1,14 +1,15 @@
 story: |
-  GitHub, 21 October 2018, had the partition lasted: the primary datacenter is cut
-  off for two minutes, alive behind the cut and full of writes that nobody else
-  has. The question that took 24 hours is what may be started elsewhere, and what
-  must not be while the old one may still be writing. What then runs twice when
-  the path is back, and how does one go home without losing either side's work?
+  GitHub, 21 October 2018, but with a longer partition. The primary datacenter is
+  cut off for two minutes. It keeps running, and holds writes that exist nowhere
+  else. The real incident took 24 hours and raised these questions: What is safe to
+  start elsewhere while the old primary may still be writing? What runs twice when
+  the network is back? How do you fail back without losing either side's writes?
 does: |
-  Clients are sent to the other regions once their replicas are ready there; the region that is cut off is left alone.
-  The cluster with the single writer still sends heartbeats, so it is ISOLATED and may be alive. Automation does not
-  move the writer, and the refusal says why; the other parts of its application go. When the region is back, nothing is deleted, and duplicate replicas
-  are reported. A person fails back in stages after the stable time.
+  Traffic moves to the other regions once their replicas are ready. Nothing is changed in the unreachable
+  region. The cluster with the single writer still sends heartbeats, so it is ISOLATED and may still be running.
+  Automation refuses to move the writer and says why, but moves the rest of that application. When the region is
+  back, nothing is deleted, and duplicate replicas are reported. Once the region is stable, an operator fails
+  back in stages.
 policy: {per-hour: 4, per-day: 8}
 timeline:
   - {at: 10, fault: region-isolated, of: [north], lasts: 120}

@@ -1,13 +1,14 @@
 story: |
-  GitHub, 21 October 2018. Maintenance cut the network between the East Coast hub and its
-  primary datacenter for 43 seconds. Orchestrator, whose quorum sat elsewhere, promoted
-  databases on the West Coast while the old primaries held writes that had not been
-  replicated; when the path came back neither side could be dropped, and going home across the
-  country was too slow for the applications. It took 24 hours and 11 minutes to put right.
+  GitHub, 21 October 2018. Maintenance cut the network between the East Coast hub and
+  its primary datacenter for 43 seconds. Orchestrator, whose quorum was elsewhere,
+  promoted databases on the West Coast while the old primaries held unreplicated writes.
+  When the network came back, neither side could be discarded, and queries across the
+  country were too slow for the applications. Recovery took 24 hours and 11 minutes.
 does: |
-  This fleet knows such cuts and sits them out with `confirm: 40s`: that time has not passed when the first vantage
-  reaches the region again, and that resets it. Replicas are prepared elsewhere and removed later. No client moves,
-  and there is only one writer. With the default of 30 s clients would be sent elsewhere after 38 s.
+  This fleet sets `confirm: 40s` to tolerate short partitions. A vantage reaches the region again before that
+  time has passed, which resets the timer. Other regions are pre-scaled, and the extra replicas are removed
+  later. No traffic moves, and there is only one writer. With the default of 30 s, traffic would move after 38
+  s.
 policy: {timing: balanced, confirm: 40}
 timeline:
   - {at: 10, fault: region-isolated, of: [north], lasts: 43}

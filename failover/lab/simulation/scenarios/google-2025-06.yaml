@@ -1,13 +1,14 @@
 story: |
-  Google Cloud, 12 June 2025. A policy with blank fields was written to the
-  tables that Service Control reads, and was replicated to every region within
-  seconds. The binary had no check for it and crashed, everywhere at once; where
-  it was restarted, all of its tasks asked the same store at the same moment.
-  Most regions recovered in two hours, one in almost three, because of that herd.
+  Google Cloud, 12 June 2025. A policy with blank fields was written to the tables
+  that Service Control reads, and was replicated to every region within seconds.
+  The binary did not check for blank fields and crashed everywhere at once. On
+  restart, all of its tasks queried the same store at the same moment. Most
+  regions recovered in two hours; one took almost three because of that load.
 does: |
-  The blank file is refused as a whole, with one sentence for each field, and the policy in force stays. A valid file
-  that lacks a region is accepted. Its clusters are no longer judged: they were removed from the file and have not
-  failed, so nothing moves. A controller that restarts with this file warms up before it may act, and changes nothing.
+  The policy file with blank fields is rejected as a whole, with one error for each field, and the previous
+  policy stays active. A valid file that omits a region is accepted. That region's clusters are no longer
+  monitored, but they have not failed, so nothing moves. A controller that restarts with this file warms up
+  first, and changes nothing.
 timeline:
   - {at: 5, fault: policy-blank, lasts: 40}
   - at: 20

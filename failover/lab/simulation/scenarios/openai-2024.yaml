@@ -1,14 +1,14 @@
 story: |
   OpenAI, 11 December 2024. A new telemetry service made every node of every large cluster
-  ask the API servers for costly lists at once; they were overwhelmed, everywhere. Clients
-  noticed nothing for minutes, as names were still cached; then service discovery, which
-  needs the control plane, failed in one cluster after the other. Without API servers the
-  change could not be taken back: four hours and twenty-two minutes.
+  send expensive requests at once, which overloaded the API servers. Clients noticed
+  nothing for minutes, because DNS answers were still cached. Then service discovery,
+  which needs the control plane, failed in one cluster after another. Without API servers
+  the change could not be rolled back. The outage lasted 4 hours and 22 minutes.
 does: |
-  All API servers stop answering. A control plane is not a region, so every region stays in DNS, and nothing is
-  evacuated. When the first region's data plane fails too, its clients are led to the regions that still serve: DNS needs
-  no API server. Its replicas wait for one. The next region fails a minute later: that would be two of three, and it took
-  over clients, so a person decides.
+  All API servers stop answering. The clusters still serve clients, so every region stays in DNS and nothing is
+  evacuated. When one region's data plane fails too, its traffic moves to the other regions, because a DNS
+  change needs no API server. Replacement replicas have to wait for an API server. A minute later, a region that
+  took over traffic also fails. That would make two of three regions evacuated, so an operator must decide.
 timeline:
   - {at: 5, fault: control-planes-all-down, lasts: 240}
   - at: 60
