@@ -1,4 +1,8 @@
-"""Leaves an application out of a plan whose DNS changes would make more of its clients fail (I56)."""
+"""Leaves an application out of a plan whose DNS changes would make more of its clients fail (invariant I56).
+
+For example, a drain of `west` is refused while the dead `east` is still in DNS, because more clients would go to `east`. A
+`part` holds one application's steps within the plan.
+"""
 
 from failover.model.policy import Application
 from failover.planner.clients.failing_checks import refused_part
@@ -12,7 +16,8 @@ from failover.planner.steps.builder import ApplicationSteps
 def refuse_if_more_clients_fail(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """Return the application's part of the plan, refused if its DNS changes would make more clients fail.
 
-    Automation's response to a loss is exempt: its replicas must start in any case, and the permit checks its DNS changes.
+    Automation's response to an outage is exempt: its replicas must start in any case, and the run checks each DNS change just
+    before making it.
     """
     request = fleet.request
     if not part.plan.records or request.assume_down or (fleet.unplanned and not request.by_person):

@@ -1,6 +1,7 @@
-"""Keeps clients away from a cluster where the application fails its check (I55).
+"""Keeps clients away from a cluster where an application fails the health check that its policy defines (invariant I55).
 
-A planned move that would send more clients there is refused. After a loss, the cluster comes last.
+If `shop` fails its check in `west`, a drain of `east` that would send more clients to `west` is refused. If `east` is lost
+instead, `west` is used, but only as a last resort. A `part` holds one application's steps within the plan.
 """
 
 from collections.abc import Callable, Sequence
@@ -47,6 +48,7 @@ def refused_part(part: ApplicationSteps, refusal: Refusal) -> ApplicationSteps:
 
 
 def _refusal(fleet: FleetView, application: Application, part: ApplicationSteps) -> Refusal | None:
+    """Return a refusal if the part's DNS changes would send more clients to a cluster that fails the check."""
     failing = failing_clusters(fleet, application)
     if not failing or part.plan.left_out is not None:
         return None
@@ -94,7 +96,7 @@ def plan_with_failing_last(
     concerned: tuple[Application, ...],
     plan_jointly: Callable[[FleetView, tuple[Application, ...]], list[ApplicationSteps]],
 ) -> list[ApplicationSteps]:
-    """Plan a move away from the sources, using clusters that fail a check only as a last resort.
+    """Plan an evacuation or drain of the `concerned` applications, using clusters that fail a check only as a last resort.
 
     This preference never blocks the response to a loss. If it leaves more applications or replicas unmoved, the plan ignores
     the checks of the affected applications, or else all checks.

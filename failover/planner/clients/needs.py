@@ -1,5 +1,7 @@
-"""Builds the inputs of `service` from a `FleetView`: an application's DNS record sets, and the replicas that clients need of a
-workload.
+"""Collects the inputs from which `service.py` computes how well an application's clients are served.
+
+`Clients` holds the application's DNS records, which say where clients go. A `Need` holds one workload's demand (the replicas
+that clients need) and its baseline (each cluster's replicas in normal operation). Both come from the planner's `FleetView`.
 """
 
 from collections.abc import Mapping
@@ -15,11 +17,12 @@ from failover.planner.target.cluster_replicas import replicas_by_cluster
 
 
 def clients_in(fleet: FleetView, application: Application) -> Clients:
-    """The application's record sets as they were read."""
+    """Return the application's DNS record sets as they were last read. The result is cached."""
     return fleet.once(_clients, application)
 
 
 def _clients(fleet: FleetView, application: Application) -> Clients:
+    """Build `Clients` for the application's clusters, and for any other cluster that its DNS records point to."""
     behind = (
         one
         for name in application.dns
@@ -40,8 +43,10 @@ def need_of(
     demand: int | None = None,
     resting: Mapping[ClusterName, int] | None = None,
 ) -> Need:
-    """Return a workload's `Need`. `resting` defaults to the recorded baseline replicas, and `demand` to the known demand or else
-    their total.
+    """Return a workload's `Need`.
+
+    `resting`, the baseline replicas per cluster, defaults to the recorded ones. `demand` defaults to the known demand, or else
+    to the baseline's total.
     """
     if resting is None:
         rows = replicas_by_cluster(

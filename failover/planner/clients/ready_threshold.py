@@ -19,8 +19,9 @@ REPLICA_WAIT_S = 90.0
 def ready_before_clients_move(application: Application, demand: int, failing: Fraction) -> Fraction:
     """Return the replicas that must be ready before the addresses of a dead cluster are removed from DNS.
 
-    `failing`: the share of clients that reach a dead address now. They move once the share of missing replicas is smaller than
-    that and `MIN_READY_SHARE` of the demand is ready, or once the floor is reached. `hold` always waits for the floor.
+    `demand` is the replicas that clients need, and `failing` the share of clients that reach a dead address now. Traffic moves
+    once the share of missing replicas is below `failing` and `MIN_READY_SHARE` of the demand is ready. It also moves once the
+    policy's `floor` percentage is ready, which `onShortage: hold` always waits for.
     """
     at_floor = floor_replicas(demand=demand, floor=application.floor)
     if application.on_shortage is OnShortage.HOLD:
@@ -30,5 +31,5 @@ def ready_before_clients_move(application: Application, demand: int, failing: Fr
 
 
 def patience_s(application: Application) -> float:
-    """How long clients wait for these replicas; 0: until the step's deadline."""
+    """Return how long the DNS change waits for enough ready replicas; 0 means until the step's deadline."""
     return 0.0 if application.on_shortage is OnShortage.HOLD else REPLICA_WAIT_S

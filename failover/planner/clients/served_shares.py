@@ -1,8 +1,8 @@
 """Compares the share of clients that a DNS name serves before and after a change, and refuses a change that lowers it (I56).
 
-The planner asks before a planned move or a person's evacuation, and the permit asks again before every change of DNS.
-Taking out an address that is down never lowers the share. Taking out one that serves does, if a dead one stays: with three
-addresses, a third of the clients fail before and half of them afterwards.
+The planner checks this for a planned move or a manual evacuation, and every run checks it just before each DNS change. Removing
+a dead address never lowers the share. Removing a working one does, if a dead one stays: with three addresses, a third of the
+clients fail before and half of them afterwards.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -31,9 +31,11 @@ ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
 class ServedShares:
     """Compares the share of one application's clients that is served before and after a DNS change.
 
-    `ready`: the replicas now. `ready_after`: once the names have changed. `overrides`: the rules that a person has named.
-    `after_loss`: too few replicas count as well. A planned move has its own rule for them, which allows the baseline replicas.
-    `can_wait`: the question is asked again in a moment, so a single failed probe of a cluster that gains clients is enough.
+    * `ready`, `ready_after`: the ready replicas now, and once DNS has changed.
+    * `after_loss`: the change responds to an outage, so clients also count as failing where too few replicas are ready. Planned
+    moves have a separate rule for that, which accepts the baseline replicas.
+    * `can_wait`: the check is repeated in a moment, so one failed probe of a cluster that gains clients is enough to refuse.
+    * `overrides`: the safety rules that a person has overridden.
     """
 
     application: Application
@@ -126,6 +128,7 @@ class ServedShares:
         )
 
     def _fails(self, cluster: ClusterName) -> bool:
+        """Whether the cluster's latest probes fail, and no person has overridden them."""
         if not PROBE_OVERRIDES.isdisjoint(self.overrides):
             return False
         return self.probes.answers(cluster) is False or (
@@ -133,6 +136,9 @@ class ServedShares:
         )
 
     def _serves(self, cluster: ClusterName, *, even_unseen: bool) -> bool:
+        """Whether the cluster passes its probes and is not known to lack replicas. `even_unseen`: having no probe results passes
+        too.
+        """
         needed = (ref for ref, need in self.needs.items() if need.follows_names)
         empty = any(self.ready.get((cluster, ref)) == 0 for ref in needed)
         empty |= {self.ready.get((cluster, one.ref)) for one in self.application.workloads} == {0}

@@ -1,6 +1,10 @@
-"""Computes how well clients are served, from the DNS record sets, the ready replicas and the demand, independently of any plan.
+"""Computes how well a workload serves its clients, from the DNS records, the ready replicas and the demand.
 
-The planner, the permit of each removal and `status` all call `service`. `resting` and `at_rest` refer to the baseline.
+The demand is the number of replicas that clients need. If `shop` needs 12 and DNS sends half of its clients to `west`, then
+`west` needs 6, and counts as serving them all with two thirds of that, 4. The `floor` is the percentage of the demand that must
+be ready in total. `resting` and `at_rest` refer to the baseline, the state in normal operation.
+
+The result is independent of any plan. The planner, `status` and a run's check before each removal all call `service`.
 """
 
 from collections.abc import Collection, Mapping
@@ -36,7 +40,11 @@ class Need:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Service:
-    """`ready`: the replicas that clients reach. `demand`: the replicas that the floor is a share of."""
+    """How well one workload serves its clients (not a Kubernetes Service).
+
+    `ready`: the replicas that clients reach. `demand`: the replicas that the floor is a percentage of. `shares`: each cluster's
+    share of the clients.
+    """
 
     ready: Ready
     demand: int
@@ -55,7 +63,7 @@ class Service:
 
     @property
     def served(self) -> Fraction:
-        """The share of clients that are served: a cluster serves all of its own with two thirds of the replicas that they need."""
+        """The share of clients that are served. A cluster serves all its clients once it has two thirds of its `needed` replicas."""
         if not self.needed:
             return (
                 min(Fraction(1), self.capacity / (MIN_READY_SHARE * self.demand))

@@ -1,1 +1,1 @@
-"""Plans the moves of databases' writers, and makes the applications follow them."""
+"""Plans the move of a database's writer (its primary) to another cluster, and makes its applications use the new writer."""

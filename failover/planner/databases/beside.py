@@ -1,6 +1,8 @@
-"""Restricts the placement and DNS names of an application with `beside: true` to the region of its database's writer.
+"""Restricts the placement and DNS names of an application with `beside: true` to the region of its database's writer (primary).
 
-All clusters outside that region become standby clusters for the application.
+For example, while the writer is in `east`, DNS sends the clients of `shop` only to that region. Clusters elsewhere become
+standby clusters, which normally run only the replicas that the policy keeps warm. The restriction is a rewritten copy of the
+policy, which the rest of the planner then follows.
 """
 
 from collections.abc import Collection, Mapping
@@ -52,7 +54,7 @@ def with_writers(
 
 
 def unfenced_regions(found: DatabaseSituation, writer: ClusterName | None) -> set[RegionName]:
-    """The regions with a deposed writer that may take writes. They get no clients of the database's applications."""
+    """Return the regions where a replaced primary may still accept writes. They get no clients of the database's applications."""
     region_of = found.policy.fleet.region_of
     regions = {region_of[name] for name in found.state.unfenced(found.now)}
     return regions - {region_of[writer]} if writer is not None else regions
@@ -77,7 +79,7 @@ def restrict_to_region(
     region: RegionName,
     standbys: StandbyReplicaLimit = StandbyReplicaLimit.WARM,
 ) -> Application:
-    """The application as it is served beside a writer in this region."""
+    """Return the application with its placement and DNS names restricted to `region`, where the writer is."""
     home = {entry.name for entry in fleet.clusters if entry.region == region}
     warm = {
         rule.cluster
@@ -87,6 +89,8 @@ def restrict_to_region(
     }
 
     def placed(rules: tuple[PlacementRule, ...], standby: int) -> tuple[PlacementRule, ...]:
+        """Return the placement rules with each cluster outside the region made a standby; unchanged if none is inside."""
+
         def as_standby(rule: PlacementRule) -> PlacementRule:
             kept = max(standby, rule.cluster in warm) if standbys is StandbyReplicaLimit.WARM else 0
             most = rule.max_replicas if standbys is StandbyReplicaLimit.ANY else max(rule.min_replicas, kept)

@@ -1,4 +1,11 @@
-"""Decides for each database whether a plan moves its writer, and to which member."""
+"""Decides for each database whether a plan moves its writer (the primary), and to which member (its instance in a cluster).
+
+A drain or failback uses a switchover, which stops the old writer first and loses no data. After an outage, a standby database
+may be promoted without that. Applications with `beside: true` must be served in the writer's region, so they move with it.
+
+`found` is everything known about one database. `request.sources` are the clusters being left, or returned to in a failback.
+`homes` are the members that the writer has left and may fail back to.
+"""
 
 from dataclasses import replace
 
@@ -125,6 +132,7 @@ def _concerns(found: DatabaseSituation, request: PlanRequest) -> bool:
 
 
 def _refuse_partial_move(found: DatabaseSituation) -> WriterDecision:
+    """Keep the writer in place, because the request moves only some of the database's applications."""
     names = ", ".join(one.name for one in found.applications)
     sentence = (
         "the application cannot move alone, because it must be served in the same region as "
@@ -146,6 +154,7 @@ def _refuse_keep_running(found: DatabaseSituation) -> WriterDecision:
 
 
 def _decide_on_command(found: DatabaseSituation, request: PlanRequest, target: ClusterName) -> WriterDecision:
+    """Decide on a command that names the new writer: a switchover, or a promotion if the person accepts data loss."""
     state = found.state
     settled = target == state.writer and state.writing(found.now) in ((), (target,))
     if request.accepts_loss and not (settled and (found.writes(target) or state.record.pending)):
@@ -159,6 +168,9 @@ def _decide_on_command(found: DatabaseSituation, request: PlanRequest, target: C
 def _decide_planned_move(
     found: DatabaseSituation, request: PlanRequest, candidates: list[ClusterName]
 ) -> WriterDecision:
+    """Decide on a switchover to one of `candidates`. Refuse if a person must make it, or if a `beside` application would stay
+    behind.
+    """
     decision, loss = (
         decide_switchover(found, candidates, request.overrides),
         request.run_kind not in (RunKind.DRAIN, RunKind.FAILBACK),

@@ -1,6 +1,8 @@
-"""Plans the fencing and the rejoin of a deposed writer: an old primary that was replaced without being demoted.
+"""Plans what happens to a deposed writer: a database's old primary that was replaced without being demoted, as after an outage.
 
-Its fencing is pending until it is reachable. It rejoins as a standby database only when a person asks.
+Fencing stops the old primary from accepting writes, and is pending until it is reachable. A rejoin makes it a standby database
+and erases its unreplicated writes, so it happens only when a person asks. `found` is everything known about the database, and a
+member's `look` is its last observed state.
 """
 
 from failover.model.database_steps import AwaitedMemberState, DatabaseAction, DatabaseMove
@@ -49,6 +51,7 @@ def plan_fence(found: DatabaseSituation, cluster: ClusterName) -> Plan:
 
 
 def plan_rejoin(found: DatabaseSituation, cluster: ClusterName, *, discards: bool) -> Plan:
+    """Plan to make the old writer a standby database. `discards`: the person has agreed to erase its unreplicated writes."""
     chain, deposed = (
         DatabaseStepChain(found.database, part_name(found.database.name)),
         found.state.record.deposal(cluster),
@@ -123,6 +126,7 @@ def _plan(
     note: str,
     refusal: Refusal | None = None,
 ) -> Plan:
+    """Wrap the steps, or the refusal, in a plan that leaves the current writer in place."""
     names, writer = tuple(one.name for one in found.applications), found.state.writer
     move = DatabaseMove(database=found.database.name, source=writer, target=writer, applications=names)
     return Plan(

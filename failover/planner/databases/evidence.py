@@ -1,4 +1,9 @@
-"""Decides whether there is evidence that a database's writer is gone. A missing response alone is not evidence."""
+"""Decides whether there is evidence that a database's writer (its primary) is gone.
+
+A missing response alone is not evidence: if the writer in `east` does not answer but the standby database in `west` still
+streams from it, the writer is alive. In the code, `copies` are standby databases, and a member's `look` is its last observed
+state.
+"""
 
 from failover.model.replication import ELECTION_S, MemberRole
 from failover.planner.databases.situation import DatabaseSituation

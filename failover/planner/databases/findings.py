@@ -1,4 +1,9 @@
-"""Finds a database's current problems, each with the command that fixes it."""
+"""Finds a database's current problems for `status` and alerts, each with the command that fixes it.
+
+Examples are no writer (primary), two writers, or a standby database that lags. A member is the database's instance in one
+cluster, `look` is its last observed state, and `copy` is a standby database. A deposed writer is an old primary that was
+replaced without being demoted; fencing stops it from accepting writes. `found` is everything known about the database.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -114,8 +119,10 @@ def _is_confirmed_lost(found: DatabaseSituation, cluster: ClusterName | None) ->
 
 
 def _stranded_writer(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
-    """Report an Aurora writer in a lost region. Automation makes no switchover, and its `beside` applications serve nobody until
-    it moves.
+    """Report an Aurora writer in a lost region.
+
+    Automation makes no switchover, so applications that must be served in the writer's region (`beside`) serve nobody until it
+    moves.
     """
     writer, copy = found.state.writer, found.best_standby()
     if (
@@ -211,6 +218,7 @@ def _old_writer_findings(found: DatabaseSituation, *, moving: bool) -> Iterator[
 
 
 def _no_writer(found: DatabaseSituation, why: str) -> Iterator[DatabaseFinding]:
+    """Report that the database has no writer or, without evidence of that yet, that the writer's state is unknown."""
     state, now, writer = found.state, found.now, found.state.writer
     lost = _is_confirmed_lost(found, writer)
     stopped = lossless_target(found)

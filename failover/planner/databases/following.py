@@ -1,4 +1,9 @@
-"""Builds the steps by which applications follow a new writer: their pods are replaced, and their probes must pass."""
+"""Builds the plan steps that make applications use their database's new writer (primary).
+
+If the policy asks for it, an application's pods are restarted so that they reconnect. The run then waits until the application
+works. Each restart leaves a mark on the workload, such as `orders-3` for the third promotion of the database `orders`, so that
+it is not repeated.
+"""
 
 from collections.abc import Iterator, Mapping
 

@@ -1,5 +1,7 @@
-"""Moves `beside` applications out of the whole region when their writer's cluster is lost. Other applications leave only the lost
-clusters.
+"""Moves applications with `beside: true` out of the whole region when the cluster of their database's writer (primary) is lost.
+
+Such applications, the followers, must be served in the writer's region. If `east-1` is lost and the writer moves to `west`,
+they also leave the healthy `east-2`. Other applications leave only the lost clusters (`sources`).
 """
 
 from collections.abc import Callable, Collection
