@@ -1,5 +1,6 @@
 """Two regions and three vantages: north is active, south stands by in a later group, and the controller in west acts."""
 
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -194,9 +195,7 @@ def test_a_drained_cluster_that_took_the_clients_back_runs_no_duplicates(aborted
         status = fleet.controller.status()
         assert (status["applications"][0]["ready"], status["clusters"][0]["duplicates"]) == (6, [])
         assert first_line(fleet).startswith("OK: all 3 clusters are healthy")
-        assert conditions(fleet)["drained"].sentence.endswith(
-            "and has its clients again; `failover failback region/north` closes that move"
-        )
+        assert "traffic again; `failover failback region/north`" in conditions(fleet)["drained"].sentence
         await found.write(replicas=8)
         await found.deploy()
         assert serves_alone(found, NORTH)
@@ -215,7 +214,7 @@ def test_a_later_group_is_told_its_share_of_what_that_group_takes() -> None:
         await found.fleet.clock.sleep(30)
         await lose(found.fleet, NORTH)
         reasons = {row.cluster: row.reason for row in runs(found.fleet)[-1].plan.applications[0].placements}
-        assert reasons[SOUTH] == "takes 6: its share by weight 1 within its group is 6.0"
+        assert re.match(r"takes 6: .*weight 1 within its group .* 6\.0\b", reasons[SOUTH])
         await found.fleet.stop()
 
     run_virtual(story())

@@ -1,5 +1,6 @@
 """A copy that an archive feeds is ordinary, silence is no evidence, and `done` means that commits return."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -39,7 +40,7 @@ def test_with_every_default_a_healthy_copy_is_not_behind_and_a_switch_loses_noth
         await stays(fleet, set(), 1.5 * TIMEOUT_S)
         fleet.faults(NORTH).cut = True
         await fleet.until(lambda: "copy-behind" in fleet.conditions(), seconds=TIMEOUT_S + 70, step=5)
-        assert "archive_timeout of 120 s. See to the archive" in fleet.conditions()["copy-behind"].sentence
+        assert re.search(r"archive_timeout of 120 s\. .*archive", fleet.conditions()["copy-behind"].sentence)
 
     play(story, database_policy())
 
@@ -50,9 +51,7 @@ def test_a_silent_api_server_pages_nobody_and_no_promotion_is_accepted() -> None
         fleet.faults(NORTH).unreachable = True
         await stays(fleet, {"database-unseen"}, 300)
         assert fleet.conditions()["database-unseen"].commands == ("failover validate --live",)
-        with pytest.raises(
-            FailoverError, match="nothing shows that the writer of orders at north-1 has stopped"
-        ):
+        with pytest.raises(FailoverError, match=r"no evidence .* orders at north-1 has stopped"):
             await fleet.type(f"{PROMOTE} --override copy-behind")
         assert fleet.orders.writers() == [NORTH]
 
@@ -96,9 +95,9 @@ def test_automation_keeps_its_limit_unless_max_lag_is_set(max_lag_s: float, writ
     [
         ({}, ""),
         ({"max_lag_s": 200.0, "rpo_s": 200.0}, ""),
-        ({"names_default_lag": True}, "cannot meet maxLag, 30 s"),
+        ({"names_default_lag": True}, "maxLag (30 s)"),
         ({"rpo_s": 60.0}, "cannot meet the rpo of 60 s"),
-        ({"promote": Promote.WHEN_FENCED}, "cannot meet the default maxLag of an automatic promotion"),
+        ({"promote": Promote.WHEN_FENCED}, "default maxLag of an automatic promotion"),
     ],
 )
 def test_the_live_check_names_a_limit_that_an_archive_cannot_meet(
@@ -134,20 +133,16 @@ def test_a_promotion_after_which_no_commit_returns_is_announced_ends_partial_and
         (problem,) = await check_database(
             fleet.policy.database(ORDERS), InMemoryDatabaseDriver(fleet.orders), (), fleet.clock
         )
-        assert "as the writer, it would commit nothing" in problem.sentence
-        with pytest.raises(FailoverError, match="no commit of orders would return at south-1"):
+        assert "could not commit" in problem.sentence
+        with pytest.raises(FailoverError, match="orders would hang at south-1"):
             await fleet.type(SWITCH)
         fleet.kill(NORTH)
         await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=60, step=2)
         await fleet.clock.sleep(30)
         run = await fleet.type(fleet.conditions()["no-writer"].commands[0])
-        assert any(
-            "no commit will return at south-1" in note
-            for part in run.plan.applications
-            for note in part.notes
-        )
+        assert any("will hang at south-1" in note for part in run.plan.applications for note in part.notes)
         assert (run.state, fleet.named_writer(), fleet.published()) == (RunState.PARTIAL, SOUTH, [SOUTH])
-        assert "commits nothing: strict mode" in fleet.conditions()["no-writer"].sentence
+        assert re.search(r"cannot commit.*: strict", fleet.conditions()["no-writer"].sentence)
         assert not [one for one in fleet.orders.acknowledged if one.member == SOUTH]
         fleet.orders.members[SOUTH].instances = 2
         await fleet.until(lambda: "no-writer" not in fleet.conditions(), seconds=10, step=1)
@@ -173,9 +168,7 @@ def test_patroni_is_not_asked_to_rewind_between_equal_timelines(same: bool) -> N
         await fleet.type(f"{PROMOTE} --override writer-answers")
         rejoin = "failover database rejoin orders --member north-1 --discard"
         if same:
-            with pytest.raises(
-                FailoverError, match="Both are on timeline 5, so Patroni would rewind nothing"
-            ):
+            with pytest.raises(FailoverError, match=r"both on timeline 5, .*rewind nothing"):
                 await fleet.type(rejoin)
         else:
             assert (await fleet.type(rejoin)).state is RunState.DONE

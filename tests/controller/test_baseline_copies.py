@@ -123,7 +123,7 @@ def test_a_copy_alone_proves_that_the_journal_was_restored() -> None:
         controller = fleet.boot()
         controller.journal_heads.hear = lambda report: None  # type: ignore[method-assign]
         await fleet.until(lambda: controller.context.doubt, seconds=60)
-        assert "the copy of the baseline replicas in" in controller.context.doubt
+        assert "backup of the replica counts" in controller.context.doubt
         await fleet.clock.sleep(90)
         assert not runs(fleet)
         await controller.command({**PERSON, "verb": "resume"})
@@ -192,7 +192,7 @@ def test_a_rebalancing_waits_until_a_person_has_refilled_a_cluster_whose_drain_w
         await fleet.until(lambda: (copied(fleet, "west-1") or {}).get("north-1") == (6, 0), seconds=5)
         await restore(fleet, backup)
         await fleet.clock.sleep(40)
-        with pytest.raises(Refused, match="has emptied north-1; `failover sync shop`"):
+        with pytest.raises(Refused, match=r"north-1 was emptied .*`failover sync shop`"):
             await carry_out(fleet, kind="rebalance", applications=["shop"])
         await carry_out(fleet, kind="sync", applications=["shop"])
         assert (wanted(fleet), len(fleet.addresses("example-test", NAME))) == ([6, 6, 6], 3)
@@ -214,7 +214,7 @@ def test_an_edited_copy_is_ignored_and_replaced() -> None:
         )
         await fleet.until(lambda: copied(fleet, "west-1") == EVACUATED, seconds=READ_EVERY_S + 5, step=1.0)
         assert recoveries(fleet) == 0
-        assert sum("in west-1 is damaged" in line for line in fleet.log.lines) == 1
+        assert sum("west-1 is damaged" in line for line in fleet.log.lines) == 1
         await fleet.stop()
 
     run_virtual(story())

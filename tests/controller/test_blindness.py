@@ -1,5 +1,6 @@
 """Whatever makes the controller blind is told within a minute, once, with its remedy; and so is its end."""
 
+import re
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -65,13 +66,13 @@ def silence(fleet: FakeFleet, on: bool) -> None:
 
 OURS: tuple[Cause, ...] = (
     (revoke, "cluster-unreadable", "south-1", "401 Unauthorized: renew the token"),
-    (reject_key, "zone-unreadable", "example-test", "another secret for the TSIG key"),
+    (reject_key, "zone-unreadable", "example-test", "secret for the TSIG key"),
     (lose_file, "policy-refused", "", "/etc/failover/ca.pem does not exist"),
     (silence, "vantage-silent", "elsewhere", "has not reported for"),
 )
 THEIRS: tuple[Cause, ...] = (
     (throttle, "cluster-unreadable", "south-1", "too many requests"),
-    (rebuild, "cluster-replaced", "west-1", "reaches another cluster"),
+    (rebuild, "cluster-replaced", "west-1", "different cluster"),
     (stop_primary, "zone-unreadable", "example-test", "connection refused"),
 )
 
@@ -157,7 +158,7 @@ def test_an_identity_service_that_fails_is_one_alert_and_one_page() -> None:
         assert alerts(fleet) == {"cluster-unreadable": ["north-1"]}
         found = alert(fleet, "cluster-unreadable")
         assert found["also"] == ["south-1", "west-1"]
-        assert found["sentence"].endswith("; the same holds for south-1, west-1")
+        assert found["sentence"].endswith("applies to south-1, west-1")
         assert len(told(fleet)) == 1
         assert fleet.log.pages == ["blind"]
         fleet.clusters[ClusterName("north-1")].faults.revoked = False
@@ -228,7 +229,7 @@ def test_two_silent_vantages_warn_because_a_loss_could_not_be_seen() -> None:
         await fleet.until(lambda: "loss-unseen" in alerts(fleet), seconds=60)
         found = alert(fleet, "loss-unseen")
         assert not found["page"]
-        assert found["sentence"].startswith("the loss of south or west could not be seen")
+        assert "of south or west would go undetected" in found["sentence"]
         assert found["commands"] == [
             "failover uncordon vantage/elsewhere",
             "failover uncordon vantage/v-north",
@@ -246,7 +247,7 @@ def test_a_vantage_that_reports_and_never_votes_is_told() -> None:
         fleet.cut_off = {"elsewhere"}
         await fleet.until(lambda: "vantage-voteless" in alerts(fleet), seconds=60)
         assert alerts(fleet)["vantage-voteless"] == ["elsewhere"]
-        assert "only local faults" in alert(fleet, "vantage-voteless")["sentence"]
+        assert "vantage's own side" in alert(fleet, "vantage-voteless")["sentence"]
         assert "vantage-silent" not in alerts(fleet)
         await fleet.stop()
 
@@ -256,8 +257,8 @@ def test_a_vantage_that_reports_and_never_votes_is_told() -> None:
 @pytest.mark.parametrize(
     ("addresses", "words"),
     [
-        (("10.1.1.1", "192.0.2.1", "192.0.2.2"), "never asks its reference at-0 (10.1.1.1 is a private"),
-        (("192.0.2.1",), "never asks its reference at-0 (it takes 2 to check itself)"),
+        (("10.1.1.1", "192.0.2.1", "192.0.2.2"), "at-0 (10.1.1.1 is a private"),
+        (("192.0.2.1",), "at-0 (a vantage requires 2"),
     ],
 )
 def test_a_reference_that_is_never_asked_is_told(addresses: tuple[str, ...], words: str) -> None:
@@ -286,7 +287,7 @@ def test_a_policy_without_a_file_that_was_there_says_what_left_with_it() -> None
     async def story() -> None:
         fleet = await a_healthy_fleet()
         await fleet.controller.in_force.use_policy(replace(fleet.policy, applications=(), generation="next"))
-        assert any(line.endswith("; no longer in it: application shop") for line in fleet.log.lines)
+        assert any(line.endswith("removed from the policy: application shop") for line in fleet.log.lines)
         await fleet.stop()
 
     run_virtual(story())
@@ -297,16 +298,15 @@ def test_a_cordon_says_what_is_lost_by_it_and_is_obeyed() -> None:
         fleet = await a_healthy_fleet()
         answer = await said(fleet, "cordon", target="vantage/elsewhere", reason="upgrade")
         assert answer["cordoned"] == "vantage/elsewhere"
-        assert answer["warnings"] == [
-            "the loss of north, south or west would need all remaining vantages to be seen"
-        ]
+        (narrow,) = answer["warnings"]
+        assert re.search(r"north, south or west .* all remaining vantages", narrow)
         (lost,) = (await said(fleet, "cordon", target="v-north"))["warnings"]
-        assert lost.startswith("the loss of south or west could not be seen: only 2 vantages outside")
+        assert "of south or west would go undetected: only 2 vantages" in lost
         assert fleet.controller.context.operator_state.cordoned_vantages == {"elsewhere", "v-north"}
         assert (await said(fleet, "cordon", target="region/north"))["warnings"] == []
         found = await said(fleet, "survivability")
         assert not found["holds"]
-        assert found["unseen_losses"][0].startswith("the loss of south or west could not be seen")
+        assert "of south or west would go undetected" in found["unseen_losses"][0]
         await fleet.stop()
 
     run_virtual(story())

@@ -1,5 +1,6 @@
 """Blocked steps: `status` names the present reason, other steps go on, and patience ends after two minutes."""
 
+import re
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any
@@ -44,13 +45,11 @@ def test_status_names_the_present_reason() -> None:
         answers_no_more(fleet)
         await fleet.until(over, seconds=5)
         await fleet.clock.sleep(3)
-        assert "south-1 are unknown" in waits_for(fleet)
+        assert "south-1 is unknown" in waits_for(fleet)
         fleet.clusters[SOUTH].faults.down = False
         fleet.clusters[NORTH].faults.down = True
         await fleet.clock.sleep(10)
-        assert waits_for(fleet).startswith("ledger in north-1: not yet: it cannot be read: "), waits_for(
-            fleet
-        )
+        assert re.match(r"ledger in north-1: blocked: [^:]*workloads? cannot be read: ", waits_for(fleet))
         await fleet.stop()
 
     run_virtual(story())
@@ -88,10 +87,10 @@ def test_status_names_a_refused_fence() -> None:
         fleet.clusters[NORTH].faults.down = True
         await fleet.until(over, seconds=5)
         await fleet.clock.sleep(3)
-        assert "it cannot be read" in waits_for(fleet)
+        assert re.search(r"workloads? cannot be read", waits_for(fleet))
         fleet.clusters[NORTH].faults.down = False
         await fleet.clock.sleep(10)
-        assert "not yet: its fence could not be raised: 403" in waits_for(fleet), waits_for(fleet)
+        assert re.search(r"blocked: [^:]*fence[^:]*: 403", waits_for(fleet)), waits_for(fleet)
         await fleet.stop()
 
     run_virtual(story())
@@ -201,7 +200,7 @@ def test_patience_ignores_jumps_of_the_wall_clock(hours: int) -> None:
         fleet.clock.wall_offset += timedelta(hours=hours)  # type: ignore[attr-defined]
         assert (await ended(fleet, run)).state is RunState.PARTIAL
         assert 115 < fleet.clock.now().mono - began < 150
-        assert "ready replicas in south-1 are unknown" in run_of(fleet, run).sentence
+        assert "replicas in cluster south-1 is unknown" in run_of(fleet, run).sentence
         await fleet.stop()
 
     run_virtual(story())

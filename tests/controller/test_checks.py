@@ -388,7 +388,7 @@ def test_no_recovery_time_is_reported_while_a_remaining_cluster_fails() -> None:
         (recovery,) = journal.drills.incidents[0].recoveries
         assert (recovery.seconds, recovery.note.partition(":")[0]) == (
             None,
-            "its clients still failed in south-1",
+            "client requests still failed in south-1",
         )
 
     play(story, paged_policy(rto_s=60.0))

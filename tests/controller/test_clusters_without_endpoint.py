@@ -57,7 +57,7 @@ def test_status_says_why_nobody_judges_it() -> None:
         assert site.fleet.controller is not None
         status = site.fleet.controller.status()
         row = next(item for item in status["clusters"] if item["name"] == "west-1")
-        assert "has no endpoint" in row["sentence"]
+        assert "no `endpoint`" in row["sentence"]
         assert status["alerts"] == []
         await site.fleet.stop()
 

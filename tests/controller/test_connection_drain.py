@@ -1,5 +1,6 @@
 """Planned moves wait for open connections before they stop a cluster's last replicas, in virtual time."""
 
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -62,7 +63,7 @@ def test_a_drain_waits_after_the_ttl_and_the_flag_overrides_the_field(
         assert await seconds_from_dns_to_stop(fleet, NORTH) == pytest.approx(AFTER_TTL_S + wait_s, abs=2)
         assert (await fleet.finish(answer["run"])).state is RunState.DONE
         (sentence,) = about_connections(answer)
-        assert "the last replicas of shop in north-1 stop" in sentence
+        assert re.search(r"last replicas .*shop .*north-1 stop", sentence)
         assert (f"after a wait of {wait_s}s" if wait_s else "set `connectionDrain`") in sentence
 
     play(story, shop_policy(field_s))
@@ -187,7 +188,7 @@ def test_a_single_writer_moves_at_once_and_the_other_replicas_wait() -> None:
         run = await fleet.finish(answer["run"])
         assert [one.workload for one in run.plan.steps if isinstance(one, ProveGoneStep)] == [DATA]
         writer, others = about_connections(answer)
-        assert f"the single writer {DATA} stops in north-1 before it starts elsewhere" in writer
+        assert re.search(f"{DATA} .*stops in north-1 before it starts", writer)
         assert "after a wait of 5m" in others
 
     play(story, with_writer(together=False, volumes_follow=True))
@@ -229,12 +230,15 @@ def test_a_drill_waits_too_and_the_wait_is_no_part_of_the_recovery_time() -> Non
 
 
 @pytest.mark.parametrize(
-    ("wait_s", "cron", "said"),
-    [(300, "*/5 * * * *", "after 5 min of `connectionDrain`, reaches into"), (900, "", "remembers requests")],
+    ("wait_s", "cron", "code", "said"),
+    [
+        (300, "*/5 * * * *", "next-drill", "after 5 min of `connectionDrain`"),
+        (900, "", "unmeasured", "`connectionDrain`"),
+    ],
 )
-def test_a_drill_is_refused_if_its_wait_is_too_long(wait_s: float, cron: str, said: str) -> None:
+def test_a_drill_is_refused_if_its_wait_is_too_long(wait_s: float, cron: str, code: str, said: str) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         refusals = (await say(fleet, "drill-plan"))["refusals"]
-        assert [one for one in refusals if said in one["sentence"]], refusals
+        assert [one for one in refusals if one["code"] == code and said in one["sentence"]], refusals
 
     play(story, replace(shop_policy(wait_s), drills=(replace(MONTHLY, cron=cron),)))

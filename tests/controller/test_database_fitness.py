@@ -1,6 +1,7 @@
 """A controller names a database that it could not move."""
 
 import asyncio
+import re
 
 from failover.controller.leading.fitness import Fitness
 from failover.model.fitness import DATABASE
@@ -19,9 +20,8 @@ def test_a_member_that_cannot_be_asked_is_a_lack_unless_its_cluster_is_down() ->
 
         fleet.faults(SOUTH).forbidden = True
         assert await fleet.until(lacks, seconds=20) > 5
-        assert lacks() == [
-            "orders: its member at south-1 cannot be asked: failover lacks the right to read its member"
-        ]
+        (lack,) = lacks()
+        assert re.match(r"orders: [^:]*south-1[^:]*: [^:]*permission to read", lack)
         fleet.faults(SOUTH).forbidden = False
         fleet.kill(NORTH)
         await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=60)

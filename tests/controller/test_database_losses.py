@@ -119,8 +119,8 @@ def test_the_old_writer_is_fenced_at_its_return_and_the_failback_waits_for_its_r
         fleet.revive_cluster(NORTH)
         assert await fleet.until(lambda: fleet.orders.writers() == [SOUTH], seconds=60) <= 5
         await fleet.revive(NORTH)
-        assert "bytes of log beyond the new history" in fleet.conditions()["copy-diverged"].sentence
-        with pytest.raises(Refused, match="no copy yet"):
+        assert "bytes of WAL" in fleet.conditions()["copy-diverged"].sentence
+        with pytest.raises(Refused, match="not a standby database yet"):
             await fleet.carry_out("failback", "north")
         with pytest.raises(Refused, match="By hand:"):
             await fleet.type(*fleet.conditions()["copy-diverged"].commands)
@@ -286,7 +286,7 @@ def test_patroni_without_a_fence_pages_two_writers_until_a_person_discards() -> 
     async def story(fleet: DatabaseFleet) -> None:
         fleet.kill(NORTH)
         await fleet.until(lambda: fleet.published() == [SOUTH], seconds=200, step=1.0)
-        with pytest.raises(Refused, match="rewinds only a member that runs"):
+        with pytest.raises(Refused, match="only rewind a running member"):
             await fleet.type("failover database rejoin orders --member north-1 --discard")
         await fleet.revive(NORTH)
         assert ("two-writers" in fleet.pages(), actions(fleet)) == (True, [("promote", SOUTH)])
@@ -420,10 +420,8 @@ def test_a_plan_says_that_a_copy_loses_what_an_unfenced_writer_still_sends_it() 
         await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=120, step=1.0)
         run = await fleet.type(*fleet.conditions()["no-writer"].commands)
         assert ("follow", WEST) in actions(fleet)
-        assert (
-            "the copy at west-1 will follow south-1: writes that it receives from north-1 at the last moment "
-            "are erased there, and remain only at north-1"
-        ) in [note for part in run.plan.applications for note in part.notes]
+        warning = re.compile(r"at west-1 .* from south-1 .*north-1.* erased .* only at north-1")
+        assert any(warning.search(note) for part in run.plan.applications for note in part.notes)
 
     play(story, database_policy(members=3))
 

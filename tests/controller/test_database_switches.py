@@ -1,4 +1,4 @@
-"""Planned moves of a database's writer, against the shipped controller in virtual time. The twin's clients are the witness."""
+"""Planned moves of a database's writer, against the shipped controller in virtual time. The fake's clients are the witness."""
 
 import asyncio
 from dataclasses import replace
@@ -99,7 +99,7 @@ def test_a_switch_after_which_the_old_writer_follows_nothing_is_not_done() -> No
         world = fleet.orders
         world.on_change = on_change
         run = await fleet.type("failover database switch orders --to south-1")
-        assert (run.state, "north-1 must follow south-1 as a copy" in run.sentence) == (
+        assert (run.state, "north-1 must replicate from south-1" in run.sentence) == (
             RunState.PARTIAL,
             True,
         )
@@ -113,7 +113,7 @@ def test_a_switch_after_which_the_old_writer_follows_nothing_is_not_done() -> No
 def test_a_drain_of_some_applications_leaves_the_database() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         assert (await fleet.carry_out("drain", "north", applications=["cart"])).state is RunState.DONE
-        with pytest.raises(Refused, match="moves only with all of its applications"):
+        with pytest.raises(Refused, match="cannot move alone"):
             await fleet.carry_out("drain", "north", applications=["shop"])
         assert_all_at(fleet, NORTH, [6, 0, 0])
         assert fleet.published(CART_NAME) == [SOUTH, WEST]
@@ -134,9 +134,9 @@ def test_the_writer_stays_if_one_application_beside_it_cannot_move() -> None:
 @pytest.mark.parametrize(
     ("fault", "sentence"),
     [
-        ("cut", "s behind, and maxLag is 30 s"),
+        ("cut", "s behind .* maxLag is 30 s"),
         ("paused", "resume it"),
-        ("forbidden", "lacks the right"),
+        ("forbidden", "lacks the permission"),
         ("dead", "does not answer"),
     ],
 )
@@ -165,9 +165,9 @@ def test_members_of_different_databases_are_named_and_never_promoted() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.orders.members[SOUTH].system = "another"
         await fleet.clock.sleep(5)
-        assert "another database" in fleet.conditions()["copy-diverged"].sentence
+        assert "system identifier" in fleet.conditions()["copy-diverged"].sentence
         fleet.faults(NORTH).crashed = True
-        with pytest.raises(Refused, match="another database"):
+        with pytest.raises(Refused, match="system identifier"):
             await fleet.type(
                 "failover database promote orders --to south-1 --accept-loss --override copy-behind"
             )
@@ -184,7 +184,7 @@ def test_a_move_that_hangs_without_a_writer_pages_long_before_it_gives_up(member
         fleet.faults(NORTH).crashed = member == NORTH
         await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=75)
         assert not moving.done()
-        assert "Its move still waits" in fleet.conditions()["no-writer"].sentence
+        assert "still waiting" in fleet.conditions()["no-writer"].sentence
         await moving
 
     play(story, database_policy())

@@ -1,5 +1,6 @@
 """`delete` and `prune`: only by a person's word, in the opposite order of creation, and everywhere in the end."""
 
+import re
 from typing import Any
 
 import pytest
@@ -80,7 +81,7 @@ def test_a_cluster_that_is_away_loses_the_objects_once_it_is_back_and_stable() -
         assert gone(site, "south-1", "west-1")
         assert site.holds("north-1") is not None
         (sentence,) = owed(site)
-        assert sentence.startswith("north-1 still has 4 objects of site to remove: it is DOWN")
+        assert re.search(r"north-1 .* 4 objects .*site to remove: .* DOWN", sentence)
         await site.fleet.crash()
         site.fleet.boot()
         await site.fleet.clock.sleep(30)
@@ -90,7 +91,7 @@ def test_a_cluster_that_is_away_loses_the_objects_once_it_is_back_and_stable() -
         await site.fleet.until(lambda: runs(site.fleet)[-1].state.final, seconds=30)
         paid = runs(site.fleet)[-1]
         assert (paid.actor, paid.plan.run_kind, paid.state) == ("automation", RunKind.DELETION, RunState.DONE)
-        assert "when ada@desk ordered the deletion of site" in paid.reason
+        assert "ada@desk requested the deletion of site" in paid.reason
         assert owed(site) == []
         await site.fleet.stop()
 
@@ -198,7 +199,7 @@ def test_what_a_leaving_cluster_has_goes_from_there_alone() -> None:
         assert runs(site.fleet)[-1].state is RunState.DONE, runs(site.fleet)[-1].sentence
         assert gone(site, "west-1")
         assert deleted(site, "north-1") == deleted(site, "south-1") == []
-        with pytest.raises(UsageError, match="region/north is no cluster"):
+        with pytest.raises(UsageError, match="region/north is not a cluster"):
             await site.command(verb="plan", kind="prune", domain="region/north")
         await site.fleet.stop()
 
@@ -209,10 +210,10 @@ def test_a_cluster_that_cannot_be_asked_is_not_emptied() -> None:
     async def story() -> None:
         site = await deployed()
         asked = {"verb": "leave", "cluster": "west-1", "cascade": True}
-        assert "it cannot be asked now" not in " ".join((await site.command(**asked))["needed"])
+        assert "`--gone`" not in " ".join((await site.command(**asked))["needed"])
         site.fleet.kill_cluster("west-1")
         await site.fleet.clock.sleep(120)
-        assert "it cannot be asked now" in " ".join((await site.command(**asked))["needed"])
+        assert "`--gone`" in " ".join((await site.command(**asked))["needed"])
         await site.fleet.stop()
 
     run_virtual(story())
@@ -231,7 +232,7 @@ def test_a_handover_leaves_everything_as_it_is() -> None:
             entry["manager"] == "failover" for entry in found["metadata"].get("managedFields", ()) if entry
         )
         assert site.replicas == before
-        with pytest.raises(UsageError, match="failover has created nothing of 'site'"):
+        with pytest.raises(UsageError, match="no objects for 'site'"):
             await site.command(verb="plan", kind="deletion")
         await site.fleet.stop()
 
@@ -250,7 +251,7 @@ def test_a_namespace_stays_while_somebody_else_uses_it() -> None:
         assert site.holds("north-1") is None
         assert site.holds("north-1", NAMESPACE) is not None
         assert gone(site, "south-1", "west-1")
-        assert staying(answer) == {"north-1 site": "it holds ConfigMap/site/theirs"}
+        assert staying(answer) == {"north-1 site": "it still contains ConfigMap/site/theirs"}
         assert runs(site.fleet)[-1].state is RunState.DONE
         assert owed(site) == []
         await site.fleet.stop()

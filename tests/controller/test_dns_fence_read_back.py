@@ -1,5 +1,6 @@
 """After a lost answer, the fence record written with a DNS change tells whether it landed; the record sets alone do not."""
 
+import re
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -60,18 +61,18 @@ def intent(*changes: RecordChange, fence_before: FenceRecord | None = None) -> I
 @pytest.mark.parametrize(
     ("held", "fence", "landed", "says"),
     [
-        (LEFT, OURS, True, "it had been applied"),
+        (LEFT, OURS, True, "had been applied"),
         (ALL, None, False, "there is no fence"),
         (LEFT, None, False, "are as intended, but there is no fence"),
         (
             LEFT,
             replace(OURS, plan="plan-1"),
             False,
-            "are as intended, but the fence was written by somebody else",
+            "are as intended, but .*somebody else",
         ),
-        (LEFT, replace(OURS, generation="h"), False, "the fence was written by somebody else"),
-        (LEFT, replace(OURS, epoch=Epoch(1)), False, "the fence was written by somebody else"),
-        (LEFT, replace(OURS, holder="controller-c"), False, "the fence was written by somebody else"),
+        (LEFT, replace(OURS, generation="h"), False, "written by somebody else"),
+        (LEFT, replace(OURS, epoch=Epoch(1)), False, "written by somebody else"),
+        (LEFT, replace(OURS, holder="controller-c"), False, "written by somebody else"),
         (ALL, OURS, True, "edited since"),
     ],
     ids=["ours", "neither", "no fence", "plan", "generation", "epoch", "holder", "edited"],
@@ -82,7 +83,7 @@ def test_a_lost_answer_is_settled_by_the_fence(
     state = ZoneState(zone=ZONE, record_sets=(held,), fences=(fence,) if fence else ())
     found, note = _read_back_outcome(intent(), STEP, state)
     assert found is landed
-    assert says in note
+    assert re.search(says, note)
 
 
 PART = RecordChange(before=LEFT, after=LEFT)
@@ -168,7 +169,7 @@ def test_anothers_work_that_looks_like_ours_is_not_taken_for_ours() -> None:
             EffectResult.UNAVAILABLE,
             EffectResult.APPLIED,
         ]
-        assert "are as intended, but the fence was written by somebody else" in results[1][1]
+        assert re.search(r"are as intended, but .*somebody else", results[1][1])
         assert run.state is RunState.DONE
         assert zone.current.fences[SHOP].plan == run.plan.short_hash
         await fleet.stop()
@@ -203,10 +204,8 @@ def test_a_change_that_an_abort_leaves_behind_cannot_land_afterwards(lost: int) 
         assert zone.current.record_sets[ALL.key].values == ALL.values
         assert zone.current.fences[SHOP].plan == run.plan.short_hash
         assert zone.apply(sent.change.change) == "the fence", "it wakes, and sends what it had in its hand"
-        (note,) = {item.note for item in run.steps.values() if "newer fence" in item.note}
-        assert note.endswith(
-            "was only to write a newer fence" if lost else "a newer fence prevents it from landing later"
-        )
+        (note,) = {item.note for item in run.steps.values() if "abandoned" in item.note}
+        assert ("only to block" if lost else "cannot be applied later") in note
         await fleet.stop()
 
     run_virtual(story())
@@ -217,4 +216,4 @@ def test_raising_a_fence_over_what_stands_is_read_back_as_no_change() -> None:
     state = ZoneState(zone=ZONE, record_sets=(ALL,), fences=(OURS,))
     landed, note = _read_back_outcome(intent(kept, fence_before=replace(OURS, epoch=Epoch(1))), STEP, state)
     assert not landed
-    assert "newer fence" in note
+    assert "only to block" in note

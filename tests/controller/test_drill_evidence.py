@@ -72,7 +72,7 @@ def play_answering(answer: Answer, story: Callable[[DatabaseFleet], Awaitable[No
     ("answer", "settings", "reason"),
     [
         (Answer.NOT_FOUND, {}, "HTTP 404"),
-        (Answer.INCONCLUSIVE, {}, "the answer proves nothing"),
+        (Answer.INCONCLUSIVE, {}, "inconclusive"),
         (Answer.PASSED, {"checked": False}, "check: false"),
     ],
 )
@@ -91,9 +91,9 @@ def test_an_unverified_application_moves_and_is_not_proven(
         (listed,) = to_plain(made)["not_proven"]
         assert (listed["application"], made.promises, made.requests) == ("shop", (), None)
         assert reason in listed["reason"]
-        assert made.verdict == (
-            f"Passed: region/north was drained and brought back; shop is not proven: {listed['reason']}."
-        )
+        moved, unproven = made.verdict.split("; ", 1)
+        assert moved == "Passed: region/north was drained and brought back"
+        assert unproven.endswith(f"shop is not proven: {listed['reason']}.")
         show_drill(made, render.Format.TABLE)
         text, page = " ".join(capsys.readouterr().out.split()), drill_page(made)
         assert f"clients are served: shop: {listed['reason']}" in text

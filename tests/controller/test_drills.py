@@ -1,6 +1,7 @@
 """Drills against the shipped controller in virtual time. Clusters, zone and database are the witnesses."""
 
 import asyncio
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -68,7 +69,7 @@ def test_a_region_goes_away_and_comes_back_and_the_next_has_its_turn() -> None:
             [SOUTH, WEST],
             [NORTH],
         )
-        with pytest.raises(Refused, match="will bring its clients back"):
+        with pytest.raises(Refused, match="would undo your drain"):
             await fleet.ask("start", "drain", "north")
         second = await say(fleet, "drill-run")
         assert second["outcome"] == "refused"
@@ -93,7 +94,7 @@ def test_a_broken_promise_fails_it_by_the_predicted_detection() -> None:
         await held_away(fleet)
         outcome, sentence = await end(fleet)
         assert outcome is DrillOutcome.FAILED
-        assert "of predicted detection, and promises 5 s" in sentence
+        assert re.search(r"predicted detection.*`rto`\D* 5 s", sentence)
         assert is_home(fleet)
 
     play(story, drilled(shop={"rto_s": 5.0}))
@@ -123,7 +124,7 @@ def test_a_pause_refuses_one_and_holds_one_that_was_stopped() -> None:
         assert fleet.wanted() == [0, 3, 3]
         assert not fleet.pages()
         await say(fleet, "resume")
-        assert await end(fleet) == (DrillOutcome.STOPPED, "ada@desk stopped it: enough")
+        assert await end(fleet) == (DrillOutcome.STOPPED, "ada@desk stopped the drill: enough")
         assert is_home(fleet)
 
     play(story, drilled())
@@ -185,7 +186,7 @@ def test_it_stays_away_from_a_region_that_has_died_and_pages() -> None:
         fleet.kill(SOUTH)
         outcome, sentence = await end(fleet)
         assert outcome is DrillOutcome.FAILED
-        assert "region/south stays away" in sentence
+        assert "region/south still awaits failback" in sentence
         assert fleet.published() == [NORTH, WEST]
         assert "drill-away" in fleet.pages()
 
@@ -337,7 +338,7 @@ def test_a_target_that_only_clients_find_broken_stops_it() -> None:
         fleet.break_for_clients("shop", SOUTH)
         outcome, sentence = await end(fleet)
         assert outcome is DrillOutcome.STOPPED
-        assert "requests for shop by name failed" in sentence
+        assert "DNS names of shop failed" in sentence
         assert is_home(fleet)
         assert (await say(fleet, "drill-run"))["outcome"] == "refused"
 
@@ -347,7 +348,7 @@ def test_a_target_that_only_clients_find_broken_stops_it() -> None:
 def test_a_plan_that_waits_for_a_person_is_not_called_complete() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         answer = await say(fleet, "drill-run")
-        assert (answer["outcome"], "a person has to move a writer" in answer["sentence"]) == (
+        assert (answer["outcome"], "needs a person" in answer["sentence"]) == (
             "passed",
             True,
         ), answer
@@ -365,9 +366,9 @@ def lack(kind: str) -> dict[str, Any]:
         ({}, ""),
         ({"lacks": [lack("certificate")]}, ""),
         ({"lacks": [lack("zone")]}, "cannot use zone example: its key is refused"),
-        ({"state": "silent"}, "is silent"),
+        ({"state": "silent"}, "is not reporting"),
         ({"state": "entry 7 is unreadable"}, "cannot lead: entry 7 is unreadable"),
-        ({"checked": False}, "has not shown yet that it could act"),
+        ({"checked": False}, "has not finished checking"),
     ],
 )
 def test_a_plan_fails_for_a_standby_controller_that_could_not_act(
@@ -381,6 +382,6 @@ def test_a_plan_fails_for_a_standby_controller_that_could_not_act(
         fleet.controller.status = lambda: own() | {"controllers": rows, "members": []}
         answer = await say(fleet, "drill-run")
         assert answer["outcome"] == ("failed" if fault else "passed"), answer
-        assert not fault or answer["sentence"] == f"standby controller south {fault}"
+        assert not fault or re.fullmatch(f"standby controller south {fault}[^;]*", answer["sentence"])
 
     play(story, drilled(how=DrillMethod.PLAN))

@@ -33,7 +33,7 @@ def conditions_with(**changes: Any) -> list[tuple[str, str, str]]:
 
 
 @pytest.mark.parametrize(
-    ("days", "words"), [(61, ""), (59, "ends on"), (1, "ends on"), (-1, "ended on"), (-15, "")]
+    ("days", "words"), [(61, ""), (59, "expires on"), (1, "expires on"), (-1, "expired on"), (-15, "")]
 )
 def test_a_users_token_warns_and_never_pages(days: int, words: str) -> None:
     user = User(

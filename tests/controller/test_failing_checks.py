@@ -69,7 +69,7 @@ async def ingress_is_missing(fleet: DatabaseFleet, *clusters: ClusterName) -> No
 
 
 def offered(run: Run, purpose: str) -> str:
-    """The command that the run's last sentence gives for `go on anyway` or `go back`."""
+    """The command that the run's last sentence gives for `continue anyway` or `roll back`."""
     found = re.search(f"To {purpose}: `([^`]+)`", run.sentence)
     assert found is not None, run.sentence
     return found[1]
@@ -135,7 +135,7 @@ def test_a_failback_to_replicas_that_fail_the_check_is_refused_until_they_pass()
 
 @pytest.mark.parametrize(
     ("purpose", "wanted", "published"),
-    [("go on anyway", [0, 6, 0], [SOUTH]), ("go back", [6, 0, 0], [NORTH])],
+    [("continue anyway", [0, 6, 0], [SOUTH]), ("roll back", [6, 0, 0], [NORTH])],
 )
 def test_a_drain_into_a_standby_cluster_without_an_ingress_stops_before_dns_changes(
     purpose: str, wanted: list[int], published: list[str]
@@ -145,8 +145,8 @@ def test_a_drain_into_a_standby_cluster_without_an_ingress_stops_before_dns_chan
         fleet.paths.answers["shop", SOUTH] = Answer.NOT_FOUND
         run = await fleet.carry_out("drain", "north")
         assert (run.state, fleet.wanted(), fleet.published()) == (RunState.PARTIAL, [6, 6, 0], [NORTH])
-        assert "shop fails its check in south-1" in run.sentence
-        assert offered(run, "go back") in outcome_of(run.plan, run).summary
+        assert "shop fails its health check in south-1" in run.sentence
+        assert offered(run, "roll back") in outcome_of(run.plan, run).summary
         assert (await typed(fleet, offered(run, purpose))).state is RunState.DONE
         assert (fleet.wanted(), fleet.published()) == (wanted, published)
 
@@ -161,7 +161,7 @@ def test_an_ingress_has_time_to_pick_up_new_endpoints_and_status_says_why_the_ru
         run = (await fleet.ask("start", "drain", "north"))["run"]
         await fleet.clock.sleep(GIVE_UP_AFTER_S / 2)
         assert fleet.published() == [NORTH]
-        assert "not yet: shop fails its check in south-1" in str(fleet.controller.status()["runs"])
+        assert "blocked: shop fails its health check in south-1" in str(fleet.controller.status()["runs"])
         fleet.paths.answers.clear()
         await fleet.until(lambda: fleet.published() == [SOUTH], seconds=5)
         assert (await fleet.finish(run)).state is RunState.DONE
@@ -205,7 +205,7 @@ def test_a_failback_starts_the_replicas_and_then_stops_if_they_fail_the_check() 
         fleet.paths.answers["shop", NORTH] = Answer.NOT_FOUND
         run = await fleet.carry_out("failback", "north")
         assert (run.state, fleet.wanted(), fleet.published()) == (RunState.PARTIAL, [2, 3, 3], [SOUTH, WEST])
-        await typed(fleet, offered(run, "go back"))
+        await typed(fleet, offered(run, "roll back"))
         assert (fleet.wanted(), fleet.published()) == ([0, 3, 3], [SOUTH, WEST])
         fleet.paths.answers.clear()
         await fleet.clock.sleep(15)
@@ -221,7 +221,10 @@ def test_a_run_sends_the_probe_that_the_application_has() -> None:
         fleet.paths.applications["shop", NORTH] = Outcome.SERVER_ERROR
         await fleet.clock.sleep(15)
         run = await fleet.carry_out("failback", "north")
-        assert ("shop fails its check in north-1: its probe" in run.sentence, fleet.published()) == (
+        assert (
+            "shop fails its health check in north-1: the application's probe" in run.sentence,
+            fleet.published(),
+        ) == (
             True,
             [SOUTH, WEST],
         )
@@ -235,7 +238,7 @@ def test_a_drill_stops_before_dns_changes_and_goes_home() -> None:
         fleet.paths.answers["shop", SOUTH] = Answer.NOT_FOUND
         assert (await say(fleet, "drill-run"))["outcome"] is None
         outcome, sentence = await end(fleet)
-        assert (outcome, "shop fails its check in south-1" in sentence) == (DrillOutcome.FAILED, True)
+        assert (outcome, "shop fails its health check in south-1" in sentence) == (DrillOutcome.FAILED, True)
         assert "--override" not in sentence
         assert (fleet.wanted(), fleet.published()) == ([6, 0, 0], [NORTH])
         assert not [run for run in fleet.runs() if run.dns_written]
@@ -258,12 +261,12 @@ def test_a_database_keeps_its_writer_if_the_new_region_has_no_ingress(kind: str)
         )
         assert (run.state, fleet.orders.writers(), fleet.published()) == (RunState.PARTIAL, [NORTH], [NORTH])
         await fleet.clock.sleep(15)
-        await typed(fleet, offered(run, "go back"))
+        await typed(fleet, offered(run, "roll back"))
         assert fleet.wanted() == [6, 0, 0]
         await (
-            typed(fleet, offered(run, "go on anyway"))
+            typed(fleet, offered(run, "continue anyway"))
             if kind == "drain"
-            else fleet.type(offered(run, "go on anyway"))
+            else fleet.type(offered(run, "continue anyway"))
         )
         assert (fleet.orders.writers(), fleet.published()) == ([SOUTH], [SOUTH])
 
@@ -300,7 +303,7 @@ def test_a_single_writer_is_not_stopped_for_a_cluster_without_an_ingress() -> No
         await one_writer(fleet)
         run = (await fleet.ask("start", "drain", "north"))["run"]
         fleet.paths.answers["shop", SOUTH] = Answer.NOT_FOUND
-        assert "shop fails its check in south-1" in (await fleet.finish(run)).sentence
+        assert "shop fails its health check in south-1" in (await fleet.finish(run)).sentence
         assert (writer_at(fleet), fleet.published()) == ([NORTH], list(CLUSTERS))
 
     play(story, with_writer(together=False, volumes_follow=True))
@@ -352,8 +355,7 @@ def test_an_objective_that_a_failing_check_breaks_sends_no_page_and_ends_with_it
         answer = await say(fleet, "survivability", domains=["region/north", "region/south"])
         assert ([one["survives"] for one in answer["outcomes"]], answer["holds"]) == ([False, True], False)
         assert (
-            "clients of shop would go to south-1, which cannot serve them"
-            in answer["outcomes"][0]["names"][0]
+            "shop would go to cluster south-1, which cannot serve them" in answer["outcomes"][0]["names"][0]
         )
         await check_survivability(fleet.controller.context)
         await fleet.clock.sleep(90)

@@ -43,7 +43,7 @@ def test_mended_permissions_are_a_change(tmp_path: Path) -> None:
     (tmp_path / "web/pages.yaml").chmod(0o666)
     source.load()
     source.load()
-    assert "`chmod o-w` it first" in str(source.manifest_problems[WEB])
+    assert "`chmod o-w`" in str(source.manifest_problems[WEB])
     (tmp_path / "web/pages.yaml").chmod(0o644)
     assert source.changed()
 
@@ -105,7 +105,7 @@ def test_a_deploy_takes_the_files_of_this_moment_and_refuses_broken_ones() -> No
         releases.problems = {
             shop: (Problem(file="shop/pages.yaml", line=2, column=1, sentence="is no object"),)
         }
-        for names, hint in ((["shop"], "is no object"), ([], "; or name the applications to deploy")):
+        for names, hint in ((["shop"], "is no object"), ([], "name them in the command")):
             with pytest.raises(UsageError) as error:
                 await controller.command({**asked, "applications": names})
             assert "the manifests of shop cannot be used: shop/pages.yaml:2:1: is no object" in str(

@@ -47,7 +47,7 @@ def test_one_vantage_proves_that_the_journal_was_restored() -> None:
     async def story() -> None:
         fleet, controller, head, mark = await restored()
         tell(controller, "elsewhere", head, mark)
-        assert f"vantage elsewhere knows journal entry {head}" in controller.context.doubt
+        assert f"vantage elsewhere has seen journal entry {head}" in controller.context.doubt
         await controller.command(RESUME)
         tell(controller, "elsewhere", head, mark)
         assert controller.context.doubt == "", "a person has looked"
@@ -68,7 +68,7 @@ def test_one_vantage_cannot_make_up_an_entry(mark: str) -> None:
         tell(controller, "elsewhere", 10**15, real)
         assert controller.context.doubt == "", "the seal is that of another entry"
         tell(controller, "v-south", head, real)
-        assert "v-south knows" in controller.context.doubt, "the lie has hidden nothing"
+        assert "v-south has seen" in controller.context.doubt, "the lie has hidden nothing"
         await fleet.stop()
 
     run_virtual(story())
@@ -81,7 +81,7 @@ def test_two_vantages_are_believed_without_a_seal() -> None:
         fleet, controller, head, _ = await restored()
         tell(controller, "elsewhere", 10**15, "0123456789abcdef")
         tell(controller, "v-south", head + 1, "0123456789abcdef")
-        assert f"vantages elsewhere, v-south know journal entry {head + 1}," in controller.context.doubt
+        assert f"vantages elsewhere, v-south have seen journal entry {head + 1}," in controller.context.doubt
         await controller.command(RESUME)
         tell(controller, "v-south", head + 1, "0123456789abcdef")
         tell(controller, "elsewhere", 10**15, "0123456789abcdef")

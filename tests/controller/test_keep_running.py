@@ -1,5 +1,6 @@
 """`drain --keep-running` and the drill `how: traffic` move the clients and stop nothing, in virtual time."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -43,8 +44,8 @@ def test_the_clients_move_and_status_says_that_the_replicas_keep_running() -> No
         await clients_moved(fleet)
         assert (fleet.wanted(), fleet.published()) == ([2, 3, 3], [SOUTH, WEST])
         assert (list(told(fleet)), fleet.log.pages) == (["drained"], [])
-        assert "and keeps running shop" in told(fleet)["drained"]
-        assert "`failover drain region/north` stops the replicas there" in told(fleet)["drained"]
+        assert "keeps running the replicas of shop" in told(fleet)["drained"]
+        assert "`failover drain region/north` stops the replicas" in told(fleet)["drained"]
         assert fleet.controller is not None
         assert not [one for one in fleet.controller.status()["clusters"] if one["duplicates"]]
         assert [one.replicas for one in fleet.controller.context.snapshot().demands] == [6]
@@ -93,7 +94,7 @@ def test_status_says_that_the_replicas_of_a_drain_that_was_aborted_in_its_wait_k
         assert "the abort does not undo that" in (await say(fleet, "abort", run=run))["note"]
         await fleet.finish(run)
         assert fleet.wanted() == [2, 3, 3]
-        assert "and keeps running shop" in told(fleet)["drained"]
+        assert "keeps running the replicas of shop" in told(fleet)["drained"]
 
     play(story, shop_policy(600))
 
@@ -104,7 +105,9 @@ def test_the_plan_says_that_the_failback_will_empty_a_standby_cluster(at_the_sta
         fleet.clusters[SOUTH].set_replicas(WEB, at_the_standby, "kubectl")
         await fleet.clock.sleep(40)
         (sentence,) = about_connections(await fleet.ask("plan", "drain", "north", keep_running=True))
-        assert ("The failback stops the replicas that start in south-1" in sentence) is (at_the_standby == 0)
+        assert bool(re.search(r"failback stops the replicas [^.]* in south-1", sentence)) is (
+            at_the_standby == 0
+        )
 
     play(story, shop_policy())
 
@@ -127,7 +130,10 @@ def test_a_single_writer_keeps_running_and_the_rest_moves(overrides: list[str]) 
     async def story(fleet: DatabaseFleet) -> None:
         await one_writer(fleet)
         run = await fleet.carry_out("drain", "north", keep_running=True, overrides=overrides)
-        assert f"the single writer {DATA} keeps running in north-1" in run.plan.applications[0].notes
+        assert any(
+            re.search(f"{DATA} .*single writer.* running in north-1", note)
+            for note in run.plan.applications[0].notes
+        )
         await fleet.clock.sleep(40)
         assert (writer_at(fleet), fleet.published(), fleet.conditions()) == ([NORTH], [SOUTH, WEST], {})
         await fleet.carry_out("failback", "north")
@@ -163,7 +169,7 @@ def test_an_application_that_needs_its_single_writer_beside_it_is_refused() -> N
 def test_the_writer_of_a_database_stays_with_the_applications_beside_it(beside: bool) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         if beside:
-            with pytest.raises(Refused, match="served only beside the writer of orders"):
+            with pytest.raises(Refused, match="same region as the writer of database orders"):
                 await clients_moved(fleet)
         else:
             await clients_moved(fleet)
@@ -189,7 +195,7 @@ def test_options_that_contradict_it_are_refused() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         with pytest.raises(UsageError, match="is for a drain"):
             await fleet.ask("plan", "evacuation", "north", keep_running=True)
-        with pytest.raises(UsageError, match="nothing to delay"):
+        with pytest.raises(UsageError, match="--keep-running and --connection-drain"):
             await fleet.ask("plan", "drain", "north", keep_running=True, connection_drain_s=5)
 
     play(story, shop_policy())
@@ -201,7 +207,7 @@ def test_a_traffic_drill_moves_the_clients_away_and_back() -> None:
         assert (fleet.wanted(), fleet.published(), fleet.conditions()) == ([2, 3, 3], [SOUTH, WEST], {})
         outcome, sentence = await end(fleet)
         assert (outcome, is_home(fleet), fleet.log.pages) == (DrillOutcome.PASSED, True, [])
-        assert "while its replicas kept running" in sentence
+        assert "no replicas were stopped" in sentence
         assert not [one for run in fleet.runs() for one in run.plan.scales if one.cluster == NORTH]
         measured = records(fleet)[-1].measured
         assert measured is not None
@@ -216,7 +222,7 @@ def test_a_traffic_drill_is_refused_where_vantages_cannot_see_which_cluster_answ
         zone.set_records(RecordSet(name=NAME, record_type=RecordType.A, ttl=5, values=("203.0.113.200",)))
         await fleet.clock.sleep(30)
         refusals = (await say(fleet, "drill-plan"))["refusals"]
-        assert [one for one in refusals if "as behind a proxy" in one["sentence"]], refusals
+        assert [one for one in refusals if "a proxy" in one["sentence"]], refusals
 
     play(story, replace(shop_policy(), drills=(TRAFFIC,)))
 

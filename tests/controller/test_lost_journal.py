@@ -29,8 +29,8 @@ def test_after_a_lost_journal_labels_show_what_to_adopt() -> None:
         rows = (await site.command(verb="plan"))["plan"]["applications"][0]["objects"]
         told = {row["detail"] for row in rows if row["standing"] == "not-ours"}
         assert len(told) == 1
-        assert "the journal does not know it" in min(told)
-        assert "`failover deploy site --adopt` adopts it" in min(told)
+        assert "not recorded in the journal" in min(told)
+        assert "`failover deploy site --adopt`" in min(told)
         await site.deploy(overrides=["not-ours"])
         assert (await site.command(verb="plan"))["empty"]
         assert site.replicas == {"north-1": 2, "south-1": 2, "west-1": 2}

@@ -1,6 +1,7 @@
 """Only the leader runs the calendar, and scheduled jobs that were missed are reported as missed."""
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from datetime import timedelta
@@ -66,9 +67,7 @@ def test_jobs_missed_without_a_leader_are_unknown_and_reported_once() -> None:
         second = await at_work(fleet, OFTEN)
         (row,) = second.rows()
         assert row["result"] == "unknown (missed)"
-        assert (
-            row["sentence"] == "was due at 2026-01-01 12:04 UTC, and no controller was there to complete it"
-        )
+        assert re.search(r"due at 2026-01-01 12:04 UTC, .*no controller", row["sentence"])
         assert row["at"] > "2026-01-01T12:08", "noted when somebody was there again"
         assert results(fleet) == [("nightly", "done"), ("nightly", "missed")]
         assert any("schedule nightly: missed: was due at" in line for line in fleet.log.lines)
@@ -148,7 +147,7 @@ def test_an_invalid_schedule_is_reported_and_stops_no_other() -> None:
         assert rows["steps"]["result"] == "unknown (not scheduled)"
         assert "step of 90" in rows["steps"]["sentence"]
         assert "no time zone 'Europe/Berln'" in rows["zone"]["sentence"]
-        assert "never comes due" in rows["never"]["sentence"]
+        assert "would never run" in rows["never"]["sentence"]
         assert rows["nightly"]["next"] is not None
         assert sum(" schedule.refused " in line for line in fleet.log.lines) == 3
         await change(fleet, replace(wrong[0], cron="*/30 * * * *"), OFTEN)
@@ -264,8 +263,7 @@ def test_a_journal_that_cannot_be_read_is_waited_for() -> None:
         await fleet.until(lambda: calendar.rows()[0]["next"], seconds=30)
         assert (
             sum(
-                "the calendar cannot start, the journal cannot be read: locked" in line
-                and "condition" not in line
+                "cannot start, because the journal cannot be read: locked" in line and "condition" not in line
                 for line in fleet.log.lines
             )
             == 2

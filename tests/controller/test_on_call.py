@@ -92,7 +92,7 @@ def test_a_kubeconfig_that_reaches_another_cluster_is_noticed_and_nothing_is_wri
         fleet = await a_healthy_fleet(timing=SLOW_PROBES)
         fleet.clusters["south-1"].uid = "uid-of-another"
         await fleet.clock.sleep(15)
-        assert any("another cluster" in line for line in fleet.log.lines)
+        assert any("different cluster" in line for line in fleet.log.lines)
         writes = len(fleet.clusters["south-1"].writes)
         answer = await said(fleet, "start", kind="drain", domain="north")
         await ended(fleet, answer["run"])
@@ -102,7 +102,7 @@ def test_a_kubeconfig_that_reaches_another_cluster_is_noticed_and_nothing_is_wri
         await fleet.until(lambda: fleet.controller.acting, seconds=60)
         await fleet.clock.sleep(15)
         world = fleet.controller.context.observed
-        assert "another cluster" in world.inventory_errors[ClusterName("south-1")], "over a restart as well"
+        assert "different cluster" in world.inventory_errors[ClusterName("south-1")], "over a restart as well"
         answer = await said(fleet, "ack", target="cluster/south-1", identity=True)
         assert answer["accepted"] == "uid-of-another"
         await fleet.clock.sleep(15)

@@ -59,7 +59,7 @@ def test_a_run_that_waits_for_approval_is_aborted_once_its_region_serves_again()
         await fleet.until(lambda: runs(fleet), seconds=30)
         fleet.revive_cluster("north-1")
         await fleet.until(lambda: runs(fleet)[0].state is RunState.ABORTED, seconds=60)
-        assert "clients are served in north-1 again" in runs(fleet)[0].sentence
+        assert "north-1 began to serve" in runs(fleet)[0].sentence
         assert len(fleet.addresses("example-test", NAME)) == 3
         assert [wanted for wanted, _ in fleet.replicas(WEB).values()] == [6, 6, 6]
         fleet.kill_cluster("north-1")

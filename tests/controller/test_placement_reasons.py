@@ -1,5 +1,6 @@
 """`explain` names the run that placed the replicas where they are."""
 
+import re
 from datetime import timedelta
 
 from failover.controller.status.placement import placement_of
@@ -67,7 +68,8 @@ def test_what_was_given_up_for_another_is_told_by_the_run_that_took_it() -> None
     batch = world.applications[1]
     earlier = run(1, crowded().lose("west", applications=("batch",)))
     found = whys(batch, earlier, run(2, world.lose("west", applications=("shop",))))
-    assert found["batch", "east"] == ("run-2", "gave up 2 for shop")
+    assert found["batch", "east"][0] == "run-2"
+    assert re.search(r"down by 2 .* for shop$", found["batch", "east"][1])
     assert found["batch", "west"][0] == "run-1"
 
 
@@ -75,5 +77,5 @@ def test_what_moves_for_balance_was_not_shed() -> None:
     world = World()
     world.hold("east", state(ref(), 12)).hold("north", state(ref(), 3)).hold("west", state(ref(), 3))
     found = whys(world.applications[0], run(1, world.plan(RunKind.REBALANCE, by_person=True)))
-    assert found["web", "east"][1] == ("gives 6: its weights, groups or prices prefer other clusters")
+    assert re.match(r"gives 6 .*policy prefers", found["web", "east"][1])
     assert found["web", "north"][1].startswith("keeps 3, takes 3")

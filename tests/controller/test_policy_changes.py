@@ -1,4 +1,4 @@
-"""A push meets open moves, and names of ours outlive their application. The twins are the witnesses."""
+"""A push meets open moves, and names of ours outlive their application. The fakes are the witnesses."""
 
 from dataclasses import replace
 from typing import Any
@@ -69,7 +69,7 @@ async def a_fleet_without_shop() -> FakeFleet:
 
 def test_no_push_renames_a_cluster_from_the_start_of_a_move_to_its_failback() -> None:
     async def refused(fleet: FakeFleet, move: str) -> None:
-        for name, role in (("west-1", "a source"), ("north-1", "a stand-in")):
+        for name, role in (("west-1", "a source cluster"), ("north-1", "a target cluster")):
             for route in (api.POLICY_CHECK, api.POLICY_PUSH):
                 with pytest.raises(Refused) as error:
                     await send(fleet, route, renaming(name))

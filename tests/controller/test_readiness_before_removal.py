@@ -47,7 +47,7 @@ from tests.support.policies import WEB
     ("befalls", "said"),
     [
         (loses_its_nodes, "fewer replicas than planned are ready in south-1"),
-        (answers_no_more, "ready replicas in south-1 are unknown (connection refused)"),
+        (answers_no_more, "the number of ready replicas in cluster south-1 is unknown (connection refused)"),
     ],
 )
 def test_remaining_clusters_are_read_right_before_a_removal(befalls: Any, said: str) -> None:
@@ -63,7 +63,7 @@ def test_remaining_clusters_are_read_right_before_a_removal(befalls: Any, said: 
         the_last_copy_stays(fleet)
         await fleet.until(lambda: fleet.replicas(WEB)[NORTH][0] == 0, seconds=60)
         assert run_of(fleet, run).state is RunState.RUNNING, "it is waited for"
-        assert waits_for(fleet).startswith(f"ledger in {NORTH}: not yet: {said}"), waits_for(fleet)
+        assert waits_for(fleet).startswith(f"ledger in {NORTH}: blocked: {said}"), waits_for(fleet)
         fleet.clusters[SOUTH].faults.down = False
         fleet.clusters[SOUTH].set_nodes(4)
         assert (await ended(fleet, run)).state is RunState.DONE
@@ -126,7 +126,7 @@ def test_a_throttling_cluster_is_left_alone_and_its_replicas_are_unknown() -> No
         await fleet.until(over, seconds=5)
         await fleet.clock.sleep(20)
         assert len(asked) == 1
-        assert "ready replicas in south-1 are unknown (429 Too Many Requests)" in waits_for(fleet)
+        assert "south-1 is unknown (429 Too Many Requests)" in waits_for(fleet)
         port.read_workloads = read
         await fleet.until(lambda: fleet.replicas(LEDGER)[NORTH][0] == 0, seconds=15)
         await fleet.stop()
@@ -401,7 +401,7 @@ def test_a_drain_keeps_its_dns_records_when_the_target_was_just_lost(befalls: An
         await fleet.until(lambda: lost, seconds=60)
         await fleet.clock.sleep(5)
         assert len(fleet.addresses("example-test", LEDGER_NAME)) == 2, "the north still serves them"
-        assert "not yet: " in waits_for(fleet)
+        assert "blocked: " in waits_for(fleet)
         fleet.clusters[SOUTH].faults.down = False
         fleet.clusters[SOUTH].set_nodes(4)
         assert (await ended(fleet, run)).state is RunState.DONE

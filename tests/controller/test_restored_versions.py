@@ -53,10 +53,10 @@ def test_neither_a_sync_nor_a_schedule_rolls_back(files: str, offer: str) -> Non
         site = await restored_after_two_deploys(files=files)
         assert offers(site) == [offer]
         await site.deploy(kind="sync")
-        with pytest.raises(FailoverError, match="after the store's backup"):
+        with pytest.raises(FailoverError, match="restored from a backup"):
             await run_the_nightly_deploy(site)
         if files == "hello":
-            with pytest.raises(FailoverError, match="which this would take back"):
+            with pytest.raises(FailoverError, match="would roll back"):
                 await site.deploy()
         assert greetings(site) == {"third"}
         await site.write(greeting="third")

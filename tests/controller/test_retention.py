@@ -1,6 +1,7 @@
 """`journalRetentionDays` deletes old segments from the real store, and what is left still verifies and starts a controller."""
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
@@ -98,14 +99,14 @@ def test_a_backup_and_the_audit_tell_a_retention_from_a_cut(
 ) -> None:
     play(state := tmp_path / "state", 30)
     verify_chain(local_place(state, None), [])
-    assert "the retention has deleted the 40 entries before them" in capsys.readouterr().out
+    assert re.search(r" 40 earlier entries .*retention has deleted", capsys.readouterr().out)
     contents = read_from(state, contents_of)
     write_backup(
         tmp_path / "backup", contents, lambda after: read_from(state, partial(next_segment, after=after))
     )
     assert verified_head(tmp_path / "backup") == contents.head
     sql(state, "DELETE FROM segments WHERE last = 50")
-    with pytest.raises(Stop, match="entries 41 to 50 are missing, and no retention has deleted them"):
+    with pytest.raises(Stop, match=r"entries 41 to 50 are missing, .*no record .*retention"):
         verify_chain(local_place(state, None), [])
 
 

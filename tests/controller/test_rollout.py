@@ -58,7 +58,7 @@ def test_a_version_that_fails_in_its_first_cluster_reaches_no_second() -> None:
         await site.fleet.until(lambda: now(site).state.final, seconds=900, step=1)
         assert now(site).state is RunState.PARTIAL
         assert "0 of 2 replicas ready" in now(site).sentence
-        assert "`failover deploy site --previous` goes back" in now(site).sentence
+        assert "`failover deploy site --previous` rolls back" in now(site).sentence
         assert versions(site) == {"north-1": "nginx:1.30", "south-1": "nginx:1.29", "west-1": "nginx:1.29"}
         await site.command(verb="start")  # it has to prove itself where it is
         await site.fleet.clock.sleep(30)

@@ -1,5 +1,6 @@
 """A second region is lost: beside the first, after it, or while it has not been failed back. Five regions in virtual time."""
 
+import re
 from dataclasses import replace
 
 from failover.lab.virtual import VirtualClock, run_virtual
@@ -119,7 +120,7 @@ def test_an_overloaded_region_keeps_its_address_until_a_person_moves_it() -> Non
         assert fleet.controller.context.judgement.of_cluster("far-1").kind is VerdictKind.DATA_PLANE_DOWN
         assert fleet.addresses("example-test", NAME) == (NORTH, SOUTH, WEST, FAR)
         refusals = {item["code"]: item["sentence"] for item in fleet.controller.status()["refusals"]}
-        assert "far-1 received clients of east" in refusals["overloaded"]
+        assert re.search(r"far-1 .*traffic of east", refusals["overloaded"])
         assert "changes 1 DNS record" in refusals["overloaded"]
         await fleet.stop()
 
@@ -135,7 +136,7 @@ def test_regions_that_fail_at_once_ask_a_person_with_the_command_and_its_effect(
         assert ended(fleet) == []
         asked = [line for line in fleet.log.lines if " guard.refused east: frozen: " in line]
         assert len(asked) == 1
-        assert "2 regions look wrong at once" in asked[0]
+        assert "2 regions appear to be failing" in asked[0]
         assert "`failover evacuate region/east" in asked[0]
         assert "replaces 6 of 6 lost replicas and changes 1 DNS record" in asked[0]
         await fleet.stop()

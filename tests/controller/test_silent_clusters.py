@@ -39,11 +39,11 @@ def test_commands_do_not_wait_for_a_cluster_that_was_silent_a_moment_ago(
         began = site.fleet.clock.now().mono
         shown = await site.command(verb="plan", kind="deletion")
         assert site.fleet.clock.now().mono - began < 3
-        assert "north-1 cannot be asked now" in str(shown["plan"])
+        assert "north-1 cannot be read now" in str(shown["plan"])
         hung.clear()
         await site.fleet.clock.sleep(2 * TIMEOUT_S)
         shown = await site.command(verb="plan", kind="deletion")
-        assert "cannot be asked" not in str(shown["plan"]), "it answers again"
+        assert "cannot be read" not in str(shown["plan"]), "it answers again"
         await site.fleet.stop()
 
     run_virtual(story())

@@ -1,6 +1,7 @@
 """What `status` reports: silent name servers, duplicate replicas after a return, node health."""
 
 import io
+import re
 from contextlib import redirect_stdout
 from dataclasses import replace
 from datetime import timedelta
@@ -68,7 +69,7 @@ def test_a_name_server_that_was_silent_is_named_and_asked_again_until_it_answers
         silent.stopped = False
         await fleet.until(lambda: f"name server {silent.name}" not in shown(controller), seconds=60)
         told = [line for line in fleet.log.lines if " dns.server " in line]
-        assert "serves what the primary holds" in told[-1]
+        assert "same records as the primary" in told[-1]
         await fleet.stop()
 
     run_virtual(story())
@@ -106,7 +107,7 @@ def test_an_edited_record_set_is_reported_and_not_changed() -> None:
         decided = next(item for item in zone.current.record_sets.values() if item.key == key)
         edited = replace(decided, values=(*decided.values, "203.0.113.77"))
         zone.set_records(edited)
-        await fleet.until(lambda: "somebody edited it" in shown(controller), seconds=60)
+        await fleet.until(lambda: "somebody edited" in shown(controller), seconds=60)
         assert "203.0.113.77, which belongs to no cluster of the policy" in " ".join(
             shown(controller).split()
         )
@@ -115,7 +116,7 @@ def test_an_edited_record_set_is_reported_and_not_changed() -> None:
         assert len(told) == 1, "once, and not at every look"
         assert zone.current.record_sets[edited.key] == edited, "nobody said repair: true"
         zone.set_records(decided)
-        await fleet.until(lambda: "somebody edited it" not in shown(controller), seconds=60)
+        await fleet.until(lambda: "somebody edited" not in shown(controller), seconds=60)
         await fleet.stop()
 
     run_virtual(story())
@@ -153,10 +154,12 @@ def test_replicas_that_another_manager_changes_after_a_failback_are_reported() -
         assert "back to" not in shown(controller)
         fleet.clusters["west-1"].set_replicas(WEB, 5, "kubectl")  # less than we left: a new wish
         fleet.clusters["south-1"].set_replicas(WEB, 9, "argocd")
-        sentence = f"argocd set deployment/shop/web in south-1 back to 9 after run {failback} had set 6"
-        await fleet.until(lambda: sentence in shown(controller), seconds=60)
-        assert sentence in shown(controller, about="south-1")
-        assert "west-1 back to" not in shown(controller)
+        reverted = re.compile(
+            f"argocd [^:]*run {failback}: [^;]*deployment/shop/web [^;]*south-1 from 6 back to 9"
+        )
+        await fleet.until(lambda: reverted.search(shown(controller)), seconds=60)
+        assert reverted.search(shown(controller, about="south-1"))
+        assert not re.search(r"west-1 from \d+ back to", shown(controller))
         await fleet.clock.sleep(60)
         paged = [line for line in fleet.log.lines if "workload.taken-back" in line]
         assert len(paged) == 1, "told once"
@@ -181,10 +184,10 @@ def test_replicas_that_another_manager_removes_after_a_run_are_reported() -> Non
         fleet.kill_cluster("north-1")
         await fleet.until(lambda: runs(fleet) and runs(fleet)[0].state is RunState.DONE, seconds=40)
         fleet.clusters["south-1"].set_replicas(WEB, 6, "argocd")
-        sentence = "argocd set deployment/shop/web in south-1 back to 6 after run"
-        await fleet.until(lambda: sentence in shown(controller), seconds=60)
+        reverted = re.compile(r"argocd [^;]*deployment/shop/web [^;]*south-1 from \d+ back to 6")
+        await fleet.until(lambda: reverted.search(shown(controller)), seconds=60)
         fleet.clusters["south-1"].set_replicas(WEB, 12, "argocd")
-        await fleet.until(lambda: sentence not in shown(controller), seconds=60)
+        await fleet.until(lambda: not reverted.search(shown(controller)), seconds=60)
         await fleet.stop()
 
     run_virtual(story())
@@ -199,7 +202,7 @@ def test_a_reading_from_before_our_own_change_is_no_edit() -> None:
         await fleet.until(lambda: runs(fleet) and runs(fleet)[0].state is RunState.DONE, seconds=40)
         until = fleet.clock.now().mono + 15
         while fleet.clock.now().mono < until:
-            assert "somebody edited it" not in shown(controller)
+            assert "somebody edited" not in shown(controller)
             await fleet.clock.sleep(0.5)
         assert controller.context.observed.zones_since_changes(), "it was read again"
         await fleet.stop()
@@ -217,7 +220,7 @@ def test_a_name_server_that_serves_something_else_is_named() -> None:
         zone.set_records(
             RecordSet(name=NAME, record_type=RecordType.A, ttl=5, values=("198.51.100.11", "198.51.100.21"))
         )
-        await fleet.until(lambda: "it lags: serial 1" in shown(controller), seconds=90)
+        await fleet.until(lambda: "lags: it has serial 1" in shown(controller), seconds=90)
         await fleet.stop()
 
     run_virtual(story())
@@ -236,7 +239,7 @@ def test_replicas_of_a_region_that_returns_are_called_duplicates_until_the_failb
             lambda: controller.context.judgement.of_cluster("north-1").kind is VerdictKind.HEALTHY, seconds=60
         )
         await fleet.until(lambda: "north-1 is back and runs 6 replicas" in shown(controller), seconds=30)
-        assert "6 replicas run here again" in shown(controller, about="north-1")
+        assert "6 replicas run in this cluster again" in shown(controller, about="north-1")
         await fleet.clock.sleep(40)
         request = {"actor": "ada@desk", "verb": "start", "kind": "failback", "domain": "region/north"}
         answer = await controller.command(request)

@@ -1,4 +1,4 @@
-"""A steered name stays its owner's through losses, drains and failbacks. The twin zone's raw records are the witness."""
+"""A steered name stays its owner's through losses, drains and failbacks. The fake zone's raw records are the witness."""
 
 from typing import Any
 
@@ -161,10 +161,7 @@ def test_a_member_that_its_owner_switches_on_pages_goes_off_again_and_rests_at_i
         fleet.zone.set_routing(NAME, weighted(40, 35, 25))
         await fleet.until(lambda: fleet.weights == (0, 35, 25), seconds=30, step=1)
         await ended(fleet, 2)
-        assert (
-            len([line for line in fleet.log.lines if "began somebody has switched north-1 on again" in line])
-            == 1
-        )
+        assert len([line for line in fleet.log.lines if "began somebody has re-enabled north-1" in line]) == 1
         assert fleet.log.pages
         assert "member-on" not in told(fleet)[1]
         await recover(fleet, "north")
@@ -253,9 +250,7 @@ def test_a_drain_stops_nothing_while_the_provider_falls_back_to_its_member(after
         fleet.zone.unhealthy = {"south", "west"}
         await fleet.clock.sleep(80)
         assert (fleet.weights, fleet.answered, wanted(fleet)) == ((0, 30, 20), {"north"}, [6, 9, 9])
-        assert "falls back to it while it finds the other members unhealthy" in sentence_of(
-            fleet, "still-answered"
-        )
+        assert "provider falls back" in sentence_of(fleet, "still-answered")
         fleet.zone.unhealthy = set()
         assert await fleet.until(lambda: wanted(fleet) == [0, 9, 9], seconds=120, step=1) >= 55
         assert (await ended(fleet, 1)).state is RunState.DONE

@@ -84,7 +84,7 @@ def test_a_drill_is_refused() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.controller.context.store_space.own = filled(96)
         answer = await say(fleet, "drill-run")
-        assert (answer["outcome"], "kept for evacuations" in answer["sentence"]) == ("refused", True)
+        assert (answer["outcome"], "reserved for evacuations" in answer["sentence"]) == ("refused", True)
 
     play(story, drilled())
 

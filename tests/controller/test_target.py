@@ -1,4 +1,4 @@
-"""The controller shows the target, reaches it, and keeps clients from waiting for busy API servers. The twins are the witnesses."""
+"""The controller shows the target, reaches it, and keeps clients from waiting for busy API servers. The fakes are the witnesses."""
 
 from dataclasses import replace
 
@@ -34,7 +34,7 @@ def test_stuck_replicas_page_while_clients_fail_and_a_sync_moves_them() -> None:
         await fleet.until(lambda: told(fleet)[1].get("uneven") == "page", seconds=120)
         assert told(fleet)[1]["stuck-replicas"] == "warn"
         status = fleet.controller.status()
-        assert "west-1 1 (0 intended)" in format_ready_and_target(status, status["applications"][0])
+        assert "west-1 1 (0 desired)" in format_ready_and_target(status, status["applications"][0])
         await start(fleet, "sync")
         await ended(fleet)
         assert (wanted(fleet), len(fleet.addresses("example-test", NAME))) == ([9, 9, 0], 2)
@@ -128,7 +128,7 @@ def test_a_failback_needs_an_override_after_a_baseline_was_lowered_far(replicas:
         fleet.clusters["west-1"].set_replicas(WEB, replicas, "kubectl")
         await fleet.clock.sleep(15)
         if warns:
-            with pytest.raises(Refused, match="with 1 of its usual 6 replicas"):
+            with pytest.raises(Refused, match="only 1 of its usual 6 replicas"):
                 await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
         await start(
             fleet, "failback", domain="region/west", overrides=["not-stable", *["capacity-floor"] * warns]
@@ -162,7 +162,7 @@ def test_a_smoke_test_in_a_drained_cluster_and_a_sync_overload_nothing() -> None
         await fleet.until(lambda: "surplus-replicas" in conditions(fleet), seconds=120)
         await start(fleet, "sync")
         await ended(fleet)
-        with pytest.raises(Refused, match="scale it to 6 there"):
+        with pytest.raises(Refused, match="scale the workload to 6"):
             await start(fleet, "failback", domain="region/west", overrides=["not-stable"])
         fleet.clusters["west-1"].set_replicas(WEB, 6, "kubectl")
         await start(fleet, "failback", domain="region/west", overrides=["not-stable"])

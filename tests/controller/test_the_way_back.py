@@ -91,7 +91,7 @@ def test_a_demotion_that_hangs_is_named_within_30_s() -> None:
         await fleet.until(lambda: fleet.orders.changes, seconds=60, step=0.5)
         await fleet.until(lambda: "member-not-ready" in fleet.conditions(), seconds=30, step=0.5)
         assert (
-            "the demotion of orders at north-1 has not ended"
+            "the demotion of database orders at north-1 has not finished"
             in fleet.conditions()["member-not-ready"].summary
         )
 
@@ -100,7 +100,7 @@ def test_a_demotion_that_hangs_is_named_within_30_s() -> None:
 
 @pytest.mark.parametrize(
     ("seen", "words"),
-    [({"timeline": 5}, "Both are on timeline 5"), ({"may_rewind": False}, "use_pg_rewind"), ({}, "")],
+    [({"timeline": 5}, "both on timeline 5"), ({"may_rewind": False}, "use_pg_rewind"), ({}, "")],
 )
 def test_status_offers_a_rewind_only_where_it_can_work(seen: dict[str, int], words: str) -> None:
     async def story(fleet: DatabaseFleet) -> None:
@@ -210,7 +210,7 @@ def test_only_a_switch_keeps_the_writer_from_its_failback_and_its_plan_says_so(a
         await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=60, step=1)
         await fleet.type(PROMOTE)
         plan = await fleet.ask("plan", "switch", "orders", cluster=SOUTH, accept_loss=again == PROMOTE)
-        assert ("no failback brings it back to north-1" in str(plan)) == (again != PROMOTE)
+        assert ("no longer move the writer back to north-1" in str(plan)) == (again != PROMOTE)
         await fleet.ask("start", "switch", "orders", cluster=SOUTH, accept_loss=again == PROMOTE)
         await fleet.clock.sleep(20)
         assert fleet.controller is not None

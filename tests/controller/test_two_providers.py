@@ -1,5 +1,6 @@
 """One zone at two providers, in virtual time: one of them dead does not stop the other, and is caught up."""
 
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -130,7 +131,7 @@ def test_an_existing_name_is_reported_and_unchanged_until_adopted() -> None:
         await controller.in_force.use_policy(fleet.policy)
         await fleet.clock.sleep(20)
         (warning,) = warnings(controller)
-        assert f"zone {SECOND}: new.example.test. A of shop exists" in warning
+        assert re.search(rf"zone {SECOND}: .*shop \(new\.example\.test\. A\) already exist", warning)
         assert f"`failover dns adopt {SECOND}`" in warning
         fleet.kill_cluster("north-1")
         await fleet.until(lambda: len(runs(fleet)) == 2 and runs(fleet)[1].state.final, seconds=90)
@@ -231,7 +232,7 @@ def test_a_provider_that_dies_during_a_run_holds_its_application_up_no_longer_th
         assert fleet.clock.now().mono - began < ZONE_PATIENCE_BESIDE_S + 20
         run = runs(fleet)[0]
         assert run.state is RunState.PARTIAL
-        assert f"`failover dns repair {SECOND}` repairs it later" in run.sentence
+        assert f"`failover dns repair {SECOND}` later" in run.sentence
         moved = fleet.addresses("example-test", NAME)
         assert moved == ("198.51.100.21", "198.51.100.31")
         fleet.revive_cluster("north-1")
@@ -294,12 +295,12 @@ def test_resolvers_are_asked_after_the_old_ttl_and_reported(
         )
         entries = await fleet.controller.ports.store.entries(run=run.id)
         told = report(runs(fleet)[0], entries)
-        word = "gives the change" if keep_s == 2.0 else "an old answer"
+        word = "returns the new records" if keep_s == 2.0 else "an old answer"
         assert told.resolvers == tuple(
             f"zone example-test: resolver {item.address} port 53: {word}" for item in resolvers
         )
         given = 2 if keep_s == 2.0 else 0
-        assert f"{NAME} A given by {given} of 2 resolvers" in [line for _, line in told.timeline]
+        assert any(line.startswith(f"{NAME} A: {given} of 2 resolvers") for _, line in told.timeline)
         assert told.violations == ()
         heads = len(entries)
         await fleet.clock.sleep(60)

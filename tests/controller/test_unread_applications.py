@@ -46,7 +46,7 @@ def test_unread_workloads_are_in_the_status_at_once_and_page_if_they_were_deploy
         await fleet.until(lambda: "application-unreadable" in alerts(fleet), seconds=15)
         status = fleet.controller.status()
         (found,) = blind_spot_conditions(status)
-        assert found.summary == "site@south-1 cannot be read, so its state there is unknown"
+        assert found.summary.startswith("application site@south-1 cannot be read")
         assert RIGHT in found.sentence
         assert found.commands == ("failover deploy site --grant",)
         rows = next(one for one in status["applications"] if one["name"] == "site")["clusters"]

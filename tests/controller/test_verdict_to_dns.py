@@ -88,7 +88,7 @@ def test_clients_wait_for_no_reading_no_plan_and_no_tick(add: AddReplicas) -> No
         assert fleet.zones[ZONE].updates == 0, "nothing is sent before the verdict"
         await before_verdict(fleet, 0.0)
         assert await until_north_has_left(fleet) < 0.1
-        assert has_logged(fleet, "the plan from the confirmation still holds"), fleet.log.lines[-2]
+        assert has_logged(fleet, "confirmed is still valid"), fleet.log.lines[-2]
         await fleet.until(lambda: fleet.log.pages, seconds=1.5)
         await fleet.until(
             lambda: fleet.replicas(WEB)["south-1"] == fleet.replicas(WEB)["west-1"] == (9, 9), seconds=60

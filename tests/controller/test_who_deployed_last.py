@@ -18,11 +18,11 @@ def test_a_deploy_from_an_older_folder_says_whose_changes_it_takes_back() -> Non
         await site.write(greeting="good morning", replicas=9)
         assert len(await notes(site, "bob@train")) == 1
         await site.deploy(actor="bob@train")
-        assert "bob@train deployed this version last, at " in (await notes(site, "ada@desk"))[0]
+        assert "bob@train deployed this version at " in (await notes(site, "ada@desk"))[0]
 
         await site.write(image="nginx:1.30")  # ada's folder, with a change of hers, and without bob's
         last, back = await notes(site, "ada@desk")
-        assert last.startswith("bob@train deployed version ")
+        assert "bob@train deployed version " in last
         assert "reverts what bob@train deployed at " in back
         assert back.endswith(" UTC, in ConfigMap/site/pages, Deployment/site/nginx")
         assert len(await notes(site, "bob@train")) == 1, "bob may take back his own"

@@ -246,7 +246,7 @@ def test_status_and_deploy_call_a_torn_application_torn_until_a_deploy_can_mend_
         west.set_replicas(ref, 0, "kubectl")
         west.workloads[ref].requests = replace(west.node_size, cpu_m=2 * west.node_size.cpu_m)
         await found.fleet.clock.sleep(40)
-        torn = f"site is torn: {WEST} lacks {ref}"
+        torn = f"site is partially running: {WEST} lacks {ref}"
         assert controller.status()["applications"][1]["torn"].startswith(torn)
         notes = (await found.deploy())["plan"]["applications"][0]["notes"]
         assert any(note.startswith(torn) for note in notes)

@@ -39,7 +39,7 @@ def test_a_drain_leaves_it_with_what_is_bound_to_it_and_ends_partial(together: b
         await one_writer(fleet)
         answer = await fleet.ask("start", "drain", "north")
         outcome = answer["expected_outcome"]
-        assert (outcome["state"], "starts empty, or on old data" in outcome["missing"][0]["sentence"]) == (
+        assert (outcome["state"], "empty volumes or old data" in outcome["missing"][0]["sentence"]) == (
             "partial",
             True,
         )
@@ -56,7 +56,7 @@ def test_it_moves_there_and_back_only_by_name(rule: str) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         await one_writer(fleet)
         run = await fleet.carry_out("drain", "north", overrides=[rule])
-        assert any("starts empty, or on old data" in note for note in run.plan.applications[0].notes)
+        assert any("empty volumes or old data" in note for note in run.plan.applications[0].notes)
         assert writer_at(fleet) == [SOUTH]
         with pytest.raises(Refused, match="starts-empty"):
             await fleet.carry_out("failback", "north")

@@ -29,7 +29,7 @@ def test_the_facts_of_a_drill_that_passed() -> None:
     )
     assert (ledger.at_most, orders.objective) == (True, "rpo")
     assert [one.sentence for one in made.year if one.outcome == "incident"] == [
-        "not kept: rto of shop; unknown: rpo of orders"
+        "objective missed: rto of shop; unknown: rpo of orders"
     ]
     assert (len(made.year), made.last_entry, made.hash) == (13, YEAR[-1].sequence, YEAR[-1].hash)
     assert all(

@@ -84,7 +84,9 @@ async def begin(fleet: FakeFleet) -> None:
 
 async def held(fleet: FakeFleet) -> None:
     await begin(fleet)
-    await fleet.until(lambda: "holds" in fleet.controller.context.drill_doing, seconds=300, step=1)
+    await fleet.until(
+        lambda: "keeping traffic away" in fleet.controller.context.drill_doing, seconds=300, step=1
+    )
 
 
 async def ended(fleet: FakeFleet) -> None:
@@ -198,7 +200,7 @@ def test_two_unplayed_drills_warn_and_only_the_scheduled_one_is_told() -> None:
         assert is_healthy(conditions(fleet).values())
         assert [title for _, title in chat(fleet)] == [
             "Drill monthly of region/north was missed",
-            "drill monthly was not played the last 2 times",
+            "drill monthly did not run the last 2 times",
         ]
 
     play(story)
@@ -229,8 +231,8 @@ def test_an_rto_that_is_too_short_is_a_broken_promise(capsys: pytest.CaptureFixt
     async def story(fleet: FakeFleet) -> None:
         assert survivability.show(await order(fleet, "survivability"), render.Format.WIDE) == 3
         text = " ".join(capsys.readouterr().out.split())
-        assert "! shop promises an rto of 10 s, but needs" in text
-        assert "the start of pods was never measured, and is not counted" in text
+        assert "! shop has an rto objective of 10 s, but needs" in text
+        assert "pod startup was never measured" in text
         assert set(conditions(fleet)) == {"promise-too-short"}
 
     play(story, rto_s=10.0)

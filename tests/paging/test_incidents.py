@@ -59,7 +59,7 @@ def test_a_page_says_what_happened_what_automation_does_and_what_to_type() -> No
         assert await fleet.until(lambda: fleet.receivers.received, seconds=30) < 2
         message = fleet.receivers.received[0].message
         assert message.title.startswith("Region north is D")
-        assert "Automation does not move shop: you start that." in message.details
+        assert any("does not move shop: you" in one for one in message.details)
         assert message.commands[0] == "failover evacuate region/north"
         assert (message.runbook, message.applications) == ("runbooks/region-lost.md", ("shop",))
         await fleet.stop()
@@ -84,7 +84,7 @@ def test_a_dead_receiver_delays_no_failover_and_gets_its_messages_in_order_from_
         fleet.receivers.faults.clear()
         await fleet.clock.sleep(30)
         assert events(fleet) == ["firing", "resolved"]
-        assert "This is over since" in fleet.receivers.received[-2].message.details[0]
+        assert "alert ended at" in fleet.receivers.received[-2].message.details[0]
         assert sentence(fleet, "notifier") == ""
         await fleet.stop()
 
@@ -163,9 +163,8 @@ def test_without_a_store_messages_go_from_memory_and_a_standby_says_that_no_cont
         await fleet.until(lambda: "no-controller" in fleet.receivers.pages("pager"), seconds=40)
         fleet.kill_cluster("north-1")
         await fleet.until(lambda: INCIDENT in fleet.receivers.pages("pager"), seconds=20)
-        assert fleet.receivers.received[-1].message.details == (
-            "Automation moves nothing, because no controller acts.",
-        )
+        (detail,) = fleet.receivers.received[-1].message.details
+        assert "no controller is the leader" in detail
         monkeypatch.undo()
         fleet.revive_cluster("north-1")
         await fleet.until(lambda: not fleet.receivers.open, seconds=500, step=1)

@@ -242,7 +242,7 @@ def test_a_planned_move_of_a_single_writer_pages_nobody() -> None:
             await start(fleet, kind, domain="region/north", overrides=["not-stable"])
             await ended(fleet)
             assert fleet.replicas(DATA)["north-1"][0] == home
-        assert (fleet.log.pages, [line for line in fleet.log.lines if "single writer, but" in line]) == (
+        assert (fleet.log.pages, [line for line in fleet.log.lines if "only one cluster, but" in line]) == (
             [],
             [],
         )

@@ -168,12 +168,14 @@ def test_a_region_in_which_the_application_fails_does_not_serve_again() -> None:
         await reader.watch(lambda: runs(reader.fleet) and runs(reader.fleet)[-1].state.final)
         later = reader.fleet.clock.now().mono + 2 * TIMING.stable_s
         await reader.watch(lambda: reader.fleet.clock.now().mono > later)
-        assert "shop fails its check in north-1" in reader.now
-        assert f"Only once shop passes its check in north-1: `{FAILBACK}`" in reader.now
+        assert "shop fails its health check in north-1" in reader.now
+        assert f"Only once application shop passes its health check in north-1: `{FAILBACK}`" in reader.now
         assert not reader.has_seen("again")
         assert not reader.has_seen("is back")
-        await reader.watch(lambda: any("Only once shop passes" in one for one in reader.notifications()))
-        assert not any(f"Type: {FAILBACK}" in one for one in reader.notifications())
+        await reader.watch(
+            lambda: any("Only once application shop passes" in one for one in reader.notifications())
+        )
+        assert not any(f"Run: {FAILBACK}" in one for one in reader.notifications())
         reader.fleet.paths.applications.clear()
         await reader.watch(lambda: FAILBACK in reader.tried)
 
@@ -185,7 +187,9 @@ def test_a_region_that_returns_without_its_ingress_is_not_back() -> None:
         await reader.loses("north-1")
         reader.fleet.paths.answers["shop", "north-1"] = Answer.NOT_FOUND
         reader.fleet.revive_cluster("north-1")
-        await reader.watch(lambda: "Only once shop passes its check in north-1" in reader.now)
+        await reader.watch(
+            lambda: "Only once application shop passes its health check in north-1" in reader.now
+        )
         assert "is back" not in reader.now
         reader.fleet.paths.answers.clear()
         await reader.watch(lambda: FAILBACK in reader.tried)
@@ -202,7 +206,7 @@ def test_the_evacuation_of_the_wrong_region_names_the_right_one() -> None:
             lambda: reader.has_seen("is paused") and "failover evacuate region/north" in reader.tried
         )
         shown = await reader.dry_run("failover evacuate region/south")
-        assert "It is region north that is DATA_PLANE_DOWN: `failover evacuate region/north`" in shown
+        assert re.search(r"region north[^.]* DATA_PLANE_DOWN\W+`failover evacuate region/north`", shown)
         reader.fleet.revive_cluster("north-1")
         await reader.watch(lambda: reader.controller.status()["clusters"][0]["verdict"] == "HEALTHY")
         await reader.types("failover evacuate region/south --override still-serving")
@@ -220,7 +224,7 @@ def test_a_zone_that_refuses_changes_is_named_before_any_command() -> None:
         await reader.watch(lambda: "`retry-later`" in reader.now)
         (task,) = (one for one in reader.now.splitlines() if "`retry-later`" in one)
         assert task.startswith("The change of shop.example.test in zone example-test failed: ")
-        assert task.endswith("Once the cause is removed:")
+        assert re.search(r"Fix the cause[^.]*:$", task)
         assert "The evacuation failed, and automation will try again." in reader.now
         assert any(": the change of shop.example.test" in one for one in reader.reports())
 
@@ -253,8 +257,8 @@ def test_a_name_does_not_lack_the_standby_that_an_aborted_failback_has_taken_out
         run = (await reader.controller.command({**request_of(FAILBACK), "verb": "start"}))["run"]
         await fleet.until(lambda: "198.51.100.31" not in fleet.addresses("example-test", NAME), seconds=400)
         await reader.controller.command({**PERSON, "verb": "abort", "run": run})
-        await reader.watch(lambda: "in west-1 that no open move needs" in reader.now)
-        assert not reader.has_seen("lacks west-1")
+        await reader.watch(lambda: "left over in west-1" in reader.now)
+        assert not reader.has_seen("should also point to west-1")
 
     placement = (
         PlacementRule(cluster="north-1"),
@@ -281,10 +285,10 @@ def test_every_offered_override_is_explained_on_the_same_screen(cordoned: bool) 
             await reader.types("failover evacuate region/north --override single-writer")
             reader.fleet.revive_cluster("north-1")
             await reader.watch(
-                lambda: reader.has_seen("Only once the single writer of shop runs in one cluster only")
+                lambda: reader.has_seen("Only once the single-writer workload of application shop")
             )
             shown = await reader.dry_run(FAILBACK)
-        offered = re.findall(r"--override ([a-z-]+)", shown.rpartition("all the same")[2])
+        offered = re.findall(r"--override ([a-z-]+)", shown.rsplit("to proceed anyway", 1)[1])
         assert len(offered) > 1, shown
         assert [code for code in offered if f" {code}: " not in shown] == []
 
