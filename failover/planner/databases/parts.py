@@ -1,4 +1,9 @@
-"""Adds each database's steps to a plan, and makes the steps of its `beside` applications wait for the new writer."""
+"""Adds the steps that move each database's writer (primary) to a plan, and orders the applications' steps around them.
+
+A plan has one part, a list of steps, for each application and each database. An application with `beside: true` must be served
+in the writer's region: if the writer moves to `west`, DNS for `shop` changes only once the new writer is stable, and stays
+unchanged if the move is blocked. `decision.way` says how the new writer is promoted, and is None if nothing moves.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
@@ -53,6 +58,7 @@ def with_databases(fleet: FleetView, planned: Sequence[ApplicationSteps]) -> lis
 
 
 def _left_out(part: ApplicationSteps, refusal: Refusal) -> ApplicationSteps:
+    """Return the part without its changes, with `refusal` as the reason."""
     refusal = replace(refusal, application=part.plan.application)
     plan = replace(
         part.plan, left_out=refusal, held_back=(), records=(), record_zones=(), sheds=(), replaced=0
@@ -61,6 +67,7 @@ def _left_out(part: ApplicationSteps, refusal: Refusal) -> ApplicationSteps:
 
 
 def _refuse_unfenced_failback(fleet: FleetView, decision: WriterDecision, parts: Parts) -> Parts:
+    """Refuse the applications' failback to a region where a replaced primary may still accept writes."""
     found, region_of = decision.situation, fleet.policy.fleet.region_of
     regions = unfenced_regions(found, found.state.writer) if fleet.returns else ()
     homes = {region_of[name] for name in fleet.sources}.intersection(regions)
@@ -139,6 +146,7 @@ def _is_already_added(fleet: FleetView, step: ScaleStep) -> bool:
 
 
 def _parts_for_move(fleet: FleetView, decision: WriterDecision, parts: Parts) -> Parts:
+    """Return the database's part for moving its writer, and the parts of its `beside` applications, made to wait for that."""
     found, target = decision.situation, decision.target
     assert target is not None
     assert decision.way is not None
@@ -242,6 +250,7 @@ def _wait_for_new_writer(
 
 
 def _cautions(decision: WriterDecision) -> Iterator[str]:
+    """Yield the plan's warnings: commits will hang on the new writer, or the run must wait for a WAL archive."""
     found, target = decision.situation, decision.target
     assert target is not None
     if obstacle := found.member(target).look.commit_obstacle:
@@ -254,6 +263,7 @@ def _cautions(decision: WriterDecision) -> Iterator[str]:
 
 
 def _notes(decision: WriterDecision) -> tuple[str, ...]:
+    """Return the plan's notes on how the writer moves and which writes may be lost."""
     found, target, way = decision.situation, decision.target, decision.way
     writer = found.state.writer
     assert target is not None

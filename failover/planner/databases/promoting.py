@@ -1,4 +1,11 @@
-"""Decides whether to promote a standby database when writes may be lost, by the policy's `promote` or on a person's command."""
+"""Decides whether to promote a standby database to writer (primary) although the last writes may be lost.
+
+Automation follows the policy's `promote` setting; a person uses `failover database promote`. The old writer is deposed:
+replaced without an orderly demotion. A promotion is fenced if the old writer is stopped first, and unfenced if it may still
+accept writes.
+
+`found` is everything known about the database, `copy` is a standby database, and a member's `look` is its last observed state.
+"""
 
 from collections.abc import Collection
 
@@ -60,6 +67,7 @@ def command_for_writer(found: DatabaseSituation, copy: ClusterName) -> str:
 
 
 def _why_not_promote(found: DatabaseSituation, writer: ClusterName, target: ClusterName) -> str:
+    """Return why automation must not promote `target`, even if it can stop the old writer; "" if it may."""
     state, now = found.state, found.now
     if found.database.promote is Promote.PERSON:
         return "the policy requires a person to promote a standby database (`promote: person`)"
@@ -100,6 +108,7 @@ def _failed_mono(found: DatabaseSituation, writer: ClusterName) -> float | None:
 
 
 def _why_not_unfenced(found: DatabaseSituation, writer: ClusterName, target: ClusterName) -> str:
+    """Return why automation must not promote `target` without stopping the old writer; "" if it may."""
     database, now, fleet = found.database, found.now, found.policy.fleet
     if database.promote is not Promote.UNFENCED:
         return f"failover cannot stop the current writer at {writer}, which may still take writes"

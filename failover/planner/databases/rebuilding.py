@@ -1,6 +1,8 @@
-"""Decides whether a person must rebuild an old writer from a fresh clone, and generates the commands for that database's setup.
+"""Generates instructions for rebuilding a database's old writer (former primary) as a standby, from a fresh clone.
 
-A line that begins with `$ ` is a shell command. Each procedure makes the member a standby database before it can start.
+A person must do this when failover cannot discard the old writer's unreplicated writes itself. There are procedures for Aurora,
+Patroni and CloudNativePG; each makes the member a standby database before it can start. In the output, a line that begins with
+`$ ` is a shell command. `deposed` is the old writer, and `writer` the cluster of the current one.
 """
 
 import json
@@ -59,6 +61,7 @@ def why_by_hand(found: DatabaseSituation, cluster: ClusterName) -> str:
 
 
 def steps_by_hand(found: DatabaseSituation, deposed: DeposedWriter, writer: ClusterName) -> list[str]:
+    """Return the numbered rebuild instructions for the database's driver, as lines of text."""
     of_patroni = (
         _patroni_stateful_set_steps
         if found.database.member(deposed.cluster).stateful_set

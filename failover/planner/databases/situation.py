@@ -72,8 +72,9 @@ class DatabaseSituation:
         return self.answers_as(cluster, MemberRole.WRITER)
 
     def copies(self, besides: Iterable[ClusterName] = ()) -> list[ClusterName]:
-        """Return the standby databases that could take over, in order of preference. Deposed writers are excluded, because their
-        history has diverged.
+        """Return the standby databases that could take over, in order of preference, except those in `besides`.
+
+        Deposed writers are excluded, because their history has diverged.
         """
         barred = {*besides, self.state.writer, *(one.cluster for one in self.state.record.deposed)}
         return [
@@ -165,12 +166,14 @@ class DatabaseSituation:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WriterDecision:
-    """Whether and how a plan moves a database's writer.
+    """Says whether and how a plan moves a database's writer (primary).
 
-    `target`: the member in whose region the plan puts `beside` applications. `way`: how it becomes the writer; None if nothing
-    moves. `refusal`: why the writer stays although it should move. `prepares`: replicas are still added at the target. `asked`:
-    the request concerns the database itself, not only one of its applications. `pins`: a command that names the current writer
-    keeps it there, so that no failback moves it.
+    * `target`: the member in whose region the plan puts the applications that must be `beside` the writer.
+    * `way`: how the target becomes the writer; None if nothing moves.
+    * `deposes`: the old writers that are replaced without a demotion. `fences`: those that are stopped first.
+    * `refusal`: why the writer stays although it should move. `prepares`: replicas are added at the target nevertheless.
+    * `asked`: the request concerns the database itself, not only one of its applications.
+    * `pins`: a command that names the current writer keeps it there, so that no failback moves it.
     """
 
     situation: DatabaseSituation

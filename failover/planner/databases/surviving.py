@@ -1,4 +1,7 @@
-"""Says what the loss of some clusters would mean for each database whose writer is among them."""
+"""Predicts what would happen to each database if the cluster with its writer (primary) were lost.
+
+The result says which standby database would take over, whether that needs a person, and which writes could be lost.
+"""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace

@@ -1,4 +1,9 @@
-"""Decides whether a database switchover can go ahead. A switchover that could lose writes is refused."""
+"""Decides whether a switchover, the planned move of a database's writer (primary) to a standby database, can go ahead.
+
+A switchover that could lose writes is refused. One that stopped halfway can be finished (`PLANNED`), or the stopped writer can
+be started again (`RESTORED`). `found` is everything known about the database, `copy` is a standby database, and a member's
+`look` is its last observed state.
+"""
 
 from collections.abc import Collection, Sequence
 
@@ -156,6 +161,7 @@ def _decide_without_writer(found: DatabaseSituation, target: ClusterName) -> Wri
 
 
 def _lossless_way(found: DatabaseSituation, target: ClusterName) -> PromotionMethod | None:
+    """Return how `target` can become the writer without further data loss while none is writing, or None if it cannot."""
     record, writer, member = found.state.record, found.state.writer, found.member(target)
     if not member.answers(found.now) or record.deposal(target) is not None or writer is None:
         return None
@@ -190,7 +196,7 @@ def _lossless_way(found: DatabaseSituation, target: ClusterName) -> PromotionMet
 def lossless_target(found: DatabaseSituation) -> ClusterName | None:
     """For a database without a writer, return a member that can become the writer without loss, or None.
 
-    A standby database that has the last position comes first, then the writer that was stopped.
+    A standby database that has reached the old writer's final WAL position comes first, then the writer that was stopped.
     """
     record, writer = found.state.record, found.state.writer
     last = record.handover.position if record.handover is not None else None

@@ -1,4 +1,8 @@
-"""Keeps a database and the applications beside it together in a plan: where one is left out, those that rely on it are too."""
+"""Keeps a plan from separating a database's writer (primary) from the applications that must be in its region (`beside`).
+
+A plan has one part for the changes of each application and database. If the database's part is refused, so is that of `shop`
+beside it. In a planned switchover, the reverse holds too. Two helpers then tidy the dependencies (`needs`) between steps.
+"""
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace

@@ -1,4 +1,9 @@
-"""Builds the plan steps that change the roles of a database's members and point its DNS name at the new writer."""
+"""Builds the plan steps that move a database's writer (primary) and point the database's DNS name at the new one.
+
+A member is the database's instance in one cluster. A typical switchover from `east` to `west` waits for `west` to catch up,
+demotes `east`, waits until `west` has every write, and promotes it. After an outage, the old writer is instead fenced
+(stopped), if possible. To follow means to replicate from the writer, and `needs` are the steps that must finish first.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -55,6 +60,7 @@ class DatabaseStepChain:
         way: PromotionMethod = PromotionMethod.PLANNED,
         deposes: tuple[ClusterName, ...] = (),
     ) -> None:
+        """Append a step that applies `action` to the member in `cluster`. `other` is its counterpart, the old or the new writer."""
         step = DatabaseStep(
             id=StepId(f"{action}:{self.database.name}:{cluster}"),
             application=self.part,
@@ -79,6 +85,7 @@ class DatabaseStepChain:
         *,
         archive_s: float = 0.0,
     ) -> None:
+        """Append a wait until the member is in the state `until`. `archive_s` extends the deadline for a WAL archive's delay."""
         lag_s = (
             self.database.max_lag_s
             if until in (AwaitedMemberState.CAUGHT_UP, AwaitedMemberState.LAST_POSITION)

@@ -1,3 +1,4 @@
-"""Computes an application's desired state (`Intended`) and its drift (`Difference`). Plans aim at that state, and `status` reports
-the drift.
+"""Computes an application's desired state (`DesiredState`) and the deviations from it, called drift (`DriftItem`).
+
+Plans aim at that state, and `status` reports the drift.
 """

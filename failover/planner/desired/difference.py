@@ -1,4 +1,4 @@
-"""Defines `Difference`: one instance of drift from the desired state."""
+"""Defines `DriftItem`: one deviation from an application's desired state, such as a deleted DNS record, for `status` to report."""
 
 from dataclasses import dataclass
 

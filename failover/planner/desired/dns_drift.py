@@ -1,4 +1,11 @@
-"""Finds DNS drift: DNS names that send clients to the wrong clusters, and routing records that are wrongly on or off."""
+"""Finds DNS drift for `status`: DNS names that send clients to the wrong clusters, and routing records that are wrongly on or off.
+
+For example, `shop.example.com` still points to the dead `east`, or lacks the healthy `west`. A steered DNS name has routing
+records that another tool owns, and failover only turns them off and on.
+
+`held` is the record set now in the zone, and `held.resting` has the original weights that failover saved. `duties` says for
+each cluster whether it should get clients.
+"""
 
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -42,6 +49,7 @@ class _ApplicationDNSName:
     def difference(
         self, code: str, sentence: str, command: str = "", failing: Iterable[ClusterName] = ()
     ) -> DriftItem:
+        """Build a `DriftItem` for this DNS name. The command defaults to `sync`, or to `dns adopt` if the name is unmanaged."""
         managed = is_managed(self.fleet, self.application.name, self.name)
         usual = (
             f"failover sync {self.application.name}" if managed else f"failover dns adopt {self.name.zone}"
@@ -90,6 +98,7 @@ def dns_name_drift(
 def _value_drift(
     one: _ApplicationDNSName, held: RecordSet, goal: frozenset[str], emptied: Collection[ClusterName]
 ) -> Iterator[DriftItem]:
+    """Yield the drift of an existing record set: values that are re-enabled, dead, surplus, missing or wrongly weighted."""
     fleet, application, name, duties = one.fleet, one.application, one.name, one.duties
     current, what = values_of(name, held), name.label
     moving = any(busy == application.name for busy, _ in fleet.snapshot.busy)
@@ -139,6 +148,7 @@ def _value_drift(
 def _dead_address(
     one: _ApplicationDNSName, current: frozenset[str], goal: frozenset[str]
 ) -> Iterator[DriftItem]:
+    """Report published values whose clients fail, because no cluster behind the value serves them."""
     fleet, application, name = one.fleet, one.application, one.name
     failing: dict[ClusterName, str] = {}
     for value in sorted(current):
@@ -251,7 +261,7 @@ def former_name_drift(fleet: FleetView, application: Application) -> Iterator[Dr
 
 
 def removed_application_drift(snapshot: Snapshot, policy: Policy) -> Iterator[DriftItem]:
-    """Report managed DNS names whose application has left the policy. They stay watched until a person releases them."""
+    """Report managed DNS names whose application has left the policy. They are watched until a person ends their management."""
     known = {one.name for one in policy.applications}
     departed = [one for one in snapshot.owned if one[1] not in known]
     if not departed or not (dropped := dropped_names(policy, departed)):
