@@ -95,7 +95,7 @@ def test_more_regions_than_the_limit_at_once_freeze_everything() -> None:
     freeze = story.judgement.freeze
     assert freeze is not None
     assert freeze.regions == ("north", "south")
-    assert "the policy allows 1" in freeze.sentence
+    assert "`correlatedLimit` is 1" in freeze.sentence
     assert any(alert.code == "frozen" and alert.page for alert in story.judgement.alerts)
 
 
@@ -278,7 +278,7 @@ def test_a_suspect_vantage_abstains_and_its_failures_are_forgiven() -> None:
     story.second()
     view = next(item for item in story.north.data.votes if item.vantage == "control")
     assert (view.vote, view.failures) == (Vote.UNKNOWN, 0)
-    assert "it distrusts itself: 1 of 3 references answers" in view.reason
+    assert "network check: 1 of 3 references answers" in view.reason
     assert story.judgement.suspect_vantages == ("control",)
     assert any(alert.code == "self-suspect" for alert in story.judgement.alerts)
     del story.suspects["control"]

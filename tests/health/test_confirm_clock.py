@@ -182,7 +182,7 @@ def test_where_nobody_could_dissent_confirm_takes_thirty_seconds() -> None:
     verdict = world.verdict("north-1")
     assert not verdict.dissent_possible
     assert verdict.confirm_needed_s == 30.0
-    assert "no spare vantage is left" in verdict.sentence
+    assert "no spare vantage" in verdict.sentence
     world.until(lambda _: confirmed(world))
     assert world.seconds - fault >= 30.0
     assert verdict.confirm_needed_s > FAST.confirm_s

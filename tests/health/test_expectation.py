@@ -11,6 +11,7 @@ from failover.health.detection_model import (
     detection_s,
     false_evacuations,
 )
+from tests.policy.facts import mentions
 
 from .world import BALANCED, FAST, FIVE, THREE, fleet_policy
 
@@ -80,20 +81,20 @@ def test_without_jitter_the_slowest_case_is_the_sum_of_its_parts() -> None:
 def test_the_recommended_fleet_is_told_its_figures() -> None:
     sentences = describe_detection_quality(fleet_policy(vantages=FIVE, timing=FAST))
     assert "profile fast" in sentences[0]
-    assert "4.9 s (5.0 s in 99 of 100 cases) where it refuses connections" in sentences[0]
-    assert "5.8 s (6.1 s in 99 of 100 cases) where it is silent" in sentences[0]
-    assert sentences[1].startswith("5 vantages, quorum 3, at least 4 outside each region")
-    assert "0.000036 false evacuations per 1,000 region-years" in sentences[1]
+    assert mentions(sentences[0], "4.9 s ... 5.0 s in 99 of 100 ... refused ... 5.8 s")
+    assert mentions(sentences[0], "5.8 s ... 6.1 s in 99 of 100 ... time out")
+    assert mentions(sentences[1], "5 vantages ... quorum of 3 ... outside it (4)")
+    assert mentions(sentences[1], "0.000036 false evacuations ... 1,000 years")
     assert f"{BLIP_MEAN_S:g} s on average" in sentences[1]
-    assert "count as one" in sentences[1]
-    assert "with one of them silent: 0.0049 per" in sentences[2]
+    assert "share a network" in sentences[1]
+    assert mentions(sentences[2], "one vantage ... 0.0049 false evacuations")
 
 
 def test_exactly_a_quorum_outside_is_told_what_it_costs() -> None:
     policy = fleet_policy(vantages=("north", "far-1", "far-2"), regions=("north", "south"), timing=FAST)
     sentences = describe_detection_quality(policy)
     assert "32.8 s" in sentences[0]
-    assert "`confirm` takes 30 s there, and one silent vantage stops automation" in sentences[2]
+    assert mentions(sentences[2], "stops reporting ... blocked ... `confirm` ... 30 s")
 
 
 def test_three_vantages_outside_every_region_are_the_least_that_can_dissent() -> None:

@@ -8,6 +8,7 @@ from failover.health import durable, restore
 from failover.model.observation import Outcome
 from failover.model.timing import Timing
 from failover.model.verdict import SignalState, VerdictKind, Vote
+from tests.policy.facts import mentions
 
 from .world import BALANCED, FAST, C, D, World, fleet_policy
 
@@ -32,9 +33,7 @@ def test_a_cluster_that_only_the_controller_can_ask_is_healthy(outcome: Outcome,
     world = hiding(outcome, timing=timing)
     verdict = world.verdict(NORTH)
     assert verdict.kind is V.HEALTHY
-    assert (
-        "the controller reads its API server, which 5 of 5 vantages cannot or may not ask" in verdict.sentence
-    )
+    assert mentions(verdict.sentence, "API server answers the controller ... 5 of 5 vantages")
     assert {vote.vote for vote in verdict.control.votes} == {Vote.UNKNOWN}
     began = world.seconds
     world.run(60)
@@ -48,7 +47,7 @@ def test_a_failed_reading_leaves_the_control_plane_unknown(outcome: Outcome) -> 
     began = world.seconds
     world.run(120)
     assert world.kinds_since(NORTH, began) == [V.HEALTHY, V.CONTROL_PLANE_UNKNOWN]
-    assert "the controller has not read it lately" in world.verdict(NORTH).sentence
+    assert "controller has not read" in world.verdict(NORTH).sentence
 
 
 @pytest.mark.parametrize("outcome", [ANONYMOUS_OFF, PRIVATE])

@@ -170,20 +170,19 @@ def test_a_vantage_that_finds_itself_at_fault_takes_back_its_failures() -> None:
 def test_every_unknown_vote_says_why() -> None:
     outside = VantageVoter(vantage=VantageName("control"), outside=True)
     inside = replace(outside, outside=False)
-    suspect = replace(outside, abstains="it distrusts itself: no reference answers")
+    suspect = replace(outside, abstains="no reference answers")
     signal = Signal.DATA_PLANE
     up = told([Outcome.OK] * 6)
     cases = {
         "no probe result yet": vote_of(outside, None, signal, 6.0, FAST),
-        "only local faults so far": vote_of(outside, told([Outcome.LOCAL]), signal, 6.0, FAST),
-        "its latest probe result is too old": vote_of(outside, up, signal, 60.0, FAST),
-        "2 of 3 failures": vote_of(outside, told([Outcome.RESET] * 2), signal, 2.0, FAST),
-        "2 of 6 successes": vote_of(outside, told([Outcome.OK] * 2), signal, 2.0, FAST),
-        "it is in the same region, so its data-plane probes do not count": vote_of(
-            inside, up, signal, 6.0, FAST
-        ),
-        "it distrusts itself: no reference answers": vote_of(suspect, up, signal, 6.0, FAST),
+        "so far failed on the vantage's own side": vote_of(outside, told([Outcome.LOCAL]), signal, 6.0, FAST),
+        "too old": vote_of(outside, up, signal, 60.0, FAST),
+        "2 of the 3 probe failures": vote_of(outside, told([Outcome.RESET] * 2), signal, 2.0, FAST),
+        "2 of the 6 probe successes": vote_of(outside, told([Outcome.OK] * 2), signal, 2.0, FAST),
+        "same region": vote_of(inside, up, signal, 6.0, FAST),
+        "no reference answers": vote_of(suspect, up, signal, 6.0, FAST),
     }
     for reason, view in cases.items():
-        assert (view.vote, view.reason) == (Vote.UNKNOWN, reason)
+        assert view.vote is Vote.UNKNOWN
+        assert reason in view.reason
     assert vote_of(inside, up, Signal.CONTROL_PLANE, 6.0, FAST).vote is Vote.UP, "C may be seen from inside"

@@ -4,6 +4,7 @@ from failover.health import release_hold_down
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import Outcome
 from failover.model.verdict import Alert, VerdictKind
+from tests.policy.facts import mentions
 
 from .world import BALANCED, C, D, World, fleet_policy
 
@@ -80,8 +81,8 @@ def test_a_control_plane_that_is_down_is_told_and_nobody_is_woken() -> None:
     world.run(10)
     told = alert(world, "control-plane-down")
     assert not told.page
-    assert "traffic stays, and no replicas are moved" in told.sentence
-    assert "its control plane is down (seen by 5 of 5 vantages)" in told.sentence
+    assert mentions(told.sentence, "keeps its traffic ... no replicas are moved")
+    assert mentions(told.sentence, "control plane is down ... 5 of 5 vantages")
 
 
 def test_a_silent_vantage_and_one_that_suspects_itself_are_told() -> None:
@@ -101,9 +102,7 @@ def test_a_missing_vote_makes_confirming_take_longer() -> None:
     world.run(10)
     told = [item for item in world.judgement.alerts if item.code == "no-dissent"]
     assert [item.subject for item in told] == ["north-1", "south-1", "east-1"]
-    assert (
-        "vantage far-1 has no vote on north-1, so confirming an outage there takes 30 s" in told[0].sentence
-    )
+    assert mentions(told[0].sentence, "vantage far-1 has no vote ... north-1 ... takes 30 s")
 
 
 def test_a_cluster_that_nobody_sees_is_told_but_not_during_warm_up() -> None:
@@ -115,7 +114,7 @@ def test_a_cluster_that_nobody_sees_is_told_but_not_during_warm_up() -> None:
     world.run(10)
     told = alert(world, "unknown")
     assert not told.page
-    assert "nothing moves without data" in told.sentence
+    assert "moves no traffic without" in told.sentence
 
 
 def test_a_freeze_pages_and_says_how_it_ends() -> None:
@@ -125,9 +124,9 @@ def test_a_freeze_pages_and_says_how_it_ends() -> None:
     world.run(10)
     told = alert(world, "frozen")
     assert told.page
-    assert (
-        "2 regions look wrong at once and the policy allows 1: north (north-1 is DOWN); south (south-1 is DOWN)"
-        in told.sentence
+    assert mentions(
+        told.sentence,
+        "2 regions ... `correlatedLimit` is 1: north (north-1 is DOWN); south (south-1 is DOWN)",
     )
     assert "failover resume" in told.sentence
 

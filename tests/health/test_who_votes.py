@@ -107,7 +107,7 @@ def test_no_data_is_not_down() -> None:
     world.silence(*FIVE)
     world.run(60)
     assert {verdict.kind for verdict in world.judgement.verdicts} == {V.UNKNOWN}
-    assert "nothing moves without data" in world.verdict("north-1").sentence
+    assert "too few vantages have fresh results" in world.verdict("north-1").sentence
 
 
 def test_local_faults_are_not_region_faults() -> None:
@@ -118,7 +118,7 @@ def test_local_faults_are_not_region_faults() -> None:
     assert {verdict.kind for verdict in world.judgement.verdicts} == {V.UNKNOWN}
     votes = world.verdict("north-1").data.votes
     assert {vote.vote for vote in votes} == {Vote.UNKNOWN}
-    assert "only local faults recently" in {vote.reason for vote in votes}
+    assert any("recent probes failed on the vantage's own side" in vote.reason for vote in votes)
 
 
 def test_silent_vantages_do_not_lower_the_quorum() -> None:
@@ -139,7 +139,7 @@ def test_a_vantage_that_suspects_itself_abstains_and_still_counts_among_the_conf
     view = world.verdict("north-1").data
     assert (view.quorum, view.configured) == (3, 5)
     own = next(vote for vote in view.votes if vote.vantage == "far-1")
-    assert "distrusts itself" in own.reason
+    assert "network check" in own.reason
     assert world.judgement.suspect_vantages == ("far-1",)
 
 

@@ -89,7 +89,10 @@ class Sample:
         ({"name": "x", "sure": 1}, "$.sure: expected bool, not int"),
         ({"name": "x", "colour": "blue"}, "$.colour: 'blue' is not a valid Colour"),
         ({"name": "x", "at": "yesterday"}, "$.at: Invalid isoformat string: 'yesterday'"),
-        ({"name": "x", "at": "2026-03-01T12:00:00"}, "$.at: 2026-03-01T12:00:00 names no time zone"),
+        (
+            {"name": "x", "at": "2026-03-01T12:00:00"},
+            "$.at: the timestamp 2026-03-01T12:00:00 has no time zone",
+        ),
         ({"name": "x", "parts": "abc"}, "$.parts: expected a list"),
         ({"name": "x", "parts": ["a", 2]}, "$.parts[1]: expected str, not int"),
         ({"name": "x", "pair": [1]}, "$.pair: expected 2 items"),
@@ -97,7 +100,7 @@ class Sample:
         ({"name": "x", "either": {"kind": "up"}}, "$.either: unknown kind 'up'"),
         ({"name": "x", "either": {"kind": "right", "number": 1}}, "$.either: unknown field 'number'"),
         ({"name": "x", "either": None}, "$.either: must not be null"),
-        ({"name": "x", "either": {}}, "$.either: fits none of the kinds"),
+        ({"name": "x", "either": {}}, "$.either: the value matches none of the allowed types"),
     ],
 )
 def test_what_does_not_fit_names_its_place(data: Any, sentence: str) -> None:
@@ -119,5 +122,5 @@ def test_what_json_cannot_say_is_refused(value: float) -> None:
 
 
 def test_what_the_codec_does_not_know_is_an_error_and_never_a_guess() -> None:
-    with pytest.raises(TypeError, match="does not know object"):
+    with pytest.raises(TypeError, match="of type object"):
         to_plain({"x": object()})

@@ -139,23 +139,23 @@ async def test_apprise_delivers_and_its_failure_is_no_success(standins: StandIns
     ("answer", "error", "words"),
     [
         (lambda handler: time.sleep(3), OutcomeUnknown, "does not answer within 1 s"),
-        (lambda handler: None, OutcomeUnknown, "broke the connection off"),
+        (lambda handler: None, OutcomeUnknown, "interrupted"),
         (
             lambda handler: handler.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nok"),
             OutcomeUnknown,
             "broke",
         ),
-        (lambda handler: handler.wfile.write(b"\x00\xff garbage\r\n\r\n"), OutcomeUnknown, "no HTTP"),
+        (lambda handler: handler.wfile.write(b"\x00\xff garbage\r\n\r\n"), OutcomeUnknown, "not valid HTTP"),
         (
             lambda handler: write_reply(handler, 200, "<html>" + "log in " * 10**6),
             OutcomeUnknown,
-            "not that of slack",
+            "not a valid slack confirmation",
         ),
         (lambda handler: write_reply(handler, 307, "", {"Location": "/elsewhere"}), Rejected, "redirects"),
         (
             lambda handler: write_reply(handler, 404, f"no route {handler.path}"),
             Rejected,
-            r"refuses \(HTTP 404\)",
+            r"rejected.* \(HTTP 404\)",
         ),
         (lambda handler: write_reply(handler, 500, "\x1b[31m"), Unavailable, "HTTP 500"),
         (
@@ -186,5 +186,5 @@ async def test_a_secret_file_that_others_may_read_is_told_and_loses_no_page(
     await send(notifier, MESSAGE)
     assert standins.pages == [MESSAGE.key]
     (tmp_path / "key").chmod(0o666)
-    with pytest.raises(LocalFault, match="may be written by everybody"):
+    with pytest.raises(LocalFault, match="world-writable"):
         await send(notifier, MESSAGE)

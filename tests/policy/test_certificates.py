@@ -38,7 +38,7 @@ def test_what_is_no_bundle_is_said_in_a_sentence(tmp_path: Path, made: LabCertif
         (tmp_path / "large.pem", "is larger than 4 MiB"),
         (made.key, "holds no PEM certificate"),
         (broken, "holds a certificate that cannot be used"),
-        (Path("a\0b"), "cannot be a file"),
+        (Path("a\0b"), "not a valid file path"),
     ):
         with pytest.raises(LocalFault) as error:
             read_certificates(str(path))

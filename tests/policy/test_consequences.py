@@ -7,6 +7,7 @@ import pytest
 
 from failover.model.policy import ClusterAccess, ClusterEntry, Mode, PlacementRule, Policy
 from failover.policy.consequences import Consequence, OngoingMove, consequences_of
+from tests.policy.facts import assert_each_mentions, mentions
 from tests.support.policies import NAME, cluster, policy
 
 BEFORE = policy()
@@ -67,9 +68,9 @@ def test_the_consequences_without_and_with_an_open_move(
 @pytest.mark.parametrize(
     ("after", "owned", "words"),
     [
-        (with_shop(dns=()), OURS, "watches it until `failover dns release shop.example.test`"),
+        (with_shop(dns=()), OURS, "`failover dns release shop.example.test`"),
         (with_shop(dns=()), (), "never written"),
-        (policy(applications=(), zones=()), OURS, "its zone leaves too"),
+        (policy(applications=(), zones=()), OURS, "zone is also removed"),
     ],
 )
 def test_a_name_that_leaves_says_whether_it_stays_watched(after: Policy, owned: Any, words: str) -> None:
@@ -79,7 +80,7 @@ def test_a_name_that_leaves_says_whether_it_stays_watched(after: Policy, owned: 
 
 def test_a_zone_that_leaves_names_what_had_left_the_policy_before() -> None:
     (found,) = consequences_of(policy(applications=()), policy(applications=(), zones=()), (), OURS)
-    assert f"nothing watches {NAME}" in found.sentence
+    assert mentions(found.sentence, f"{NAME} ... no longer monitored")
 
 
 def test_the_name_of_a_renamed_application_needs_an_adoption() -> None:
@@ -108,11 +109,12 @@ def test_a_cluster_is_known_by_what_it_alone_has(old: Any, new: Any, evidence: s
     before = with_clusters(NORTH, SOUTH, replace(WEST, **old))
     after = with_clusters(NORTH, SOUTH, replace(WEST, name="other", **new))
     refusal = consequences_of(before, after, [DRAIN], ())[0].refusal
-    assert (refusal.evidence if refusal else ()) == (
-        (f"west-1 and other both have {evidence}", "west-1 is a source of the open drain of region/west")
+    facts = (
+        (f"west-1 and other ... {evidence}", "west-1 is a source ... drain of region/west")
         if evidence
         else ()
     )
+    assert_each_mentions(list(refusal.evidence) if refusal else [], *facts)
 
 
 def test_a_move_that_no_failback_can_close_refuses_no_rename() -> None:

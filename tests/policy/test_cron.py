@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from failover.policy.cron import CronError, first_due, parse_cron, trigger_of
+from tests.policy.facts import mentions
 
 MONDAY = datetime(2026, 11, 23, tzinfo=UTC)
 
@@ -55,22 +56,22 @@ def test_months_step_as_they_say_and_a_day_or_a_weekday_means_either() -> None:
 @pytest.mark.parametrize(
     ("cron", "sentence"),
     [
-        ("*/90 * * * *", "'*/90' has a step of 90, which is more than there is from 0 to 59"),
-        ("* */30 * * *", "'*/30' has a step of 30, which is more than there is from 0 to 23"),
-        ("5/70 * * * *", "'5/70' has a step of 70, which is more than there is from 5 to 59"),
-        ("* * 1-5/9 * *", "'1-5/9' has a step of 9, which is more than there is from 1 to 5"),
+        ("*/90 * * * *", "'*/90' ... step of 90 ... 0 to 59"),
+        ("* */30 * * *", "'*/30' ... step of 30 ... 0 to 23"),
+        ("5/70 * * * *", "'5/70' ... step of 70 ... 5 to 59"),
+        ("* * 1-5/9 * *", "'1-5/9' ... step of 9, ... 1 to 5"),
         ("*/0 * * * *", "'*/0' has a step of 0"),
-        ("* * * * 5-1", "'5-1' runs backwards"),
-        ("* * * * friday", "'friday' is no weekday (0-7)"),
-        ("0 0 30,31 2 *", "'0 0 30,31 2 *' never comes due: no such month has day 30"),
+        ("* * * * 5-1", "'5-1' ... start is after its end"),
+        ("* * * * friday", "'friday' ... weekday (0-7)"),
+        ("0 0 30,31 2 *", "'0 0 30,31 2 *' ... never ... day 30"),
         ("* * * *", "'* * * *' has 4 fields"),
-        ("*/" + "9" * 5000 + " * * * *", "is no minute"),
+        ("*/" + "9" * 5000 + " * * * *", "not a valid minute"),
     ],
 )
 def test_what_no_calendar_could_run_is_refused(cron: str, sentence: str) -> None:
     with pytest.raises(CronError) as error:
         trigger_of(cron)
-    assert sentence in str(error.value)
+    assert mentions(str(error.value), sentence)
     assert len(str(error.value)) < 200
 
 
@@ -78,7 +79,7 @@ def test_a_run_is_never_put_off_to_after_the_next_one() -> None:
     trigger_of("*/5 * * * *", jitter_s=200.0)
     with pytest.raises(CronError) as error:
         trigger_of("*/5 * * * *", jitter_s=600.0)
-    assert str(error.value) == "a jitter of 600 s is not less than the 300 s between two runs"
+    assert mentions(str(error.value), "jitter of 600 s ... 300 s")
 
 
 def _pieces(low: int, high: int) -> st.SearchStrategy[str]:

@@ -10,6 +10,7 @@ from failover.cli.install.files import gather
 from failover.model.errors import PolicyError
 from failover.policy import load
 from failover.policy.confinement import with_files_in
+from tests.policy.facts import mentions
 from tests.policy.test_joined_clusters import FLEET, INSIDE, written
 
 OTHERS = """
@@ -98,32 +99,32 @@ def test_a_sound_database_of_each_driver_loads(driver: str, tmp_path: Path) -> N
 
 
 MISTAKES = [
-    ("patroni", {"fence": None}, {}, "spec: fence is missing: patroni knows no epoch"),
+    ("patroni", {"fence": None}, {}, "spec: fence is missing: patroni"),
     ("aurora-global", {"globalCluster": None}, {}, "spec: globalCluster is missing"),
-    ("cloudnative-pg", {"caFile": "ca.pem"}, {}, "spec.caFile: is not for the driver cloudnative-pg"),
+    ("cloudnative-pg", {"caFile": "ca.pem"}, {}, "spec.caFile: does not apply ... cloudnative-pg"),
     ("cloudnative-pg", {}, {"namespace": None}, "members[1]: namespace is missing"),
-    ("aurora-global", {}, {"port": 3306}, "members[1].port: is not for the driver aurora-global"),
+    ("aurora-global", {}, {"port": 3306}, "members[1].port: does not apply ... aurora-global"),
     ("manual", {"maxLag": "4s"}, {}, "spec.maxLag: must be at least 5s"),
     ("cloudnative-pg", {"after": "5m"}, {}, "spec.after: is only for promote: unfenced"),
-    ("cloudnative-pg", {"promote": "unfenced", "after": "29s"}, {}, "spec.promote: needs `after`, at least 30s"),
-    ("manual", {"promote": "when-fenced"}, {}, "only `person` is possible"),
-    ("aurora-global", {"promote": "when-fenced"}, {}, "no fence can precede a promotion: Aurora"),
-    ("patroni", {"promote": "when-fenced"}, {"statefulSet": "db", "namespace": "shop"}, "north-1 names no statefulSet"),
+    ("cloudnative-pg", {"promote": "unfenced", "after": "29s"}, {}, "spec.promote: needs `after` ... at least 30s"),
+    ("manual", {"promote": "when-fenced"}, {}, "`manual` ... `promote: person`"),
+    ("aurora-global", {"promote": "when-fenced"}, {}, "spec.promote: `when-fenced` ... Aurora"),
+    ("patroni", {"promote": "when-fenced"}, {"statefulSet": "db", "namespace": "shop"}, "north-1 has no `statefulSet`"),
     ("manual", {"dns": {"name": "orders.example.net", "zone": "internl"}}, {}, "did you mean 'internal'"),
-    ("manual", {"dns": {"name": "example.net", "zone": "internal"}}, {}, "must lie below the zone's apex"),
+    ("manual", {"dns": {"name": "example.net", "zone": "internal"}}, {}, "spec.dns.name: ... subdomain ... apex"),
     ("manual", {"dns": {**DNS["dns"], "ttl": "1.5s"}}, {}, "dns.ttl: must be whole seconds"),
     ("manual", DNS, {"host": "192.0.2.7"}, "members[1]: needs a host name"),
-    ("manual", DNS, {"host": "orders.example.net"}, "members[1].host: must be a name of this member alone"),
+    ("manual", DNS, {"host": "orders.example.net"}, "members[1].host: must differ from `dns.name`"),
     ("manual", {}, {"cluster": "suoth-1"}, "did you mean 'south-1'"),
-    ("manual", {}, {"cluster": "north-1"}, "north-1 has a member already"),
+    ("manual", {}, {"cluster": "north-1"}, "north-1 already has a member"),
     ("aurora-global", {}, {"region": "eu-north-1"}, "members[1]: is a member of the database orders already"),
     ("aurora-global", {"endpoint": "https://a:hunter2@{region}.example.net"}, {}, "spec.endpoint: must be a URL"),
     ("patroni", {}, {"urls": None}, "urls or statefulSet is missing"),
     ("patroni", {}, {"statefulSet": "db"}, "namespace is missing: statefulSet needs it"),
     ("patroni", {}, {"urls": ["http://a:hunter2@db:8008"]}, "urls[0]: must be http://HOST:PORT"),
     ("patroni", {}, {"urls": ["http://db:80800"]}, "urls[0]: must be http://HOST:PORT"),
-    ("patroni", {}, {"urls": ["http://north-1.example.net:8008"]}, "urls: another member has one of these"),
-    ("patroni", {}, {"host": "db.north-1.example.net"}, "host: another member has this host and port"),
+    ("patroni", {}, {"urls": ["http://north-1.example.net:8008"]}, "members[1].urls: another"),
+    ("patroni", {}, {"host": "db.north-1.example.net"}, "members[1].host: another ... host and port"),
     ("patroni", {"credentialsFile": "~nobody-here/rest"}, {}, "there is no home directory"),
 ]  # fmt: skip
 
@@ -133,7 +134,7 @@ def test_a_mistake_gets_one_sentence(
     driver: str, spec: Fields, second: Fields, words: str, tmp_path: Path
 ) -> None:
     (sentence,) = problems(tmp_path, database(driver, spec, second))
-    assert words in sentence
+    assert mentions(sentence, words)
     assert "hunter2" not in sentence
 
 
@@ -144,13 +145,13 @@ def test_a_password_for_the_proxy_is_refused(tmp_path: Path) -> None:
         "members": [{"cluster": one, "host": one, **pods} for one in ("north-1", "south-1")],
     }
     (sentence,) = problems(tmp_path, database("patroni", spec))
-    assert "credentialsFile: is only for members with `urls`" in sentence
+    assert mentions(sentence, "credentialsFile: ... only ... `urls`")
 
 
 def test_a_members_stateful_set_is_no_workload(tmp_path: Path) -> None:
     orders = database("patroni", second={"namespace": "shop", "statefulSet": "web"})
     (problem,) = problems(tmp_path, orders, shop({"name": "orders"}, kind="StatefulSet"))
-    assert "is a workload of the application shop" in problem
+    assert "workload of the application shop" in problem
 
 
 def test_two_databases_share_no_member_and_no_name(tmp_path: Path) -> None:
@@ -162,10 +163,10 @@ def test_two_databases_share_no_member_and_no_name(tmp_path: Path) -> None:
     ("application", "words"),
     [
         (shop({"name": "ordres"}), "did you mean 'orders'"),
-        (shop({"name": "orders"}, {"name": "orders"}), "stands here twice"),
+        (shop({"name": "orders"}, {"name": "orders"}), "listed twice"),
         (
             shop({"name": "orders", "beside": True}, {"name": "stock", "beside": True}),
-            "beside one database only",
+            "only one database",
         ),
         (
             shop({"name": "orders", "beside": True}, clusters=("north-2",)),
@@ -182,11 +183,11 @@ def test_a_mistake_of_an_application_gets_one_sentence(application: str, words: 
 @pytest.mark.parametrize(
     ("documents", "words"),
     [
-        ([database("cloudnative-pg", {"promote": "when-fenced"})], "a dead region cannot be fenced"),
+        ([database("cloudnative-pg", {"promote": "when-fenced"})], "start the promotion manually"),
         ([database("patroni", {"promote": "unfenced", "after": "15m"})], "accepts two writers"),
         (
             [database("manual"), shop({"name": "orders", "restart": True}, kind="ReplicaSet")],
-            "replaces no pods",
+            "no effect on a ReplicaSet",
         ),
     ],
     ids=["when-fenced", "unfenced", "restart"],

@@ -10,6 +10,7 @@ from failover.model.drills import Drill, DrillMethod
 from failover.policy import load
 from failover.policy.bundle import bundle_of
 from failover.policy.loader import load_texts
+from tests.policy.facts import mentions
 from tests.policy.test_databases import Fields, database, document, folder_with, problems, shop
 
 
@@ -48,8 +49,8 @@ def test_a_policy_without_them_has_none_in_its_generation(tmp_path: Path) -> Non
     ("spec", "place", "sentence"),
     [
         ({"domains": ["sout"]}, "domains[0]", "there is no domain 'sout'"),
-        ({"domains": ["fleet"]}, "domains[0]", "nothing would be left"),
-        ({"domains": ["south-1", "cluster/south-1"]}, "domains[1]", "is named already"),
+        ({"domains": ["fleet"]}, "domains[0]", "no cluster to move to"),
+        ({"domains": ["south-1", "cluster/south-1"]}, "domains[1]", "listed twice"),
         ({"how": "application"}, "how", "needs `applications`"),
         ({"applications": ["shop"]}, "applications", "moves all applications"),
         ({"how": "application", "applications": ["shp"]}, "applications[0]", "did you mean 'shop'"),
@@ -59,8 +60,8 @@ def test_a_policy_without_them_has_none_in_its_generation(tmp_path: Path) -> Non
         ({"stopAt": 0.5}, "stopAt", "such as 0.5%"),
         ({"cron": "0 10"}, "cron", "has 2 fields"),
         ({"timezone": "Mars"}, "timezone", "no time zone"),
-        ({"cron": "0 * * * *", "hold": "1h"}, "hold", "reaches into its own next start"),
-        ({"cron": "0 9 13 * *", "hold": "61m"}, "hold", "into drill fridays, which can be due 60 min later"),
+        ({"cron": "0 * * * *", "hold": "1h"}, "hold", "this drill's next run"),
+        ({"cron": "0 9 13 * *", "hold": "61m"}, "hold", "overlaps with drill fridays ... 60 min"),
         ({"cron": "0 11 13 2 *", "timezone": "Europe/Berlin"}, "cron", "same time as drill fridays"),
     ],
 )
@@ -70,7 +71,7 @@ def test_a_mistake_has_its_place(spec: Fields, place: str, sentence: str, tmp_pa
     (found,) = problems(tmp_path, *others, drill(**spec))
     assert "orders.yaml:" in found
     assert f"spec.{place}" in found
-    assert sentence in found
+    assert mentions(found, sentence)
 
 
 def test_drills_that_never_meet_are_valid(tmp_path: Path) -> None:
@@ -83,13 +84,13 @@ def test_a_traffic_drill_compiles_and_switches_no_database(tmp_path: Path) -> No
     assert compiled.how is DrillMethod.TRAFFIC
     (found,) = problems(tmp_path / "wrong", database("patroni"), drill(how="traffic", databases=["orders"]))
     assert "spec.databases" in found
-    assert "switches no database" in found
+    assert "no database switchover" in found
 
 
 def test_the_wait_for_open_connections_counts_towards_the_next_drill(tmp_path: Path) -> None:
     waiting, hourly = f"{shop()}  connectionDrain: 15m\n", {"cron": "0 * * * *", "hold": "50m"}
     (found,) = problems(tmp_path / "stops", waiting, drill(**hourly))
-    assert "after 15 min of `connectionDrain`, reaches into its own next start" in found
+    assert mentions(found, "15 min of `connectionDrain` ... this drill's next run")
     policy = load(folder_with(tmp_path / "keeps", waiting, drill(how="traffic", **hourly))).policy
     assert [one.connection_drain_s for one in policy.applications if one.name == "shop"] == [900]
 

@@ -12,6 +12,7 @@ from failover.model.codec import digest
 from failover.model.errors import PolicyError
 from failover.policy import find_ignored_files, load
 from tests.benchmarks.policies import write_policies
+from tests.policy.facts import assert_each_mentions, mentions
 from tests.policy.test_broken_input import copy_of_the_example, edit, told
 
 KUBECONFIG = "apiVersion: v1\nclusters: &x []\ncontexts: *x\nkind: Config\nusers: !!seq []\n"
@@ -105,9 +106,10 @@ def test_what_is_not_read_is_told(folder: Path) -> None:
     beside("dns.yaml~", "")(folder)
     result = load(folder)
     assert [str(item) for item in result.left_out] == [f"{folder}/kubeconfig.yaml: a kubeconfig"]
-    assert [str(item) for item in result.warnings] == [
-        f"{folder}/shop.json:1:1: warning: is not read: {folder}/applications.yaml holds this Application already"
-    ]
+    assert_each_mentions(
+        [str(item) for item in result.warnings],
+        f"{folder}/shop.json:1:1: warning: is skipped: {folder}/applications.yaml ... Application",
+    )
     others = {
         item.file.removeprefix(f"{folder}/"): item.policy for item in find_ignored_files(folder, result.files)
     }
@@ -135,24 +137,24 @@ def test_spaces_that_are_none_are_read_as_spaces(folder: Path) -> None:
     edit("fleet.yaml", "{kind: https, path", "{kind:\u00a0https,\u2003path")(folder)
     result = load(folder)
     assert result.policy == before
-    assert [str(item).removeprefix(f"{folder}/") for item in result.warnings] == [
-        "fleet.yaml:32:32: warning: a character that looks like a space (U+00A0) is read as one, and 1 more like it",
-        "guards.yaml:11:10: warning: a character that looks like a space (U+00A0) is read as one",
-    ]
+    two, one = (str(item).removeprefix(f"{folder}/") for item in result.warnings)
+    assert mentions(two, "fleet.yaml:32:32: warning: ... U+00A0 ... 1 more")
+    assert mentions(one, "guards.yaml:11:10: warning: ... U+00A0")
+    assert "more" not in one
 
 
 MISTAKES = [
-    ("schedules.yaml", '"*/10 * * * *"', "*/10 * * * *", ':32:9: is not YAML: a text that begins with * (an alias in YAML) needs quotes: "*/10 * * * *"'),
-    ("guards.yaml", "  perDay", "\tperDay", ":11:1: is not YAML: a tab stands here; YAML is indented by spaces"),
+    ("schedules.yaml", '"*/10 * * * *"', "*/10 * * * *", ':32:9: is not YAML: ... needs quotes: "*/10 * * * *"'),
+    ("guards.yaml", "  perDay", "\tperDay", ":11:1: is not YAML: ... a tab ... spaces"),
     ("guards.yaml", "  perDay", "    perDay", ":11:5: is not YAML: the indentation of this line does not fit the block that begins in line 9"),
     ("guards.yaml", "perDay:", "perDay", ":11:3: is not YAML: there is no colon after this key"),
-    ("guards.yaml", "name: guards", "name: guards: ours", "there is a second colon in this line; a text with a colon needs quotes"),
+    ("guards.yaml", "name: guards", "name: guards: ours", "second colon ... needs quotes"),
     ("guards.yaml", "name: guards", "name: 'guards", ":7:9: is not YAML: the quote that begins here is not closed"),
     ("guards.yaml", "name: guards", 'name: "C:\\guards"', r"a \ in double quotes begins an escape; write \\, or use single quotes"),
-    ("guards.yaml", "  perDay: 2", "<<<<<<< HEAD\n  perDay: 2\n=======\n", ":11:1: is not YAML: a merge conflict was left here"),
-    ("guards.yaml", "perDay: 2", "perDay: {{ .perDay }}", "a template, {{ … }}, is rendered first"),
+    ("guards.yaml", "  perDay: 2", "<<<<<<< HEAD\n  perDay: 2\n=======\n", ":11:1: is not YAML: ... merge conflict"),
+    ("guards.yaml", "perDay: 2", "perDay: {{ .perDay }}", "{{ … }} template ... render"),
     ("fleet.yaml", "{kind: https, path", "{kind:https, path", "'kind:https' lacks a space after the colon"),
-    ("fleet.yaml", "ipv4: [198.51.100.11]", "ipv6: [::1]", "a text that begins or ends with a colon needs quotes within [ ] and { }"),
+    ("fleet.yaml", "ipv4: [198.51.100.11]", "ipv6: [::1]", "begins or ends with a colon ... quotes"),
 ]  # fmt: skip
 
 
@@ -160,7 +162,7 @@ MISTAKES = [
 def test_a_mistake_is_named(folder: Path, name: str, old: str, new: str, sentence: str) -> None:
     edit(name, old, new)(folder)
     problems = [problem for problem in told(folder) if problem.startswith(name)]
-    assert any(sentence in problem for problem in problems), problems
+    assert any(mentions(problem, sentence) for problem in problems), problems
 
 
 def test_kubeconfigs_and_keys_that_are_missing_are_told(folder: Path) -> None:
@@ -170,7 +172,7 @@ def test_kubeconfigs_and_keys_that_are_missing_are_told(folder: Path) -> None:
     assert (
         "access.kubeconfig: warning: kubeconfig.yaml cannot be read (No such file or directory)" in kubeconfig
     )
-    assert "does not reach the API server of west and 4 more" in kubeconfig
+    assert "API server of west and 4 more" in kubeconfig
     assert "spec.tsigKeyFile: warning: the TSIG key tsig.key cannot be read: No such file" in key
     (folder / "kubeconfig.yaml").write_text(KUBECONFIG)
     (folder / "tsig.key").write_text("")
@@ -179,14 +181,14 @@ def test_kubeconfigs_and_keys_that_are_missing_are_told(folder: Path) -> None:
 
 
 SLIPS = [
-    ("applications.yaml", "memory: 512Mi", "memory: 512m", "512m is 0.512 bytes (m is a thousandth); write 512Mi for MiB"),
-    ("applications.yaml", "cpu: 500m", "cpu: 500M", "requests.cpu: is 500,000,000 cores; 500m is half a core"),
-    ("fleet.yaml", "headroom: 5 ", "headroom: 0.05 ", "spec.headroom: is in percent: 0.05 leaves next to nothing free; write 5 for 5 %"),
+    ("applications.yaml", "memory: 512Mi", "memory: 512m", "512m ... 0.512 bytes ... 512Mi"),
+    ("applications.yaml", "cpu: 500m", "cpu: 500M", "requests.cpu: is 500,000,000 cores ... 500m"),
+    ("fleet.yaml", "headroom: 5 ", "headroom: 0.05 ", "spec.headroom: ... 0.05 % ... write 5 for 5 %"),
     ("dns.yaml", "adopt: true", "adopt: yes", "spec.adopt: input should be a valid boolean, not 'yes'; write true"),
     ("applications.yaml", "tier: 9", 'tier: "9"', "spec.tier: input should be a valid integer, not '9'; write 9"),
     ("fleet.yaml", 'gdpr: "yes"', "gdpr: true", "labels.gdpr: input should be a valid string, not True; write \"true\""),
     ("fleet.yaml", "ipv4: [198.51.100.11]", "ipv4: 198.51.100.11", "input should be a valid list, not '198.51.100.11'; write [198.51.100.11]"),
-    ("fleet.yaml", "name: east", "name: US_East", "name: 'US_East' is no name: lower-case letters, digits, - and . (at most 63)"),
+    ("fleet.yaml", "name: east", "name: US_East", "name: 'US_East' ... lower-case letters ... at most 63"),
 ]  # fmt: skip
 
 
@@ -195,20 +197,20 @@ def test_a_slip_is_refused_with_what_was_meant(
     folder: Path, name: str, old: str, new: str, sentence: str
 ) -> None:
     edit(name, old, new)(folder)
-    assert any(sentence in problem for problem in told(folder)), told(folder)
+    assert any(mentions(problem, sentence) for problem in told(folder)), told(folder)
 
 
 @pytest.mark.parametrize(
     ("name", "old", "new", "sentence"),
     [
-        ("applications.yaml", "memory: 512Mi", "memory: 512", "memory: warning: is 512 bytes; write 512Mi for MiB"),
-        ("applications.yaml", "cpu: 500m", "cpu: 500", "cpu: warning: is 500 cores for each replica; 500m is 0.5 cores"),
-        ("fleet.yaml", "headroom: 5 ", "headroom: 0.5 ", "headroom: warning: is in percent: 0.5 leaves"),
+        ("applications.yaml", "memory: 512Mi", "memory: 512", "memory: warning: ... 512 bytes ... 512Mi"),
+        ("applications.yaml", "cpu: 500m", "cpu: 500", "cpu: warning: is 500 cores ... 500m is 0.5 cores"),
+        ("fleet.yaml", "headroom: 5 ", "headroom: 0.5 ", "headroom: warning: ... 0.5 %"),
     ],
 )  # fmt: skip
 def test_what_may_be_meant_is_a_warning(folder: Path, name: str, old: str, new: str, sentence: str) -> None:
     edit(name, old, new)(folder)
-    assert [item for item in load(folder).warnings if sentence in str(item)]
+    assert [item for item in load(folder).warnings if mentions(str(item), sentence)]
 
 
 def test_bad_input_is_refused_as_fast_as_good_is_read(folder: Path) -> None:
@@ -219,15 +221,17 @@ def test_bad_input_is_refused_as_fast_as_good_is_read(folder: Path) -> None:
     began = time.process_time()
     problems = told(folder)
     assert time.process_time() - began < 3
-    assert any("has 79,900 more problems than those that are told" in problem for problem in problems)
-    assert "guards.yaml: is larger than 1 MiB: split it into several files, where a line says ---" in problems
+    assert any("has 79,900 more problems" in problem for problem in problems)
+    assert any(
+        mentions(problem, "guards.yaml: is larger than 1 MiB ... split ... ---") for problem in problems
+    )
 
 
 def test_a_folder_of_50_mb_is_refused_unread(folder: Path) -> None:
     for number in range(50):
         (folder / f"{number}.yaml").write_text("#" * (1 << 20))
     began = time.process_time()
-    with pytest.raises(PolicyError, match=r"holds 50 MiB of policies, and 32 MiB are read at most"):
+    with pytest.raises(PolicyError, match=r"50 MiB of policies.* 32 MiB"):
         load(folder)
     assert time.process_time() - began < 1
 

@@ -8,6 +8,7 @@ import yaml
 from failover.model.guard_settings import GuardSettings
 from failover.policy import load
 from failover.policy.lint.guards import manual_failover_cases
+from tests.policy.facts import mentions
 from tests.policy.test_broken_input import POLICIES
 
 
@@ -73,18 +74,18 @@ def test_a_written_limit_keeps_its_value_and_validate_says_what_it_leaves_to_peo
     found = load(folder_with(tmp_path, 5, regionsAtOnce=1, perDay=9))
     assert limits(found.policy.guards) == (1, 2, 9)
     (warning,) = map(str, found.warnings)
-    assert "the loss of r2 after r1 would wait for a person" in warning
-    assert "regionsAtOnce is 1; without this line it is 2" in warning
+    assert mentions(warning, "r2 failed after r1, ... manually")
+    assert mentions(warning, "regionsAtOnce is 1; ... default ... is 2")
 
 
 def test_validate_names_the_smallest_losses_that_wait(tmp_path: Path) -> None:
     at_once, one_more = manual_failover_cases(load(folder_with(tmp_path, 5)).policy)
-    assert at_once.startswith("the loss of r1 and r2 in the same moment would wait")
-    assert one_more.startswith("the loss of r3 after r1 and r2 would wait")
+    assert mentions(at_once, "regions r1 and r2 ... same time ... manually")
+    assert mentions(one_more, "r3 failed after r1 and r2, ... manually")
     assert "regionsAtOnce is 2" in one_more
 
 
 def test_a_tight_limit_on_failures_at_once_is_named(tmp_path: Path) -> None:
     (warning,) = load(folder_with(tmp_path, 9, correlatedLimit=1)).warnings
-    assert "the loss of r1 and r2 in the same moment" in str(warning)
-    assert "without this line it is 3" in str(warning)
+    assert mentions(str(warning), "regions r1 and r2 ... same time")
+    assert mentions(str(warning), "default ... is 3")

@@ -7,6 +7,7 @@ import pytest
 
 from failover.model.errors import PolicyError
 from failover.policy import load, load_directory
+from tests.policy.facts import mentions
 
 FLEET = """
 apiVersion: failover/v1alpha1
@@ -70,14 +71,14 @@ def test_a_cluster_brings_its_own_region_and_provider(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("old", "new", "line", "sentence"),
     [
-        ("192.0.2.2", "192.0.2.1", 9, "192.0.2.1 is the endpoint of north-1 already"),
+        ("192.0.2.2", "192.0.2.1", 9, "192.0.2.1 is already ... north-1"),
         ("name: north-2", "name: north-1", 4, "the cluster 'north-1' is listed twice"),
         ("provider: alpha", "provider: beta", 4, "the region 'north' is listed twice"),
         (
             "access: {kubeconfig: sub/k2.yaml}",
             "access: {}",
             10,
-            "name either a kubeconfig or inCluster: true",
+            "exactly one ... `kubeconfig` ... `inCluster: true`",
         ),
     ],
 )
@@ -86,20 +87,24 @@ def test_a_mistake_is_told_where_it_stands(
 ) -> None:
     with pytest.raises(PolicyError) as caught:
         load_directory(written(tmp_path, fleet=FLEET % "", north=OUTSIDE.replace(old, new)))
-    told = [(Path(item.file).name, item.line) for item in caught.value.problems if sentence in item.sentence]
+    told = [
+        (Path(item.file).name, item.line)
+        for item in caught.value.problems
+        if mentions(item.sentence, sentence)
+    ]
     assert told == [("north.yaml", line)]
 
 
 def test_a_cluster_without_an_address_is_told(tmp_path: Path) -> None:
     result = load(written(tmp_path, fleet=FLEET % "", north=OUTSIDE.replace("{ipv4: [192.0.2.2]}", "{}")))
     (warning,) = [item for item in result.warnings if "neither ipv4" in item.sentence]
-    assert "automation gives it nothing" in warning.sentence
+    assert "automation will not move" in warning.sentence
     assert replace(result.policy.fleet.clusters[1], ipv4=()) == result.policy.fleet.clusters[1]
 
 
 def test_a_fleet_needs_a_cluster(tmp_path: Path) -> None:
     empty = FLEET[: FLEET.index("  providers:")] + FLEET[FLEET.index("  vantages:") :]
-    with pytest.raises(PolicyError, match="names no cluster"):
+    with pytest.raises(PolicyError, match="has no clusters"):
         load_directory(written(tmp_path, fleet=empty))
     policy = load_directory(written(tmp_path, fleet=empty, north=OUTSIDE))
     assert [entry.name for entry in policy.fleet.clusters] == ["north-2"]

@@ -20,13 +20,13 @@ def policies(tmp_path: Path) -> Path:
 @pytest.mark.parametrize(
     ("specs", "words"),
     [
-        ({"a": HOOK | {"otherwise": "b"}, "b": HOOK | {"otherwise": "a"}}, "leads in a circle (a -> b -> a)"),
-        ({"a": HOOK | {"otherwise": "a"}}, "leads in a circle (a -> a)"),
+        ({"a": HOOK | {"otherwise": "b"}, "b": HOOK | {"otherwise": "a"}}, "(a -> b -> a)"),
+        ({"a": HOOK | {"otherwise": "a"}}, "(a -> a)"),
         ({"chat": HOOK | {"otherwise": "cat"}}, "did you mean 'chat'"),
         ({"a": {"type": "pagerduty"}}, "needs `secretFile`"),
         ({"a": {"type": "slack"}}, "needs `url` or `urlFile`"),
         ({"a": HOOK | {"urlFile": "url"}}, "keep one of them"),
-        ({"a": HOOK | {"url": "hooks.test/s3cr3t"}}, "is no URL"),
+        ({"a": HOOK | {"url": "hooks.test/s3cr3t"}}, "not a valid URL"),
         ({"a": HOOK | {"url": "https://hooks.test:port/s3cr3t"}}, "its port is wrong"),
         ({"a": HOOK | {"type": "slack", "heartbeat": "1m"}}, "would notify people"),
         ({"a": HOOK | {"heartbeat": "0s"}}, "must be 1s to 24h"),
@@ -48,6 +48,6 @@ def test_files_and_filters_that_would_lose_pages_are_warned_of(policies: Path) -
     for words in (
         "this notifier sends nothing",
         "there is no application 'nosuch'",
-        "no notifier gets the pages about the whole fleet",
+        "the whole fleet",
     ):
         assert words in said

@@ -46,10 +46,10 @@ def test_one_word_steers_the_apex_of_a_zone_without_name_servers(tmp_path: Path)
         ({"steer": "yes"}, "must be true, or map each cluster"),
         ({"steer": {}}, "must be true, or map each cluster"),
         ({"steer": {"west": 1}}, "write a number in quotes"),
-        ({"steer": {"eu-west-a9": "a"}}, "eu-west-a9"),
+        ({"steer": {"wesst": "a"}}, "wesst"),
         ({"steer": {"west": "a", "east": "a"}}, "each cluster needs one of its own"),
-        ({"steer": True, "ttl": "30s"}, "does not apply to a steered name"),
-        ({"steer": True, "type": "AAAA"}, "does not apply to a steered name"),
+        ({"steer": True, "ttl": "30s"}, "ttl: does not apply with `steer`"),
+        ({"steer": True, "type": "AAAA"}, "type: does not apply with `steer`"),
         ({"steer": True, "externalDns": "sync"}, "create-only"),
         ({"steer": True, "name": "_failover-resting.example.org"}, "_failover-resting"),
     ],
@@ -61,6 +61,6 @@ def test_a_wrong_entry_is_named(tmp_path: Path, name: dict[str, object], words: 
 
 def test_a_name_server_has_no_routing_records(tmp_path: Path) -> None:
     zone: dict[str, object] = {"primary": {"address": "192.0.2.9"}, "tsigKeyFile": "key"}
-    with pytest.raises(PolicyError, match="has no routing records") as refused:
+    with pytest.raises(PolicyError, match="lacks the routing records") as refused:
         with_name(tmp_path, zone, steer=True)
     assert "authoritative is missing" in str(refused.value)

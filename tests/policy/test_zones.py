@@ -10,6 +10,7 @@ from failover.model.errors import PolicyError
 from failover.model.policy import Policy
 from failover.model.zones import ZONE_PATIENCE_BESIDE_S, ZONE_PATIENCE_S
 from failover.policy import load
+from tests.policy.facts import mentions
 
 POLICIES = Path(__file__).parents[2] / "policies"
 SERVERS = [{"address": "192.0.2.61"}, {"address": "192.0.2.62"}]
@@ -73,9 +74,9 @@ def test_one_zone_at_three_providers_is_each_name_three_times(tmp_path: Path) ->
             "does not apply to clouddns, only to route53",
         ),
         ({**ROUTE53, "tsigKeyFile": "tsig.key"}, "does not apply to route53"),
-        ({**ROUTE53, "endpoint": "http://198.51.100.1:4566"}, "is an https URL"),
-        ({**ROUTE53, "endpoint": "nonsense"}, "is an https URL"),
-        ({**ROUTE53, "credentialsExpire": "soon"}, "is a date as YYYY-MM-DD"),
+        ({**ROUTE53, "endpoint": "http://198.51.100.1:4566"}, "must be an https URL"),
+        ({**ROUTE53, "endpoint": "nonsense"}, "must be an https URL"),
+        ({**ROUTE53, "credentialsExpire": "soon"}, "YYYY-MM-DD"),
         ({**ROUTE53, "patience": "5s"}, "must be between 30s and 1h"),
         ({**ROUTE53, "timeout": "31s"}, "must be between 100ms and 30s"),
         ({**ROUTE53, "provider": "route54"}, "route54"),
@@ -106,11 +107,13 @@ def test_a_name_is_published_at_every_provider_of_its_zone_or_at_none(tmp_path: 
     documents = list(yaml.safe_load_all(path.read_text()))
     documents[0]["spec"]["dns"][0]["zones"].remove("second")
     path.write_text("---\n".join(yaml.safe_dump(item) for item in documents))
-    assert "is served by second as well, and clients ask any of them" in told(folder)
+    assert mentions(told(folder), "also served by ... second ... zones: [example-test, second]")
 
 
 def test_two_documents_of_one_place_would_fence_each_other(tmp_path: Path) -> None:
-    assert "their fences would conflict" in told(written(tmp_path, {"second": ROUTE53, "third": ROUTE53}))
+    assert mentions(
+        told(written(tmp_path, {"second": ROUTE53, "third": ROUTE53})), "spec.apex: ... fence ... conflict"
+    )
 
 
 def test_names_are_claimed_in_passing_only_where_the_policy_says_so(tmp_path: Path) -> None:
@@ -142,19 +145,19 @@ def with_clusters(folder: Path, count: int) -> list[str]:
             ROUTE53,
             401,
             False,
-            "401 values of its clusters, and route53 holds 400 values under one name and type",
+            "401 record values ... route53 ... 400 values",
         ),
         (
             ROUTE53,
             101,
             True,
-            "101 values of its clusters, and route53 holds 100 weighted records under one name and type",
+            "101 record values ... route53 ... 100 weighted records",
         ),
         (
             CLOUD,
             101,
             False,
-            "101 values of its clusters, and clouddns holds 100 values under one name and type unless",
+            "101 record values ... clouddns ... 100 values ... quota",
         ),
     ],
 )
@@ -168,13 +171,13 @@ def test_more_clusters_than_a_record_set_holds(
         said = "\n".join(map(str, load(folder).warnings))
     except PolicyError as error:
         said = str(error)
-    assert sentence in said
-    assert ("under one name and type" in said) is bool(sentence)
-    assert not sentence or ("warning" in said.partition(sentence)[0].splitlines()[-1]) is (spec is CLOUD)
+    assert mentions(said, sentence)
+    assert ("name and type" in said) is bool(sentence)
+    assert not sentence or mentions(said, f"warning: ... {sentence}") is (spec is CLOUD)
 
 
 def test_a_ttl_that_no_zone_would_take_is_said_when_the_policy_is_read(tmp_path: Path) -> None:
-    assert "a TTL is at most a week (7d)" in told(written(tmp_path, {}, ttl="30d"))
+    assert mentions(told(written(tmp_path, {}, ttl="30d")), "ttl: ... at most ... 7d")
     assert policy(written(tmp_path, {}, ttl="7d"))
 
 
@@ -199,16 +202,16 @@ def test_more_names_than_one_atomic_change_holds_are_told_by_application(tmp_pat
 
     folder = written(tmp_path, {})
     (told,) = in_parts([700, 10])
-    assert "has 700 names with " in told
-    assert "values in zone example-test, more than one change at rfc2136 holds" in told
+    assert "has 700 DNS names" in told
+    assert mentions(told, "values in zone example-test ... one atomic change ... rfc2136")
     assert in_parts([100, 100]) == []
 
 
 @pytest.mark.parametrize(
     ("probe", "sentence"),
     [
-        ("{kind: https, path: /healthz, statuses: [200, 401]}", "status 401 counts as a failure there"),
-        ("{kind: https, path: /healthz, bodyContains: ok}", "does not look for `bodyContains`"),
+        ("{kind: https, path: /healthz, statuses: [200, 401]}", "status 401"),
+        ("{kind: https, path: /healthz, bodyContains: ok}", "ignores `bodyContains`"),
         ("{kind: https, path: /healthz, statuses: [204, 302]}", ""),
         ("{kind: tcp, statuses: [401]}", ""),
     ],

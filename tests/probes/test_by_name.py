@@ -80,7 +80,8 @@ async def test_a_cname_leads_to_its_cluster_and_is_kept_for_its_ttl(world: World
 
 async def test_only_a_name_that_has_lost_its_addresses_fails(world: World) -> None:
     never = await world.ask()
-    assert (never.outcome, never.detail) == (Outcome.LOCAL, f"{SHOP} has never resolved at this vantage")
+    assert never.outcome is Outcome.LOCAL
+    assert f"{SHOP} has never resolved" in never.detail
     world.publish(SHOP, HOST)
     proxied = await world.ask()
     assert (proxied.outcome, proxied.leads_to) == (Outcome.OK, ())

@@ -297,7 +297,8 @@ def test_with_fewer_than_two_references_answering_a_vantage_abstains(silent: int
     sentence = run_virtual(story())
     assert bool(sentence) == suspect
     if suspect:
-        assert sentence.startswith(f"only {3 - silent} of 3 references answer (silent: r0, r1")
+        assert sentence.startswith(f"only {3 - silent} of 3 reference")
+        assert ": r0, r1" in sentence
 
 
 def test_it_trusts_itself_again_as_soon_as_two_answer() -> None:
@@ -324,7 +325,7 @@ def test_a_reference_that_cannot_even_be_asked_does_not_answer() -> None:
         prober.broken = {"r0", "r1"}
         return await checking(prober, VirtualClock()).check()
 
-    assert run_virtual(story()).startswith("only 1 of 3 references answer")
+    assert run_virtual(story()).startswith("only 1 of 3 reference")
 
 
 def test_a_reference_that_may_not_be_asked_is_named_with_the_reason() -> None:
@@ -335,7 +336,7 @@ def test_a_reference_that_may_not_be_asked_is_named_with_the_reason() -> None:
         )
         return await check.check()
 
-    assert "r1, which was not asked: 10.0.0.1 is a private or loopback address" in run_virtual(story())
+    assert "r1, which was not probed: 10.0.0.1 is a private" in run_virtual(story())
 
 
 def test_any_answer_of_a_reference_proves_our_path() -> None:

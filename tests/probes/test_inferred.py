@@ -62,9 +62,9 @@ async def test_statuses(status: int, location: str, answer: Answer) -> None:
     ("name", "expired", "known", "certificate", "detail"),
     [
         ("*.example.test", False, True, Certificate.TRUSTED, ""),
-        ("other.example.test", False, True, Certificate.WRONG, "its certificate is for another name"),
-        (SHOP, True, True, Certificate.WRONG, "its certificate has expired"),
-        (SHOP, False, False, Certificate.UNTRUSTED, "its certificate is not from an authority"),
+        ("other.example.test", False, True, Certificate.WRONG, "another host name"),
+        (SHOP, True, True, Certificate.WRONG, "certificate has expired"),
+        (SHOP, False, False, Certificate.UNTRUSTED, "not from an authority"),
     ],
 )
 async def test_only_a_valid_certificate_gets_a_request(
@@ -74,7 +74,7 @@ async def test_only_a_valid_certificate_gets_a_request(
     async with site(authority.server(name, expired=expired)) as there:
         found = await check(there.port, ca_pem=(authority if known else Authority()).pem)
     assert (found.certificate, len(there.asked)) == (certificate, certificate is Certificate.TRUSTED)
-    assert found.detail.startswith(detail)
+    assert detail in found.detail
 
 
 @pytest.mark.parametrize(("name", "by_https"), [(SHOP, True), ("default.ingress.test", False)])

@@ -181,7 +181,7 @@ async def test_a_long_answer_keeps_the_connection_and_a_huge_one_is_unknown(worl
 async def test_a_404_before_the_move_makes_later_ones_unknown_but_not_a_503(world: World) -> None:
     world.north.status, client = 404, world.client()
     outcome, detail = await ask(client, may_open=True)
-    assert (outcome, "404 before the move too" in detail) == (Outcome.LOCAL, True)
+    assert (outcome, "already answered HTTP 404" in detail) == (Outcome.LOCAL, True)
     world.north.status = 503
     assert (await ask(client))[0] is Outcome.SERVER_ERROR
     assert client.count == KeptCount(id="first", failed=1)
@@ -203,9 +203,9 @@ async def test_what_cannot_be_measured_counts_as_nothing_and_says_why(world: Wor
     assert not world.north.connections
     world.publish(HOST)
     world.north.status, client = 503, world.client()
-    assert await why(client) == "no connection served before the move: HTTP 503"
+    assert (await why(client)).endswith("before traffic was moved: HTTP 503")
     world.north.status = 200  # as after the failback
-    assert await why(client, may_open=False) == "no connection served before the move: HTTP 503"
+    assert (await why(client, may_open=False)).endswith("before traffic was moved: HTTP 503")
 
 
 def inferred(world: World) -> dict[str, object]:
@@ -228,10 +228,9 @@ async def test_an_inferred_check_never_accepts_a_404(world: World) -> None:
 
 async def test_an_inferred_check_keeps_no_connection_that_answers_404_before_the_move(world: World) -> None:
     world.north.status, client = 404, world.client(**inferred(world))
-    assert await ask(client, may_open=True) == (
-        Outcome.LOCAL,
-        "no connection served before the move: HTTP 404",
-    )
+    outcome, detail = await ask(client, may_open=True)
+    assert outcome is Outcome.LOCAL
+    assert detail.endswith("before traffic was moved: HTTP 404")
     assert client.count == KeptCount(id="first")
 
 
@@ -240,4 +239,4 @@ async def test_an_inferred_check_sends_nothing_to_a_certificate_for_another_name
     client = world.client(inferred=True, server_name="other.example.test")
     outcome, detail = await ask(client, may_open=True)
     assert (outcome, world.north.requests) == (Outcome.LOCAL, [])
-    assert detail.endswith("its certificate is for another name")
+    assert detail.endswith("another host name")

@@ -51,7 +51,8 @@ async def test_a_probe_follows_the_name_and_one_that_does_not_resolve_is_our_fau
             result = await prober.probe(definition(there.port, address=BALANCER))
             assert (result.outcome, result.partly) == (outcome, partly)
     await prober.close()
-    assert result.detail == f"{BALANCER} does not resolve here: Name or service not known"
+    assert result.detail.startswith(f"{BALANCER} does not resolve")
+    assert result.detail.endswith(": Name or service not known")
 
 
 async def test_the_allowed_ranges_guard_the_addresses_of_a_name() -> None:

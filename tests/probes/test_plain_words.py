@@ -31,7 +31,10 @@ def expired() -> aiohttp.ClientConnectorCertificateError:
     [
         (not_connected(errno.ECONNREFUSED), "the connection was refused"),
         (not_connected(errno.EHOSTUNREACH), "there is no route to the host"),
-        (not_connected(errno.EMFILE), "the request could not be sent from here: too many open files"),
+        (
+            not_connected(errno.EMFILE),
+            "the probe request could not be sent because of a local problem: too many open files",
+        ),
         (socket.gaierror(socket.EAI_NONAME, "Name or service not known"), "the host name does not resolve"),
         (TimeoutError(), "no answer came in time"),
         (aiohttp.ServerDisconnectedError(), "the connection closed without a complete answer"),

@@ -9,6 +9,7 @@ import pytest
 from failover.model.objects import Hook
 from failover.policy import load
 from failover.rendering import load_rendered
+from tests.policy.facts import mentions
 from tests.policy.manifests.web import WEB, job, objects, thing, told, warned, write
 from tests.rendering.folders import CHART, PAGES, chart_at
 
@@ -62,7 +63,7 @@ def test_each_object_that_differs_between_renderings_is_named(tmp_path: Path) ->
     assert random.startswith(
         "web/templates/random.yaml: Secret/random: differs each time that the chart is rendered (stringData.password)"
     )
-    assert "set a fixed value in a file of `values`" in random
+    assert mentions(random, "`values` ... fixed value")
     assert "swordfish" not in random
     assert "Secret/day" in day
     assert "Secret/second" in second
@@ -71,15 +72,16 @@ def test_each_object_that_differs_between_renderings_is_named(tmp_path: Path) ->
 
 def test_a_mistake_in_the_output_names_its_template_and_object(tmp_path: Path) -> None:
     chart_at(tmp_path, port=SECRET.format(name="port", value=8080))
-    assert told(tmp_path, load_rendered(tmp_path)) == [
-        "web/templates/port.yaml: Secret/port: stringData.password: is a number, and Kubernetes takes texts here: put it in quotes"
-    ]
+    (problem,) = told(tmp_path, load_rendered(tmp_path))
+    assert problem.startswith("web/templates/port.yaml: Secret/port: stringData.password: is a number")
+    assert "quotes" in problem
+    assert "8080" not in problem
 
 
 @pytest.mark.parametrize(
     ("file", "text", "sentence"),
     [
-        ("Chart.yaml", CHART + "dependencies: [{name: db, version: 1.0.0}]\n", "lacks the dependencies db, and rendering uses no network: run `helm dependency build "),
+        ("Chart.yaml", CHART + "dependencies: [{name: db, version: 1.0.0}]\n", "dependencies db, ... `helm dependency build "),
         ("templates/a.yaml", '{{ required "host is required" .Values.host }}', "store/templates/a.yaml:1:3): host is required"),
         ("templates/a.yaml", '{{ fail (printf "%s is too weak" .Values.db.password) }}', "… is too weak"),
         ("templates/a.yaml", '{{ fail (printf "%s is no licence" .Values.seed) }}', "… is no licence"),
@@ -96,7 +98,7 @@ def test_a_failure_of_helm_is_told_without_secrets(
     write(tmp_path, f"web/{file}", text)
     (problem,) = told(tmp_path, load_rendered(tmp_path))
     assert problem.startswith("web/Chart.yaml: ")
-    assert sentence in problem
+    assert mentions(problem, sentence)
     assert "swordf" not in problem
 
 

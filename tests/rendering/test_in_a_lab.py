@@ -73,7 +73,7 @@ def test_a_chart_is_deployed_and_its_last_version_fails_over_while_helm_hangs(sh
     (policies / "store/hang").unlink()
     refused = shop.failover("deploy", "store", "--yes")
     assert refused.returncode != 0
-    assert "is not rendered while north-1 is lost" in " ".join(refused.stderr.split())
+    assert "not rendered while north-1 is lost" in " ".join(refused.stderr.split())
     assert runs.read_text().split() == [hanging]
     shop.lab.stop()
     wait_until(lambda: has_ended(hanging), what="the end of helm", timeout_s=30, processes=())

@@ -52,7 +52,7 @@ async def test_a_change_of_a_base_waits_for_the_end_of_an_incident(
         await source.refresh_rendered()
         assert holds(source, "hello")
         assert source.manifest_problems == {}
-        assert "is not rendered while north-1 is lost" in str(source.not_deployable()[WEB][0])
+        assert "not rendered while north-1 is lost" in str(source.not_deployable()[WEB][0])
         assert len(runs.read_text().split()) == 1
         source.renderings.incident = str
         await until(lambda: holds(source, "good morning"))

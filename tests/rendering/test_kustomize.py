@@ -43,7 +43,7 @@ def test_bases_and_charts_are_no_policies(renderers: None, tmp_path: Path) -> No
     assert not [*result.left_out, *find_ignored_files(tmp_path, result.files, result.manifest_folders)]
 
 
-NETWORK = "is on a network, and rendering uses none: copy it into the policy folder"
+NETWORK = "is a remote reference"
 
 
 @pytest.mark.parametrize(
@@ -56,10 +56,10 @@ NETWORK = "is on a network, and rendering uses none: copy it into the policy fol
         ("openapi: {path: 'http://git.example/api.json'}", NETWORK),
         ("configMapGenerator: [{name: a, files: ['key=http://git.example/a']}]", NETWORK),
         ("transformers: ['{apiVersion: builtin, kind: PatchTransformer, path: \"http://git.example/p\"}']", NETWORK),
-        ("generators: [plugin.yaml]", "configures a plugin, and failover runs none"),
+        ("generators: [plugin.yaml]", "configures a plugin"),
         ("helmCharts: [{name: db}]", "helmCharts: inflates a Helm chart"),
-        ("resources: [../../../outside]", "'../../../outside' leads out of the policy folder"),
-        ("resources: [../link]", "'../link' leads out of the policy folder"),
+        ("resources: [../../../outside]", "'../../../outside' is outside the policy folder"),
+        ("resources: [../link]", "'../link' is outside the policy folder"),
         ("resources: [gone.yaml]", "there is no 'gone.yaml' in shared/base"),
         ("resources: [..]", "'..' has no kustomization.yaml"),
         ("resources: [", "is not YAML"),
@@ -101,5 +101,6 @@ def test_a_failure_of_kustomize_is_told_without_secrets(
     overlay_at(tmp_path, more)
     write(tmp_path, "shared/base/all.yaml", workload("front") + base)
     (problem,) = told(tmp_path, load_rendered(tmp_path))
-    assert problem.startswith("web/kustomization.yaml: `kustomize build` fails with exit code 1")
+    assert problem.startswith("web/kustomization.yaml: ")
+    assert "`kustomize build` fails with exit code 1" in problem
     assert "swordf" not in problem

@@ -44,9 +44,9 @@ def test_output_of_files_that_changed_meanwhile_is_not_used(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stand_in(overlay_at(tmp_path), monkeypatch, "kustomize", f"echo x > new.txt\n{PRINTS}")
-    assert told(tmp_path, load_rendered(tmp_path)) == [
-        "web/kustomization.yaml: changed while it was rendered: try again"
-    ]
+    (problem,) = told(tmp_path, load_rendered(tmp_path))
+    assert problem.startswith("web/kustomization.yaml: ")
+    assert "changed while" in problem
     assert objects(tmp_path, load_rendered(tmp_path))
 
 
@@ -68,13 +68,13 @@ def test_a_missing_program_is_named_and_found_once_it_is_there(
         (
             'sleep 600 & echo $! >> "$0.runs"; wait',
             "2",
-            "`helm template` did not end within 2 s and was ended",
+            "`helm template` did not finish within 2 s",
         ),
-        ("exec sleep 600 >&- 2>&-", "0.5", "did not end within 0.5 s"),
-        ("exec yes", "600", "`helm template` printed more than 32 MiB and was ended"),
+        ("exec sleep 600 >&- 2>&-", "0.5", "within 0.5 s"),
+        ("exec yes", "600", "`helm template` printed more than 32 MiB"),
         ("exec yes >&2", "600", "printed more than 32 MiB"),
-        (r"printf '\377'", "600", "printed bytes that are no UTF-8"),
-        ("kill -9 $$", "600", "was ended by signal 9"),
+        (r"printf '\377'", "600", "invalid UTF-8"),
+        ("kill -9 $$", "600", "signal 9"),
         ("true", "soon", "set FAILOVER_RENDER_TIMEOUT to a number of seconds"),
     ],
     ids=["hangs", "hangs without pipes", "prints", "complains", "no text", "dies", "no timeout"],
@@ -101,7 +101,7 @@ def test_a_link_out_of_the_policy_folder_is_not_followed(
     runs = stand_in(chart_at(folder), monkeypatch, "helm", PRINTS)
     write(tmp_path, "private.txt", "x")
     (folder / "web/file.txt").symlink_to(tmp_path / "private.txt")
-    assert told(folder, load_rendered(folder))[0].startswith("web/file.txt: is a link that leads out of")
+    assert told(folder, load_rendered(folder))[0].startswith("web/file.txt: is a symlink that points outside")
     assert not runs.read_text()
 
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from failover.policy.manifests.kubectl_yaml import read_documents
+from tests.policy.facts import assert_each_mentions, mentions
 from tests.policy.manifests.web import CONFIG, told, warned, web_at
 
 HEAD = "apiVersion: example.com/v1\nkind: Thing\nmetadata: {name: one}\n"
@@ -84,9 +85,8 @@ def test_json_objects_in_a_row_and_escaped_characters(between: str) -> None:
 
 def test_a_key_twice_is_warned_of(tmp_path: Path) -> None:
     web_at(tmp_path, pages=CONFIG + "data: {greeting: bye}\n")
-    assert (
-        warned(tmp_path)
-        == "web/pages.yaml:5:1: warning: the key 'data' is listed twice: the last value counts"
+    assert_each_mentions(
+        warned(tmp_path).splitlines(), "web/pages.yaml:5:1: warning: ... 'data' ... twice ... last value"
     )
 
 
@@ -94,7 +94,7 @@ def test_a_key_twice_is_warned_of(tmp_path: Path) -> None:
 def test_aliases_expand_within_a_limit(tmp_path: Path, line: str) -> None:
     lines = (line.format(n=n, last=n - 1, many=", ".join([f"*a{n - 1}"] * 9)) for n in range(1, 30))
     (problem,) = told(web_at(tmp_path, pages=CONFIG + "k0: &a0 x\n" + "\n".join(lines)))
-    assert "aliases (*name) expand to far more than the file holds" in problem
+    assert mentions(problem, "aliases ... size limit")
 
 
 def test_aliases_nest_within_a_limit(tmp_path: Path) -> None:

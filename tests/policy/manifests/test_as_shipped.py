@@ -10,6 +10,7 @@ from failover.model.errors import PolicyError
 from failover.model.ids import ApplicationName
 from failover.model.objects import Hook, JobScope, Traits
 from failover.policy import load
+from tests.policy.facts import mentions
 from tests.policy.manifests.web import (
     CONFIG,
     NGINX,
@@ -79,7 +80,9 @@ def test_accounts_of_bindings_follow_the_namespace(tmp_path: Path) -> None:
     found = bodies(web_at(tmp_path, IN_SHOP, all=text))
     assert [one.get("namespace") for one in found["ClusterRoleBinding/all"]["subjects"]] == ["shop", None]
     assert [one.get("namespace") for one in found["RoleBinding/shop/here"]["subjects"]] == [None, "default"]
-    assert "subjects[1].namespace: warning: the ServiceAccount app lies in shop" in warned(tmp_path)
+    assert mentions(
+        warned(tmp_path), "subjects[1].namespace: warning: ... ServiceAccount app ... namespace shop"
+    )
 
 
 @pytest.mark.parametrize("other", ["all", "zoo"])
@@ -121,8 +124,8 @@ def test_each_job_gets_its_scope(tmp_path: Path, jobs: str, scopes: str) -> None
 
 def test_a_misspelt_job_and_the_job_without_a_scope_are_both_named(tmp_path: Path) -> None:
     left, unknown = told(web_at(tmp_path, f"{IN_SHOP}  jobs: {{migrat: once, seed: each}}\n", all=JOBS))
-    assert 'spec.jobs: says nothing of shop/migrate: add each Job by name, or "*"' in left
-    assert "'migrat' is no Job or CronJob of the manifests; did you mean 'migrate'?" in unknown
+    assert mentions(left, 'spec.jobs: ... no entry for shop/migrate: ... "*"')
+    assert mentions(unknown, "'migrat' is not a Job ... did you mean 'migrate'?")
 
 
 def test_a_job_with_a_generated_name_gets_a_fixed_one(tmp_path: Path) -> None:
@@ -229,7 +232,7 @@ def test_a_selected_single_writer_is_said_to_bind_its_application(
     tmp_path: Path, text: str, more: str, binds: bool
 ) -> None:
     assert objects(web_at(tmp_path, IN_SHOP + more, all=text))
-    for words in ("so it binds web to one cluster", "`replicas: each`", "`together: false`"):
+    for words in ("web is kept in that cluster", "`replicas: each`", "`together: false`"):
         assert (words in warned(tmp_path)) is binds
 
 

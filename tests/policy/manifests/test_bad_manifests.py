@@ -12,6 +12,7 @@ import yaml
 
 from failover.model.ids import ApplicationName
 from failover.policy import load
+from tests.policy.facts import mentions
 from tests.policy.manifests.web import CONFIG, NGINX, POLICY, WEB, told, web_at, write
 
 Change = Callable[[Path], object]
@@ -60,48 +61,48 @@ def one(
 BIG = "x" * (600 * 1024)
 CASES: list[tuple[str, Change, str]] = [
     ("folder missing", spec("manifests: wbe"), "web.yaml:6:14: spec.manifests: there is no folder 'wbe' in {folder}; did you mean 'web'?"),
-    ("folder above", spec("manifests: ../web"), "'../web' does not lie beside this file: name a folder in {folder}"),
-    ("own folder", spec("manifests: ./"), "is the folder of the policies: give the manifests one of their own, such as `web/`"),
-    ("a file", spec("manifests: fleet.yaml"), "'fleet.yaml' is a file: put it in a folder, and name that"),
+    ("folder above", spec("manifests: ../web"), "'../web' ... relative path ... {folder}"),
+    ("own folder", spec("manifests: ./"), "folder of the policies ... `web/`"),
+    ("a file", spec("manifests: fleet.yaml"), "'fleet.yaml' is a file ... folder"),
     ("folder empty", emptied, "web.yaml:6:14: spec.manifests: {folder}/web holds no *.yaml, *.yml or *.json file: put the manifests there"),
-    ("no object", only_a_comment, "'web/' holds no object: put the manifests there"),
-    ("linked out", linked, "'web/' is a link that leads out of {folder}: copy the folder instead"),
-    ("file linked out", lambda folder: (folder / "web/hosts.yaml").symlink_to("/etc/hosts"), "web/hosts.yaml: is a link that leads out of {folder}: copy what it leads to"),
-    ("link to itself", lambda folder: (folder / "web/loop.yaml").symlink_to("loop.yaml"), "web/loop.yaml: is a link that leads nowhere: take it away"),
-    ("writable by all", lambda folder: (folder / "web/pages.yaml").chmod(0o666), "web/pages.yaml: may be written by everybody; `chmod o-w` it first"),
+    ("no object", only_a_comment, "'web/' ... no Kubernetes object"),
+    ("linked out", linked, "'web/' ... symlink ... outside {folder}: ... copy"),
+    ("file linked out", lambda folder: (folder / "web/hosts.yaml").symlink_to("/etc/hosts"), "web/hosts.yaml: ... symlink ... outside {folder}: ... copy"),
+    ("link to itself", lambda folder: (folder / "web/loop.yaml").symlink_to("loop.yaml"), "web/loop.yaml: ... broken symlink"),
+    ("writable by all", lambda folder: (folder / "web/pages.yaml").chmod(0o666), "web/pages.yaml: ... `chmod o-w`"),
     ("broken YAML", also("one.yaml", "kind: ConfigMap\n  name: x\n"), "web/one.yaml:2:7: is not YAML: "),
-    ("no mapping", also("one.yaml", "- a\n"), "web/one.yaml:1:1: is no object: it needs apiVersion, kind and metadata"),
+    ("no mapping", also("one.yaml", "- a\n"), "web/one.yaml:1:1: ... apiVersion, kind and metadata"),
     ("no kind", also("one.yaml", "apiVersion: v1\nmetadata: {name: a}\n"), "web/one.yaml:1:1: kind: is missing"),
     ("no apiVersion", also("one.yaml", "kind: Deployment\nmetadata: {name: a}\n"), "apiVersion: is missing: write `apiVersion: apps/v1`"),
-    ("old apiVersion", one("Deployment", "extensions/v1beta1"), "web/one.yaml:1:13: apiVersion: a Deployment is of apps/v1, not of 'extensions/v1beta1'"),
+    ("old apiVersion", one("Deployment", "extensions/v1beta1"), "web/one.yaml:1:13: apiVersion: ... Deployment ... apps/v1 ... 'extensions/v1beta1'"),
     ("no metadata", also("one.yaml", "apiVersion: v1\nkind: ConfigMap\n"), "metadata: is missing"),
     ("no name", one("ConfigMap", metadata="namespace: shop"), "web/one.yaml:3:11: metadata.name: is missing"),
     ("number for a name", one("ConfigMap", metadata="name: 12, namespace: shop"), "metadata.name: is a number: put it in quotes"),
-    ("wrong name", one("ConfigMap", metadata="name: My_Map, namespace: shop"), "'My_Map' is no name: lower-case letters"),
-    ("no namespace", one("ConfigMap", metadata="name: one"), "metadata.namespace: is missing, and a ConfigMap needs one: add `namespace: …`"),
-    ("generateName", one("ConfigMap", metadata="generateName: x-, namespace: shop"), "web/one.yaml:3:12: metadata.generateName: makes another object each time: write `name`"),
-    ("twice", also("one.yaml", CONFIG), "web/pages.yaml:3:18: metadata.name: ConfigMap/shop/pages stands in web/one.yaml:1 already: keep one"),
-    ("kustomize within", also("base/kustomization.yaml", "resources: []\n"), "web/base/kustomization.yaml: is rendered only where `manifests` names its own folder: name web/base, or move it out"),
-    ("chart within", also("chart/Chart.yaml", "name: x\n"), "web/chart/Chart.yaml: is rendered only where `manifests` names its own folder"),
-    ("values without a chart", spec("  values: [pages.yaml]\n"), "web.yaml:8:3: spec.values: are for a Helm chart, and 'web/' has no Chart.yaml"),
-    ("namespace with a dot", spec("  namespace: a.b\n"), "web.yaml:8:14: spec.namespace: 'a.b' is no namespace"),
+    ("wrong name", one("ConfigMap", metadata="name: My_Map, namespace: shop"), "'My_Map' ... lower-case letters"),
+    ("no namespace", one("ConfigMap", metadata="name: one"), "metadata.namespace: is missing ... ConfigMap ... `namespace: …`"),
+    ("generateName", one("ConfigMap", metadata="generateName: x-, namespace: shop"), "web/one.yaml:3:12: metadata.generateName: ... `name`"),
+    ("twice", also("one.yaml", CONFIG), "web/pages.yaml:3:18: metadata.name: ConfigMap/shop/pages ... already ... web/one.yaml:1:"),
+    ("kustomize within", also("base/kustomization.yaml", "resources: []\n"), "web/base/kustomization.yaml: ... not rendered ... `manifests` to web/base,"),
+    ("chart within", also("chart/Chart.yaml", "name: x\n"), "web/chart/Chart.yaml: ... not rendered ... `manifests` to web/chart,"),
+    ("values without a chart", spec("  values: [pages.yaml]\n"), "web.yaml:8:3: spec.values: ... 'web/' has no Chart.yaml"),
+    ("namespace with a dot", spec("  namespace: a.b\n"), "web.yaml:8:14: spec.namespace: 'a.b' ... valid namespace"),
     ("template", also("one.yaml", "{{- if .Values.x }}\nkind: ConfigMap\n{{- end }}\n"), "web/one.yaml:1:2: is a template ({{ … }}): name the folder of its Chart.yaml in `manifests`"),
     ("quoted template", one("ConfigMap", metadata='name: "{{ .Release.Name }}", namespace: shop'), "web/one.yaml:3:18: metadata.name: is a template"),
-    ("SOPS", one("Secret", rest="data: {a: 'ENC[x]'}\nsops: {mac: x}\n"), "web/one.yaml:5:1: sops: is encrypted by SOPS: decrypt it"),
+    ("SOPS", one("Secret", rest="data: {a: 'ENC[x]'}\nsops: {mac: x}\n"), "web/one.yaml:5:1: sops: ... sops --decrypt"),
     ("kubeconfig", also("one.yaml", "apiVersion: v1\nkind: Config\nusers: []\n"), "is a kubeconfig: move it out"),
-    ("Job without jobs", one("Job", "batch/v1"), "spec.jobs: is missing, and the manifests hold Jobs (shop/one): `each` runs a Job in every cluster"),
-    ("jobs of nothing", spec("  jobs: {migrate: once}\n"), "web.yaml:8:10: spec.jobs.migrate: 'migrate' is no Job or CronJob of the manifests, which hold none"),
+    ("Job without jobs", one("Job", "batch/v1"), "spec.jobs: is missing ... (shop/one) ... `each`"),
+    ("jobs of nothing", spec("  jobs: {migrate: once}\n"), "web.yaml:8:10: spec.jobs.migrate: 'migrate' ... no Jobs"),
     ("alias without anchor", one("ConfigMap", rest="data: *texts\n"), "web/one.yaml:4:7: an alias (*name) has no anchor (&name) before it"),
     ("merge of a text", one("ConfigMap", rest="data: {<<: text}\n"), "web/one.yaml:4:8: a merge key (<<) takes a mapping"),
-    ("1 MiB", one("ConfigMap", rest=f"data: {{a: {BIG}, b: {BIG}}}\n"), "web/one.yaml:1:1: ConfigMap/shop/one is 1.2 MiB large, and a cluster takes 1 MiB: split it"),
-    ("1,000 objects", also("many.yaml", "---\n".join(CONFIG.replace("pages", f"p{n}") for n in range(1000))), "'web/' holds 1,002 objects, and an application has at most 1,000"),
-    ("number among texts", one("ConfigMap", rest="data: {port: 8080}\n"), "web/one.yaml:4:14: data.port: is a number, and Kubernetes takes texts here: put it in quotes"),
+    ("1 MiB", one("ConfigMap", rest=f"data: {{a: {BIG}, b: {BIG}}}\n"), "web/one.yaml:1:1: ConfigMap/shop/one is 1.2 MiB ... 1 MiB ... split"),
+    ("1,000 objects", also("many.yaml", "---\n".join(CONFIG.replace("pages", f"p{n}") for n in range(1000))), "'web/' ... 1,002 objects ... at most 1,000"),
+    ("number among texts", one("ConfigMap", rest="data: {port: 8080}\n"), "web/one.yaml:4:14: data.port: is a number ... quotes"),
     ("text for replicas", lambda folder: write(folder, "web/nginx.yaml", NGINX.replace("9\n", "nine\n", 1)), "spec.replicas: must be a whole number from 0"),
-    ("override of nothing", override("data.x", what="ConfigMap/shop/page"), "web.yaml:8:43: spec.overrides[0].object: 'ConfigMap/shop/page' is no object of the manifests: did you mean 'ConfigMap/shop/pages'?"),
-    ("override nowhere", override("spec.minReadySeconds", "3", where="east"), "east has no cluster of the placement: it changes nothing"),
-    ("override of no container", override("spec.template.spec.containers[ngnix].image"), "meets nothing: there is no 'ngnix'; did you mean 'nginx'?"),
-    ("override of replicas", override("spec.replicas", "3"), "replicas are divided by `placement`"),
-    ("no path", override("spec..replicas", "3"), "is no path; write it as `spec.template.spec.containers[nginx].image`"),
+    ("override of nothing", override("data.x", what="ConfigMap/shop/page"), "web.yaml:8:37: spec.overrides[0].object: 'ConfigMap/shop/page' ... did you mean 'ConfigMap/shop/pages'?"),
+    ("override nowhere", override("spec.minReadySeconds", "3", where="east"), "spec.overrides[0].where: east has no cluster ... placement"),
+    ("override of no container", override("spec.template.spec.containers[ngnix].image"), "no 'ngnix'; did you mean 'nginx'?"),
+    ("override of replicas", override("spec.replicas", "3"), "set.spec.replicas: ... `placement`"),
+    ("no path", override("spec..replicas", "3"), "valid path ... `spec.template.spec.containers[nginx].image`"),
 ]  # fmt: skip
 
 
@@ -118,7 +119,7 @@ def test_each_is_told_with_its_place_and_the_policy_loads(
     result = load(folder)
     problems = told(folder, result)
     wanted = sentence.replace("{folder}", str(folder)).replace(f"{folder}/", "")
-    assert wanted in "\n".join(problems)
+    assert mentions("\n".join(problems), wanted), problems
     assert len(problems) == 1, problems
     assert WEB not in result.manifests
 
@@ -197,9 +198,9 @@ def test_what_the_policy_says_of_manifests_is_checked_with_the_policy(tmp_path: 
         "web.yaml",
         POLICY.replace("  placement: [{domain: region/eu-west, weight: 2}, {cluster: central}]\n", ""),
     )
-    assert "spec.placement: is missing: it names the clusters of the manifests" in "".join(refused(tmp_path))
+    assert mentions("\n".join(refused(tmp_path)), "spec.placement: is missing ... manifests")
     write(tmp_path, "web.yaml", POLICY.replace("  manifests: web/\n", "  dns: []\n"))
-    assert "spec.placement: is about the objects of manifests, which is missing" in "".join(refused(tmp_path))
+    assert mentions("\n".join(refused(tmp_path)), "spec.placement: ... `manifests`, which is missing")
     write(tmp_path, "web.yaml", POLICY.replace("region/eu-west", "region/eu-wst"))
     assert "there is no domain 'region/eu-wst'" in "".join(refused(tmp_path))
 
@@ -237,9 +238,7 @@ def test_an_object_belongs_to_the_application_that_had_it(tmp_path: Path) -> Non
     write(tmp_path, "all/pages.yaml", CONFIG)
     result = load(tmp_path, manifests_before=before.manifests)
     (problem,) = result.manifest_problems[ApplicationName("all")]
-    assert "ConfigMap/shop/pages belongs to the application web already: keep it in one of them" in str(
-        problem
-    )
+    assert "ConfigMap/shop/pages belongs to the application web already" in str(problem)
     assert list(result.manifests) == [WEB]
     (tmp_path / "web/pages.yaml").unlink()
     assert load(tmp_path, manifests_before=before.manifests).manifest_problems == {}

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from failover.model.errors import PolicyError
+from tests.policy.facts import mentions
 from tests.policy.manifests.web import objects, thing, told, warned, workload
 from tests.support.served_fleet import DEFINITIONS, EVERYWHERE, loaded
 
@@ -30,8 +31,8 @@ def named(fields: str) -> str:
         ("kind: Pool, apiVersion: v1", "apiVersion"),
         (f"{POOL}, plural: a/b", "plural"),
         (f"{POOL}, replicasField: .spec.size", "replicasField"),
-        ("kind: Rollout, plural: rollouts", "is not for a Rollout"),
-        ("replicasField: size", "is not for a Deployment"),
+        ("kind: Rollout, plural: rollouts", "plural: does not apply ... Rollout"),
+        ("replicasField: size", "replicasField: does not apply ... Deployment"),
         ("kind: DaemonSet, apiVersion: apps/v1", "has no `scale` subresource"),
     ],
 )
@@ -40,7 +41,7 @@ def test_a_bad_kind_is_refused_with_its_place(tmp_path: Path, fields: str, said:
         loaded(tmp_path, SIX, more=named(fields))
     problem = error.value.problems[-1]
     assert "web.yaml:10:" in str(problem)
-    assert said in str(problem)
+    assert mentions(str(problem), said)
     assert "^[" not in str(problem), "a sentence, and no pattern"
 
 
@@ -59,7 +60,7 @@ def test_a_kind_that_runs_whole_is_told(
 ) -> None:
     result = loaded(tmp_path, before + thing("Pool", "web", "example.com/v1", spec=spec), more=more)
     assert not told(tmp_path, result)
-    assert ("runs whole in each cluster" in warned(tmp_path, result)) == warns
+    assert ("not listed as a workload" in warned(tmp_path, result)) == warns
 
 
 def test_a_named_kind_whose_manifest_has_other_replicas_than_a_number_is_refused(tmp_path: Path) -> None:
@@ -71,13 +72,13 @@ def test_a_named_kind_whose_manifest_has_other_replicas_than_a_number_is_refused
 def test_a_named_kind_whose_replicas_may_be_in_another_field_is_refused(tmp_path: Path) -> None:
     pool = thing("Pool", "web", "example.com/v1", spec={"size": 6})
     (problem,) = told(tmp_path, loaded(tmp_path, pool, more=named(POOL)))
-    assert "If its replicas are in size, name that key as `replicasField`" in problem
+    assert mentions(problem, "(size) ... `replicasField`")
 
 
 def test_the_holder_of_a_template_cannot_be_a_workload(tmp_path: Path) -> None:
-    assert "give it `replicas: 0`" in warned(tmp_path, loaded(tmp_path, ROLLOUT + SIX))
+    assert "Deployment/shop/web `replicas: 0`" in warned(tmp_path, loaded(tmp_path, ROLLOUT + SIX))
     result = loaded(tmp_path, ROLLOUT + SIX, more=named("kind: Deployment"))
-    assert "only holds the template" in told(tmp_path, result)[0]
+    assert "only provides the pod template" in told(tmp_path, result)[0]
 
 
 def limit_of(folder: Path, manifests: str, spec: dict[str, Any], **policy: str) -> dict[str, Any]:

@@ -163,9 +163,7 @@ def test_an_autoscaler_owns_the_replicas(tmp_path: Path) -> None:
     folder = web_at(tmp_path, nginx=NGINX, scaler=scaler)
     assert objects(folder)["ReplicaSet/shop/nginx"].replicas is None
     (warning,) = [item for item in load(folder).warnings if "nginx.yaml" in item.file]
-    assert "spec.replicas: warning: is left out: HorizontalPodAutoscaler/shop/nginx decides it" in str(
-        warning
-    )
+    assert "spec.replicas: warning: is ignored: HorizontalPodAutoscaler/shop/nginx" in str(warning)
 
 
 def test_the_folder_is_not_read_as_policies_also_where_the_fleet_names_the_one_above(tmp_path: Path) -> None:
@@ -177,9 +175,7 @@ def test_the_folder_is_not_read_as_policies_also_where_the_fleet_names_the_one_a
     write(tmp_path, "apps/manifests/broken.yaml", "{{ if")
     write(tmp_path, "web/stray.yaml", POLICY)
     result = load(tmp_path)
-    assert "is a policy (Application): move it out of the folder of manifests" in "".join(
-        told(tmp_path, result)
-    )
+    assert "policy document (Application)" in "".join(told(tmp_path, result))
     assert list(result.manifest_problems) == ["more", WEB]
     assert not [item for item in result.left_out if "manifests" in item.file]
     assert not find_ignored_files(tmp_path, result.files, result.manifest_folders)

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.policy.facts import mentions
 from tests.policy.manifests.web import objects, told, warned, web_at
 
 POD = """\
@@ -27,7 +28,7 @@ spec:
 def test_a_variable_that_is_set_twice_is_warned_of_and_the_last_counts(tmp_path: Path) -> None:
     web_at(tmp_path, all=POD % ("env", "{name: MODE, value: test}", "{name: MODE, value: live}"))
     assert (
-        "web/all.yaml:13:15: spec.template.spec.containers[0].env[0]: warning: 'MODE' stands twice"
+        "web/all.yaml:13:15: spec.template.spec.containers[0].env[0]: warning: 'MODE' is listed twice"
         in warned(tmp_path)
     )
     assert '"env":[{"name":"MODE","value":"live"}]' in objects(tmp_path)["Deployment/shop/front"].body
@@ -53,7 +54,7 @@ def test_a_repeat_that_every_server_refuses_is_named_with_its_place(tmp_path: Pa
         web_at(tmp_path, all=POD % ("volumeMounts", "{name: a, mountPath: /a}", "{name: b, mountPath: /a}"))
     )
     assert problem.startswith("web/all.yaml:13:15: ")
-    assert "which Kubernetes refuses: mount one of them at another path" in problem
+    assert mentions(problem, "'/a' ... Kubernetes refuses ... another path")
 
 
 def test_a_text_that_only_looks_like_a_template_can_be_escaped(tmp_path: Path) -> None:

@@ -59,8 +59,13 @@ def warnings(folder: Path, manifest: str) -> list[str]:
         ("  labels: {any", "  lables: {any", "5:3: metadata.lables:", "did you mean 'labels'?"),
         ("image:", "Image:", "13:11: spec.template.spec.containers[0].Image:", "did you mean 'image'?"),
         ("limits:", "limit:", "15:13: spec.template.spec.containers[0].resources.limit:", "'limits'?"),
-        ("  limits:", "limits:", "15:11: spec.template.spec.containers[0].limits:", "below 'resources'?"),
-        ("image: web:1", "volumes: []", "13:11: spec.template.spec.containers[0].volumes:", "further out?"),
+        ("  limits:", "limits:", "15:11: spec.template.spec.containers[0].limits:", "under 'resources'?"),
+        (
+            "image: web:1",
+            "volumes: []",
+            "13:11: spec.template.spec.containers[0].volumes:",
+            "one level up in the YAML?",
+        ),
     ],
 )
 def test_a_mistake_is_named_with_its_place_and_a_suggestion(
