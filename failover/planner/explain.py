@@ -155,7 +155,10 @@ def totals(kind: RunKind, parts: Sequence[ApplicationPlan]) -> str:
 
 
 def with_parts(plan: Plan, parts: tuple[ApplicationPlan, ...]) -> Plan:
-    """The plan with more applications left out, and the totals of the rest. If none is left, they say what was refused."""
+    """Return the plan with new per-application `parts`, of which more were refused, and update its sentence of totals.
+
+    If every application was refused, the old totals stay, to show what was refused.
+    """
     if parts == plan.applications:
         return plan
     before = totals(plan.run_kind, plan.applications)

@@ -1,5 +1,10 @@
-"""Finds drift by comparing each application's desired state with the observed state. Anything unreadable is unknown, and is not
-drift.
+"""Finds drift for `status`: the differences between each application's desired state and what the clusters and DNS show.
+
+For example, `west` runs an old version of `shop`, or has too few replicas. Most drift is corrected by `failover sync`. Anything
+unreadable is unknown, and is not drift.
+
+The baseline is a cluster's replica count in normal operation. A `release` is one version of an application's manifests, and is
+`unproven` until its rollout has succeeded.
 """
 
 from collections import Counter
@@ -58,7 +63,13 @@ from failover.planner.together.groups import runs_in_each, wanted
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DesiredState:
-    """The desired state of one application. `version`: "" without manifests. `names`: only DNS names whose zone could be read."""
+    """The desired state of one application, and how well its replicas match its traffic.
+
+    * `version`: "" without manifests.
+    * `starved`: the clusters with too few ready replicas for their clients now.
+    * `lopsided`: the clusters whose baseline is too small for their share of the clients.
+    * `names`: the values that each DNS name should resolve to; only for zones that could be read.
+    """
 
     clusters: tuple[ClusterName, ...]
     version: str
@@ -73,7 +84,7 @@ class DesiredState:
     rebalancing_helps: bool
     """A rebalancing would give more replicas to a cluster that has too few for its clients."""
     unclear: tuple[str, ...]
-    """One sentence for each replica count that differs from its record and has no clear owner."""
+    """One sentence for each replica count that differs from the baseline, where it is unknown whether a person chose it."""
     names: Mapping[DNSName, frozenset[str]]
     stopped: bool
     """It was deployed with `replicas: 0`, so no client is expected to be served."""
@@ -82,8 +93,10 @@ class DesiredState:
 def find_drift(
     snapshot: Snapshot, policy: Policy
 ) -> dict[ApplicationName, tuple[DesiredState, tuple[DriftItem, ...]]]:
-    """Return the desired state and the drift of each application. While a run changes an application, only failing clients and
-    second writers count.
+    """Return the desired state and the drift of each application.
+
+    While a run changes an application, most of its drift is hidden. Failing clients and a single-instance workload that runs
+    twice still count.
     """
     domain = Domain(kind=DomainKind.FLEET, name=policy.fleet.name)
     fleet = view_fleet(

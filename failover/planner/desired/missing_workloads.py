@@ -53,7 +53,7 @@ def missing_sentence(application: Application, missing: Collection[Workload]) ->
 
 
 def with_missing_workloads(fleet: FleetView, parts: list[ApplicationSteps]) -> list[ApplicationSteps]:
-    """Adds the reason why a run ends `partial` to each part with a missing workload. The steps stay as they are."""
+    """Mark the plan of each application that has a missing workload, so that the run ends `partial`. The steps stay unchanged."""
     if fleet.request.run_kind not in MOVING_RUNS:
         return parts
     applications = {one.name: one for one in fleet.policy.applications}
@@ -66,6 +66,7 @@ def with_missing_workloads(fleet: FleetView, parts: list[ApplicationSteps]) -> l
 
 
 def _with_reason(fleet: FleetView, application: Application, part: ApplicationSteps) -> ApplicationSteps:
+    """Add the reason for ending `partial` to one application's plan, unless the plan creates all its missing workloads."""
     plan = part.plan
     created = {row.object.workload for row in plan.objects if row.applied}
     missing = [one for one in missing_workloads(fleet, application) if one.ref not in created]
@@ -79,8 +80,9 @@ def _with_reason(fleet: FleetView, application: Application, part: ApplicationSt
 
 
 def uncertain_after_loss(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[UnmovedName]:
-    """Yield the applications whose survival of this loss is unknown, because a listed workload is missing and its successor is
-    unknown.
+    """Yield the applications that may not survive the loss of these clusters, because a workload in their policy exists nowhere.
+
+    The workload may run under a new name that failover does not know.
     """
     for application in fleet.policy.applications:
         missing = fleet.once(missing_workloads, application)

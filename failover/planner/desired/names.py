@@ -1,6 +1,9 @@
-"""Computes the desired content of DNS names: which clusters should get an application's clients.
+"""Computes which clusters should get an application's clients, and from that the values that its DNS names should hold.
 
-The answer for one cluster is its `TrafficDuty`. `TORN` means that the cluster runs only some of the application's workloads.
+The answer for one cluster is its `TrafficDuty`. For example, a healthy `west` with ready replicas of `shop` is `SERVES` and
+belongs in DNS. With no replica it is `EMPTY`, and with only some of the required workloads `TORN`; then it should leave DNS.
+
+`status` asks about the present. A planner passes its plan's effects as `outlook`, to ask about the state afterwards.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -54,7 +57,7 @@ Duties = Mapping[ClusterName, TrafficDuty]
 
 
 def has_current_inventory(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
-    """Whether a recent inventory shows the application there, as its last run has left it."""
+    """Whether the cluster was read recently, after the application's last run, and with all the application's workloads."""
     seen, changed = fleet.inventories.get(cluster), fleet.snapshot.changed_at.get(application.name)
     if seen is None or not fleet.fresh(cluster):
         return False
@@ -221,6 +224,7 @@ def _is_ready_somewhere(fleet: FleetView, application: Application, ref: Workloa
 
 
 def _takes_clients(fleet: FleetView, cluster: ClusterName) -> bool:
+    """Whether the cluster may be added to DNS: it serves, and is neither cordoned nor held down for flapping."""
     verdict, entry = fleet.verdicts.get(cluster), fleet.entries.get(cluster)
     if verdict is None or entry is None or not verdict.kind.serves:
         return False
@@ -249,6 +253,7 @@ def desired_values(
     current = values_of(name, current_set(fleet, name))
 
     def stays(value: str) -> bool:
+        """Whether a published value remains, because no cluster is behind it or one of its clusters is not being removed."""
         owners = owners_of(fleet, name, value)
         return not owners or not all(
             should_leave(name, duties, one) and (may_leave is None or one in may_leave) for one in owners

@@ -24,7 +24,7 @@ from failover.planner.target.target import Target, Targets
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Load:
-    """How one workload carries its clients. `usual`: the replicas by cluster that the next comparison starts from."""
+    """The clusters where one workload is overloaded, and its `usual` replicas by cluster, to remember for the next comparison."""
 
     overloaded: tuple[OverloadedCluster, ...]
     usual: Mapping[ClusterName, int]
@@ -33,9 +33,10 @@ class Load:
 def needed_replicas(
     demand: Fraction, usual: Ready, baseline_shares: Shares, shares: Shares
 ) -> dict[ClusterName, Fraction]:
-    """The replicas that each cluster needs for its share of the clients.
+    """Return the replicas that each cluster needs for its current share of the clients (`shares`).
 
-    All clients together need `demand` replicas, but never more than the usual ones could carry behind the baseline weights.
+    All clients together need `demand` replicas. That total is capped at the load that the `usual` replicas could carry with the
+    traffic split of normal operation (`baseline_shares`).
     """
     limits = (
         count / MIN_READY_SHARE / baseline_shares[name]
@@ -53,6 +54,7 @@ def loads_of(fleet: FleetView, application: Application, targets: Targets) -> di
 
 
 def _load(fleet: FleetView, application: Application, target: Target) -> Load | None:
+    """Compute one workload's `Load`. Its usual replicas are updated only while replicas and traffic are as in normal operation."""
     clients, baseline = clients_in(fleet, application), target.replicas.resting
     ready = dict(_ready_replicas(fleet, application, target))
     need = need_of(fleet, application, target.workload, resting=baseline)

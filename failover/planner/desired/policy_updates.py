@@ -1,4 +1,8 @@
-"""Compares the policy's workloads with those in the clusters: which ones no application lists, and what to edit."""
+"""Compares the workloads in the policy with those in the clusters, and suggests edits to the policy.
+
+For example, if `shop` lists `web` but the clusters only have `web-v2`, the suggestion is a rename. Other suggestions add an
+unlisted workload, or remove or deploy a missing one.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,5 +1,8 @@
-"""Finds replica drift by comparing each workload with its target, and finds "starved" clusters, which have too few replicas for
-their clients.
+"""Finds replica drift for `status`: workloads with too few, too many or misplaced replicas, compared with their `Target`.
+
+A `Target` holds the replica count that each cluster should have now. The baseline (`resting`) is the count in normal operation.
+The file also finds clusters that lack replicas for the clients that DNS sends them: a starved cluster has too few ready now,
+and an undersized one has too small a baseline.
 """
 
 from collections.abc import Iterator
@@ -127,7 +130,7 @@ def replica_drift(fleet: FleetView, application: Application, targets: Targets) 
                 code="misplaced-replicas",
                 subject=str(ref),
                 application=name,
-                sentence=f"the single-instance workload {ref} does not run in cluster {cluster}, where it normally runs",
+                sentence=f"the single-writer workload {ref} does not run in cluster {cluster}, where it normally runs",
                 command=f"failover failback cluster/{cluster}",
             )
     if incomplete:

@@ -1,6 +1,11 @@
-"""Computes the desired weights of routing records ("members") whose weights somebody else has chosen.
+"""Computes the desired weights of DNS routing records whose normal (baseline) weights another tool or a person has chosen.
 
-A record keeps the baseline weight that its owner set, unless the application was moved away from its cluster.
+A record keeps its baseline weight unless the application was moved away from its cluster. For example, Terraform's weight 70
+for `east` is 0 during a drain, and 70 again after the failback. A standby record normally gets no traffic: it is either off
+until failover raises its weight, or a secondary that the DNS provider falls back to.
+
+`held` is the record set now in the zone, and `held.resting` has the saved baseline weights. `duties` says for each cluster
+whether it should get clients.
 """
 
 from collections.abc import Collection
@@ -44,7 +49,7 @@ def desired_record_set(
     duties: Duties,
     may_leave: Collection[ClusterName] | None = None,
 ) -> RecordSet:
-    """Return the record set with its desired weights. `may_leave`: see `desired_values`.
+    """Return the record set with its desired weights. `may_leave`: the only clusters that may be turned off; None for all.
 
     Values that belong to no cluster stay. The last active values stay until some cluster can serve.
     """

@@ -1,4 +1,8 @@
-"""Finds single writers that run in more than one cluster, as after the return of a region whose writer a person has moved."""
+"""Finds single writers, workloads such as a StatefulSet that must run in only one cluster, that run in several.
+
+For example, a person starts the workload in `west` while `east` is down, and then `east` returns with its old pod. `status`
+reports this as drift, with a command that stops one instance.
+"""
 
 from collections.abc import Iterator
 
@@ -45,9 +49,10 @@ def _runs_in(fleet: FleetView, application: Application, workload: Workload, clu
 
 
 def _copies_allowed(fleet: FleetView, workload: Workload) -> int:
-    """The number of clusters that run the workload in its baseline.
+    """Return how many clusters may run the workload, which is usually as many as do in normal operation.
 
-    Every StatefulSet is a single writer by default, also one that its owner has always run in each cluster.
+    That can exceed one: every StatefulSet is a single writer by default, even one that its owner has always run in each
+    cluster.
     """
     minimums = sum(rule.min_replicas > 0 for rule in workload.placement)
     if workload.writers_said and not (minimums > 1 or workload.spread or workload.standby):
@@ -67,7 +72,7 @@ def _is_in_baseline(fleet: FleetView, workload: Workload, cluster: ClusterName) 
 def _stop_order(
     fleet: FleetView, application: Application, workload: Workload, cluster: ClusterName
 ) -> tuple[bool, bool, int]:
-    """A cluster that the application was moved away from comes first, then one outside the baseline, then a standby cluster."""
+    """Sort key for which instance to stop: first in an evacuated or drained cluster, then outside the baseline, then in a standby."""
     group = next(rule.group for rule in workload.placement if rule.cluster == cluster)
     away = (cluster, application.name) in fleet.snapshot.away
     return not away, _is_in_baseline(fleet, workload, cluster), -group

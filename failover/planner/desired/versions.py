@@ -1,6 +1,8 @@
-"""Plans a "renewal": updating clusters to an application's desired version during a failback or a `sync`.
+"""Plans the update of outdated clusters to an application's desired version, during a failback or a `sync`.
 
-Drift of single fields is left to a deploy.
+For example, `east` was down while `shop` was deployed, so it gets the new version before its traffic returns. The desired
+version is the last one whose rollout succeeded, and a `Release` holds its objects for each cluster. Only missing objects and
+those of another version are applied; fields edited by hand are left to a deploy.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -77,8 +79,10 @@ def plan_version_update(
     clusters: Iterable[ClusterName],
     growing: Collection[ClusterName],
 ) -> VersionUpdate:
-    """Plan the update of these clusters. A `growing` cluster that only lacks objects is skipped: it gets them with its replicas,
-    as in an incident.
+    """Plan the update of these clusters to the desired version.
+
+    `growing` clusters get more replicas in this plan. One that merely lacks objects is skipped, because they are created with
+    its replicas, as in an incident.
     """
     release = desired_release(fleet, application)
     if release is None:
@@ -106,7 +110,7 @@ def plan_version_update(
 
 
 def with_newer_version(fleet: FleetView, application: Application) -> list[ClusterName]:
-    """The clusters whose version was deployed after the backup from which the store comes."""
+    """Return the clusters with a version that was deployed after the backup from which failover's store was restored."""
     others = fleet.snapshot.other_versions.items()
     return sorted(cluster for (cluster, name), other in others if name == application.name and other.newer)
 
@@ -131,7 +135,7 @@ def _refuse_missing_newer(
 def _objects_to_apply(
     items: Sequence[WantedObject], reading: ClusterObjects, *, renews: bool
 ) -> tuple[WantedObject, ...]:
-    """The objects that are missing, or were applied in another version. Jobs run only with a change of version."""
+    """Return the objects that are missing or of another version. Jobs and hooks count only if the version changes (`renews`)."""
     digests = {row.ref: row.digest for row in reading.owned}
     digests |= {state.ref: state.digest for state in reading.states if state.digest and state.ref in digests}
     absent = {state.ref for state in reading.states if not state.exists}
@@ -146,6 +150,7 @@ def _objects_to_apply(
 
 
 def _refusal(fleet: FleetView, due: Release, reading: ClusterObjects) -> Refusal | None:
+    """Return why the cluster cannot be updated: its objects could not be read, or one cannot be applied. None if it can."""
     read = {state.ref for state in reading.states}
     unread = [str(item.ref) for item in due.clusters[reading.cluster] if item.ref not in read]
     code = VERSION
@@ -167,8 +172,10 @@ def version_update_steps(
     after: ReplicaCounts,
     grow: Sequence[Step],
 ) -> tuple[list[Step], list[Step]]:
-    """Return two lists: the object changes followed by the `grow` steps, each now waiting for its objects; and the waits for the
-    rollouts.
+    """Combine the version update `renewal` with the scale-up steps `grow`. `after` has the replica counts after the plan.
+
+    Return two lists. The first has the object changes, then the scale-ups, each waiting for its objects. The second has the
+    waits for the rollouts.
     """
     build = Builder(application=application.name)
 

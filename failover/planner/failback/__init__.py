@@ -1,1 +1,1 @@
-"""Plans failbacks: reverts what finished runs moved, in an order in which that is possible."""
+"""Plans failbacks, which return replicas and traffic to the clusters that earlier evacuations or drains moved them from."""
