@@ -30,7 +30,7 @@ def refuse_unsafe_change(zone: Zone, permit: Permit, change: ZoneChange) -> None
         )
     if permit.epoch != change.fence_after.epoch:
         raise Rejected(
-            f"{where}: change rejected: it was approved in leader term {permit.epoch}, but would write term "
+            f"{where}: change rejected: it was approved in leader epoch {permit.epoch}, but would write epoch "
             f"{change.fence_after.epoch} into the TXT record that marks the leader"
         )
     if change.fence_after.application != change.application:

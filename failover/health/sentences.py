@@ -6,7 +6,7 @@ from failover.health.votes import HIDDEN
 from failover.model.ids import Subject
 from failover.model.verdict import SignalState, SignalView, VerdictKind, Vote
 
-TRAFFIC_STAYS_NOTE = "the cluster keeps its traffic, and no replicas are moved to or from it"
+TRAFFIC_STAYS_NOTE = "the cluster keeps its traffic, and receives replicas only after an outage elsewhere"
 
 
 def describe_verdict(
@@ -28,7 +28,10 @@ def describe_verdict(
         return _describe_unknown(subject, data.view)
     if kind is VerdictKind.CONTROL_PLANE_DOWN:
         downs = f"{_count(control.view, Vote.DOWN)} of {control.view.configured} vantages"
-        return f"{ups}, but the cluster's control plane is down (seen by {downs}): {TRAFFIC_STAYS_NOTE}"
+        return (
+            f"{ups}, but the cluster's control plane is down (seen by {downs}): "
+            "the cluster keeps its traffic, and no replicas are moved to or from it"
+        )
     if kind is VerdictKind.CONTROL_PLANE_UNKNOWN:
         if control.view.state is SignalState.SPLIT:
             return f"{ups}, but vantages disagree about whether the cluster's control plane is up: {TRAFFIC_STAYS_NOTE}"

@@ -32,7 +32,7 @@ def why_fenced_off(found: FenceRecord, managed: FenceRecord) -> str:
         )
     if found.epoch == mine.epoch and found.holder != mine.holder:
         return (
-            "two controllers claim the same leadership term: the TXT fence record shows that another "
+            "two controllers claim the same leadership epoch: the TXT fence record shows that another "
             f"controller, {found.holder}, has the same epoch {mine.epoch} as this controller"
         )
     return ""

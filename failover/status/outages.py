@@ -74,7 +74,7 @@ def verdict_shown(cluster: ClusterRow) -> str:
 def describe_outage_end(outage: OutagePlace, now: float) -> str:
     """`was evacuated 3 min ago`, for an outage that is over."""
     if outage.run is None or outage.run["state"] != "done":
-        return "has nothing left to move"
+        return "has nothing to move"
     return f"was {MOVED[outage.run['run_kind']]} {ago(outage.run['closed_at'], now)} ago"
 
 

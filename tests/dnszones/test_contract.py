@@ -192,7 +192,7 @@ async def test_what_must_never_be_sent_is_rejected(world: World) -> None:
             await zone.change(who.permit(), change)
     with pytest.raises(Rejected, match="zone mismatch"):
         await zone.change(replace(who.permit(), target="another"), who.change("p", (None, shop)))
-    with pytest.raises(Rejected, match="term 7"):
+    with pytest.raises(Rejected, match="epoch 7"):
         await zone.change(Writer(epoch=7).permit(), who.change("p", (None, shop)))
     for kind in ("NS", "SOA", "DS", "MX"):
         with pytest.raises(Rejected, match="never read or changed"):

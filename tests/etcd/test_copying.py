@@ -83,7 +83,7 @@ def test_a_backup_of_a_directory_has_its_journal_and_begins_in_doubt(old: Path, 
     failover("store", "copy", old, backup)
     assert contents(backup)[:2] == contents(old)[:2]
     assert "is a backup" in dict(contents(backup)[2])["people"]
-    assert "doubt" in failover("resume", "--state", backup, "--reason", "looked")
+    assert "unverified journal" in failover("resume", "--state", backup, "--reason", "looked")
     assert "has a store already" in failover("store", "copy", old, backup, code=exits.USAGE)
     failover("store", "copy", tmp_path / "nothing", tmp_path / "other", code=exits.ERROR)
     assert not (tmp_path / "other").exists()

@@ -28,7 +28,7 @@ PLAIN_WORDS = {
     r"ours": "managed by failover",
     r"(at|back|go|goes|going|went|get|turns?|turned) home": "fail back",
     r"twins?|stand-ins?": "fake",
-    r"distrusts itself": "failed its self-check",
+    r"distrusts itself": "failed its own network check",
 }
 AVOIDED = re.compile(rf"(?<![-\w/.=])(?:{'|'.join(PLAIN_WORDS)})(?![-\w/=])", re.IGNORECASE)
 NOT_PROSE = re.compile(r"`[^`]*`|⟨.*?⟩|\{\{.*?\}\}|\{%.*?%\}|<[^>]*>|\]\([^)]*\)")

@@ -139,8 +139,8 @@ def test_a_client_claims_no_name_and_a_responder_deploys_nothing(shop: Shop) -> 
 
 def test_a_limited_user_moves_only_its_applications(shop: Shop, tmp_path: Path) -> None:
     person, before = laptop(shop, "shop-responder", tmp_path), answers(shop.lab, "ledger")
-    assert "only on application shop" in person.run("drain north -a ledger --yes", exits.REFUSED)
-    assert "only on application shop" in person.run("pause", exits.REFUSED)
+    assert "only on shop" in person.run("drain north -a ledger --yes", exits.REFUSED)
+    assert "only on shop" in person.run("pause", exits.REFUSED)
     person.run("drain north --yes")
     assert (answers(shop.lab, "shop"), answers(shop.lab, "ledger")) == (before[1:], before)
     assert "shop-responder" in person.run("history")

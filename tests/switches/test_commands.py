@@ -126,8 +126,8 @@ async def test_status_and_discovery_tell_our_switches_from_the_owners(stored: Ri
     assert (await roles(stored))["west-1"] == "switched on by failover"
     shown = " ".join((await run("dns status")).split())
     assert "1 of 1" in shown
-    assert "switched traffic to north-1 off" in shown
-    assert "switched traffic to west-1 on" in shown
+    assert "switched north-1 off" in shown
+    assert "switched west-1 on" in shown
     await run("dns verify")
     assert not await live_problems(stored)
     stored.fake.put(*written)

@@ -47,7 +47,7 @@ def test_a_page_fires_at_once_a_warning_later_and_a_dead_controller_by_its_absen
 ) -> None:
     loss = {"code": "loss", "subject": "region/north", "severity": "page"}
     paused = {"code": "name-lacks", "subject": "shop", "severity": "warn"}
-    look, dead = "Type `failover status`.", "See runbooks/controller-dead.md."
+    look, dead = "Run `failover status`.", "See runbooks/controller-dead.md."
     test = {
         "interval": "1m",
         "input_series": [
@@ -64,7 +64,9 @@ def test_a_page_fires_at_once_a_warning_later_and_a_dead_controller_by_its_absen
             *(alerts(minute, "FailoverNoActingController") for minute in (5, 12)),
             *(
                 alerts(
-                    minute, "FailoverNoActingController", ({"severity": "page"}, "no controller acts", dead)
+                    minute,
+                    "FailoverNoActingController",
+                    ({"severity": "page"}, "no controller is the leader", dead),
                 )
                 for minute in (8, 16)
             ),
@@ -78,7 +80,9 @@ def test_a_page_fires_at_once_a_warning_later_and_a_dead_controller_by_its_absen
         ],
         "alert_rule_test": [
             alerts(5, "FailoverNoActingController"),
-            alerts(8, "FailoverNoActingController", ({"severity": "page"}, "no controller acts", dead)),
+            alerts(
+                8, "FailoverNoActingController", ({"severity": "page"}, "no controller is the leader", dead)
+            ),
         ],
     }
     (tmp_path / "test.yaml").write_text(
@@ -94,7 +98,7 @@ def test_a_controller_that_dies_again_and_again_pages_and_a_single_gap_does_not(
     promtool: str, tmp_path: Path
 ) -> None:
     """No controller acts from 200 s to 250 s, and again from 260 s."""
-    firing = ({"severity": "page"}, "no controller acts", "See runbooks/controller-dead.md.")
+    firing = ({"severity": "page"}, "no controller is the leader", "See runbooks/controller-dead.md.")
     test = {
         "interval": "5s",
         "input_series": [{"series": series(FIGURES, **{"acting:": "1"}), "values": "1x39 0x9 1x1 0x9"}],

@@ -8,14 +8,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "failover: {{ $labels.code }} {{ $labels.subject }}"
-          description: Type `failover status`.
+          description: Run `failover status`.
       - alert: FailoverWarning
         expr: max by (code, subject) (failover_condition{severity="warn"}) == 1
         for: 10m
         labels: {severity: warn}
         annotations:
           summary: "failover: {{ $labels.code }} {{ $labels.subject }}"
-          description: Type `failover status`.
+          description: Run `failover status`.
       # A dead controller announces no condition. A standby that knows of an acting one speaks for it: each cluster's
       # Prometheus may see its own controller only. It fires after a minute without a controller, or after 30 s if there was
       # another such gap just before: a controller that dies or freezes again and again must not put the page off.
@@ -26,5 +26,5 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "failover: no controller acts"
+          summary: "failover: no controller is the leader"
           description: See runbooks/controller-dead.md.

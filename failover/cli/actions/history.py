@@ -179,7 +179,7 @@ def verify_chain(place: Place, anchors: list[str]) -> None:
     head, digest = chain.head, chain.hash
     render.line(
         f"the journal has {head - chain.deleted} entries, the hash chain is intact"
-        + (f" and {len(noted)} anchors match" if noted else "")
+        + (f" and {len(noted)} {'anchor matches' if len(noted) == 1 else 'anchors match'}" if noted else "")
     )
     if chain.deleted:
         render.line(

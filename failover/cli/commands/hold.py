@@ -52,7 +52,7 @@ def _describe_result(verb: str, answer: dict[str, Any]) -> str:
         return f"automation is paused {paused_by(answer['paused'])}; `failover resume` starts it again"
     if verb == "resume":
         return (
-            f"ended: {', '.join(answer['ended'])}"
+            f"ended: {', '.join(answer['ended']).replace('doubt', 'the block for an unverified journal')}"
             if answer["ended"]
             else "nothing to resume: automation was not paused or blocked"
         )

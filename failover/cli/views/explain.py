@@ -247,7 +247,7 @@ def _what_would_change(item: ClusterRow) -> str:
         quorum = item["signals"][0]["quorum"] if item["signals"] else "a quorum of"
         return f"{quorum} vantages outside the cluster's region see the data plane down, and none sees it up"
     if verdict in ("CONTROL_PLANE_DOWN", "CONTROL_PLANE_UNKNOWN"):
-        return "the cluster's data plane fails as well; a failed API server alone never causes a failover"
+        return "the cluster's data plane would have to fail as well; a failed API server alone never causes a failover"
     if verdict == "PATH_PROBLEM":
         return (
             "all vantages report the same result; to exclude a broken vantage: `failover cordon vantage/NAME`"

@@ -112,7 +112,7 @@ def _cell(item: Row) -> str:
 def _details(items: list[Row]) -> Iterator[str]:
     for item in items:
         if item["detail"]:
-            yield f"{item['object']} in {item['cluster']}: {item['state']}: {item['detail']}"
+            yield f"{item['object']} in {item['cluster']}: {_label(item['state'])}: {item['detail']}"
 
 
 def _workload(found: Row) -> str:

@@ -36,7 +36,7 @@ def require_route(user: User, route: api.Route[Any]) -> None:
     _require_role(user, route.role, f"`{route.name}`")
     if route.fleet and user.applications:
         raise NotPermitted(
-            f"user {user.name} may act only on application "
+            f"user {user.name} may act only on "
             f"{join_abbreviated(user.applications)}, but `{route.name}` affects the whole "
             "fleet"
         )
@@ -114,6 +114,6 @@ def require_no_adoption(user: User | None, plan: Plan, policy: Policy) -> None:
 def _require_among(user: User, applications: Iterable[str]) -> None:
     if others := sorted(set(applications) - set(user.applications)):
         raise NotPermitted(
-            f"user {user.name} may act only on application {join_abbreviated(user.applications)}, "
+            f"user {user.name} may act only on {join_abbreviated(user.applications)}, "
             f"but this command would also affect {join_abbreviated(others)}"
         )

@@ -125,7 +125,7 @@ def _row(
 def _describe_switched(state: ZoneState) -> list[str]:
     """Returns a sentence for each pool or routing control that failover has switched on or off."""
     return [
-        f"{held.name}: failover has switched traffic to {one.value} {'off' if one.weight else 'on'}"
+        f"{held.name}: failover has switched {one.value} {'off' if one.weight else 'on'}"
         + (", and somebody has switched it back" if one.overwritten else "")
         for held in state.record_sets
         for one in held.resting

@@ -26,7 +26,7 @@ async def resume_or_abort(context: Context, run: Run, *, may_resume: Callable[[]
         refusals = tuple(item for item in refusals if item.code not in SERVES_AGAIN)
     serves = next((item for item in refusals if item.code == "still-serving"), None)
     if serves is not None and {item.code for item in refusals} <= SERVES_AGAIN:
-        reason = f"the source cluster is serving again: {serves.sentence}"
+        reason = f"the run is no longer needed: {serves.sentence}"
         await context.append([(run.id, AbortRequested(actor="automation", reason=reason))])
         return
     code = run.halted.code

@@ -16,7 +16,7 @@ class KeptCounts:
         self._series: dict[tuple[str, ...], KeptSeries] = {}
 
     def add(self, observation: Observation, at_mono: float, suspect: str) -> None:
-        """Records new totals. If a request fails while the vantage distrusts itself, all its counts for that target are ignored."""
+        """Records new totals. If a request fails while the vantage fails its network check, all its counts for that target are ignored."""
         count = observation.kept
         assert count is not None
         if count.id != self._order:

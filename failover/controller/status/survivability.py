@@ -133,7 +133,14 @@ def _describe_unknowns(found: Survivability) -> str:
     unseen = sorted({str(name) for item in found.outcomes for name in item.unseen})
     names = [one.sentence for item in found.outcomes for one in item.names if not one.certain]
     return "; ".join(
-        [*([f"cluster {', '.join(unseen)} could not be read recently"] if unseen else []), *names[:1]]
+        [
+            *(
+                [f"cluster{'s' * (len(unseen) > 1)} {', '.join(unseen)} could not be read recently"]
+                if unseen
+                else []
+            ),
+            *names[:1],
+        ]
     )
 
 

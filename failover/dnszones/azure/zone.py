@@ -183,7 +183,7 @@ class AzureZone(RereadingZone):
             if (epoch := _epoch_of(self._last_read[item.after.key])) > managed:
                 raise FencedOff(
                     f"{self.where}: a newer leader has written {item.after.label}, so this controller may not change it: the record "
-                    f"set's metadata {EPOCH} shows leader term {epoch}, and this controller's term is {managed}",
+                    f"set's metadata {EPOCH} shows leader epoch {epoch}, and this controller's epoch is {managed}",
                     target=self.name,
                 )
         return compared

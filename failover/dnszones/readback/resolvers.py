@@ -17,7 +17,7 @@ from failover.model.zones import Zone, ZoneServer
 
 
 async def resolver_answers(zone: Zone, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
-    """One answer for each resolver. A cached TTL may be lower than ours, never higher. Never raises."""
+    """One answer for each resolver. A cached TTL may be lower than the zone's, never higher. Never raises."""
     wanted = [canonical_record_set(item) for item in record_sets if not item.unwritable]
     return tuple(await asyncio.gather(*(_ask_all(zone, resolver, wanted) for resolver in zone.resolvers)))
 

@@ -197,7 +197,7 @@ def _leadership_refusals(epoch: Epoch, situation: GuardContext) -> Iterator[Refu
     if situation.epoch is None or epoch != situation.epoch:
         yield refuse(
             "epoch",
-            f"leadership has changed since this change was prepared: the leader term was {epoch}, and is now {situation.epoch}",
+            f"leadership has changed since this change was prepared: the leader epoch was {epoch}, and is now {situation.epoch}",
         )
     if not situation.journal_ok:
         yield refuse("journal", "the journal cannot be written")
@@ -263,7 +263,7 @@ def _off_plan_refusals(intent: Intent, run: Run) -> Iterator[Refusal]:
         if run.state.final or change.epoch != intent.epoch or change.cluster not in touched:
             yield refuse(
                 "off-plan",
-                f"cannot record leader term {change.epoch} in cluster {change.cluster} to lock out former "
+                f"cannot record leader epoch {change.epoch} in cluster {change.cluster} to lock out former "
                 "leaders: the run has nothing to change in that cluster during that term",
             )
         return
@@ -286,7 +286,7 @@ def _off_plan_refusals(intent: Intent, run: Run) -> Iterator[Refusal]:
         if run.steps[needed].state is not StepState.DONE
     ]
     if missing:
-        yield refuse("order", f"{step_name(step)} must wait for {', '.join(missing)}")
+        yield refuse("order", f"{step_name(step)} can start only after {', '.join(missing)}")
 
 
 def _matches_step(

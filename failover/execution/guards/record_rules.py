@@ -149,7 +149,7 @@ def _fence_refusals(change: ZoneChange, intent: Intent, situation: GuardContext)
         yield refuse(
             "epoch",
             "a newer leader has taken over the DNS zone, so this controller may not change it: the zone shows "
-            f"leader term {before.epoch}, and this controller's term is {intent.epoch}",
+            f"leader epoch {before.epoch}, and this controller's epoch is {intent.epoch}",
         )
     if (after.epoch, after.owner, after.application) != (
         intent.epoch,
@@ -158,7 +158,7 @@ def _fence_refusals(change: ZoneChange, intent: Intent, situation: GuardContext)
     ):
         yield refuse(
             "epoch",
-            f"the change would write an ownership TXT record with the wrong leader term, fleet or application: {after.text}",
+            f"the change would write an ownership TXT record with the wrong leader epoch, fleet or application: {after.text}",
         )
 
 

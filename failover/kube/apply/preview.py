@@ -20,7 +20,7 @@ from failover.kube.fence import EPOCH_ANNOTATION
 def preview_patch(
     live: Mapping[str, Any], sent: Mapping[str, Any], handover: FieldHandover
 ) -> dict[str, Any]:
-    """The patch for a dry run. Like every dry run of ours, it names the object's version and no epoch."""
+    """The patch for a dry run. Like every dry run by failover, it names the object's version and no epoch."""
     managed, others = (
         reduce(
             union,

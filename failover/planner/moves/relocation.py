@@ -12,6 +12,7 @@ from failover.model.plan import ApplicationPlan, Placement, RunKind
 from failover.model.policy import Application, OnShortage, WorkloadRef, Writers
 from failover.model.reasons import KEEPS_WRITER, STARTS_EMPTY, Refusal
 from failover.model.steps import ScaleStep, Step
+from failover.model.text import counted
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import need_during_drain, service
 from failover.planner.fleet_view import FleetView
@@ -165,7 +166,7 @@ def _refuse_overload(
                 code="capacity-floor",
                 sentence=(
                     f"cluster {name} would serve {round(100 * move.served.shares[name])} % of the clients with "
-                    f"only {move.served.ready.get(name, 0)} replicas of {move.workload.ref}, but needs at least "
+                    f"only {counted(move.served.ready.get(name, 0), 'replica')} of {move.workload.ref}, but needs at least "
                     f"{least}; a drain cannot start until there is enough capacity"
                 ),
                 evidence=(f"cluster={name}", f"served={float(move.served.served):.0%}"),

@@ -8,6 +8,7 @@ from dataclasses import replace
 from failover.model.ids import StepId
 from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ScaleStep, Step
+from failover.model.text import counted
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import ApplicationSteps
 
@@ -57,7 +58,7 @@ def split_scale_step(step: ScaleStep, limit: int) -> list[ScaleStep]:
             after=number,
             autoscaler_max=step.autoscaler_max and max(step.autoscaler_max, number),
             needs=needs,
-            reason=f"{step.reason}; at most {limit} replicas per step (`sharePerStep`)",
+            reason=f"{step.reason}; at most {counted(limit, 'replica')} per step (`sharePerStep`)",
         )
         links.append(link)
         before, needs = number, (link.id,)

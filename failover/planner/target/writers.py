@@ -76,8 +76,8 @@ def _describe_refusal(
     if stopping and any(target.replicas.at(name).current for name in homes):
         return (
             f"workload {target.ref} must never run twice, but runs in both {homes[0]} and "
-            f"{stopping[0]}; to fail back, first stop the workload in {homes[0]} and copy its data "
-            f"to {homes[0]}. Or leave the application out of the failback"
+            f"{stopping[0]}; to fail back, first stop the workload in {homes[0]} and copy the current "
+            f"data to {homes[0]}. Or leave the application out of the failback"
         )
     if stopping and not fleet.request.by_person:
         return (

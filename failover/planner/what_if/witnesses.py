@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from failover.model.endpoints import has_endpoint
 from failover.model.ids import RegionName, VantageName
 from failover.model.policy import Fleet
+from failover.model.text import counted
 from failover.model.time import Now
 from failover.model.verdict import Judgement, Vote, VoteView
 
@@ -139,7 +140,7 @@ def _describe_undetectable(items: Sequence[Witnesses]) -> str:
     count = f"only {seeing} vantage{'s' if seeing > 1 else ''}" if seeing else "no vantage"
     return (
         f"the loss of {_region_names(items)} would go undetected: {count} outside the region "
-        f"would vote, but a quorum needs {first.quorum} votes{why}"
+        f"would vote, but a quorum needs {counted(first.quorum, 'vote')}{why}"
     )
 
 

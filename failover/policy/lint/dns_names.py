@@ -235,7 +235,7 @@ def check_atomic(item: Parsed, known: KnownNames) -> Iterator[Problem]:
         if apex and moves and len(split_changes(moves, able, apex)) > 1:
             sentence = (
                 f"has {len(held)} DNS names with {sum(len(one.values) for one in held)} values in zone "
-                f"{zone}, too many for one atomic change. Provider {provider} allows {able.atomic_names} "
+                f"{zone}, too many for one change. Provider {provider} allows {able.atomic_names} "
                 "values per change, or fewer if the values are long. The records are therefore changed in "
                 "several parts, additions first and removals last"
             )

@@ -365,7 +365,7 @@ class EtcdStore:
         keys, term = self._keys, self._term
         if term is None or term.epoch != lease.epoch:
             return
-        term.over = f"this controller has stepped down as leader (leadership term {term.epoch} has ended)"
+        term.over = f"this controller has stepped down as leader (leadership epoch {term.epoch} has ended)"
         released = json.dumps(json.loads(term.leader) | {"released": True}).encode()
         outcome = await self._client.txn(
             [put(keys.leader, released)], guards=[has_value(keys.leader, term.leader)], patience_s=0.0

@@ -38,7 +38,7 @@ class JournaledRun:
 def may_stay_open(world: SimulatedWorld, run: str) -> bool:
     """True if an open run may stay open: it awaits a person, or the reason for its halt still holds.
 
-    A run that is missing from the journal, after a restore or a torn write, may stay open: no controller knows it.
+    A run that is missing from the journal, after a restore or a partial write, may stay open: no controller knows it.
     """
     found = _read_journal(world.disk.journal, run)
     if found is None or not found.approved:
