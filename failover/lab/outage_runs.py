@@ -1,7 +1,8 @@
-"""Groups the runs that respond to the same outage.
+"""Groups the runs that respond to the same outage, so that a lab scenario can check and report them as one.
 
-Changes that the first run cannot make follow in another, for example DNS names in a zone whose provider is down. The number of
-runs depends on timing, but each workload and record set changes only once.
+A run is the execution of one plan, such as an evacuation. Changes that the first run cannot make follow in another, for example
+DNS names in a zone whose provider is down. The number of runs depends on timing, but each workload and record set changes only
+once. A variable named `answer` holds one such group.
 """
 
 from collections.abc import Iterable, Sequence
@@ -33,7 +34,10 @@ def group_by_outage(runs: Sequence[Run]) -> list[OutageRuns]:
 
 
 def runs_to_report(runs: Sequence[Run]) -> OutageRuns:
-    """The runs that a report is about: those that answer the first loss, or else the first that moves something."""
+    """Choose the group of runs for a scenario's report: the response to the first outage, if there was one.
+
+    Otherwise choose the first run that does more than adopt DNS records, or else the very first run.
+    """
     answers = group_by_outage(runs)
     losses = [answer for answer in answers if answer[0].plan.run_kind.answers_loss]
     others = [answer for answer in answers if answer[0].plan.run_kind is not RunKind.ADOPTION]
@@ -41,7 +45,11 @@ def runs_to_report(runs: Sequence[Run]) -> OutageRuns:
 
 
 def combined_report(answer: OutageRuns, entries: Sequence[JournalEntry]) -> RunReport:
-    """The report of the first run, with the phases that only a later one reached, and the record sets of all."""
+    """Merge the reports of a group of runs into the first run's report.
+
+    Later runs supply the times of phases that the first did not reach. The counts of changed and verified record sets are added
+    up.
+    """
     first, *later = (report(run, [entry for entry in entries if entry.run == run.id]) for run in answer)
     for item in later:
         phases = PhaseTimes(

@@ -1,5 +1,7 @@
-"""The DNS records that another tool (their "owner") created before the controller started, such as the routing records of a lab
-with `steer`.
+"""Builds the DNS records that a lab's fake provider holds before the controller starts.
+
+They look as if another tool, their "owner" (Terraform, for example), had created them. In a lab with `steer`, they are routing
+records, such as one weighted record for each cluster, which the controller may adjust but does not own.
 """
 
 from collections.abc import Iterator
@@ -10,14 +12,17 @@ from failover.lab.topology import ZONE, Lab, LabApplication, LabCluster, ttl_s
 from failover.model.records import CAPABILITIES
 
 WEIGHTS = (50, 30, 20)
-"""The clusters' weights in turn. At Cloud DNS they are hundredths."""
+"""The weights of the first, second and third cluster, repeated for further clusters. Cloud DNS gets them divided by 100."""
 
 BALANCERS_ZONE = "Z0LABBALANCERS"
 TTL = 5
 
 
 def owner_records(lab: Lab, provider: str) -> list[dict[str, Any]]:
-    """The record sets of all applications in the shape of the provider's API; at Route 53 and Cloud DNS only with `steer`."""
+    """Return the initial records of all applications, in the format of the provider's API.
+
+    Cloudflare and Azure DNS always get plain A records. Other providers get records here only if the lab has `steer`.
+    """
     if provider in ("cloudflare", "azure"):
         return [row for one in lab.applications for row in _annotated(lab, one, provider)]
     if not lab.steer:
@@ -42,6 +47,7 @@ def _weighted(lab: Lab) -> Iterator[tuple[LabCluster, int]]:
 
 
 def _alias(lab: Lab, name: str, cluster: LabCluster, weight: int) -> dict[str, Any]:
+    """Build the weighted Route 53 alias record that points `name` to one cluster's load balancer."""
     return {
         "Name": name,
         "Type": "A",

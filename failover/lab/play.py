@@ -1,4 +1,9 @@
-"""Runs a lab: plays a scenario and prints its report, or keeps a lab up and switches faults in it."""
+"""Implements `failover lab run` and `failover lab up`. A lab is a fleet of fake clusters and name servers on this machine.
+
+`play` runs a scenario (scripted faults with expected results) and prints its report. `up` keeps a lab running, and switches
+faults on and off when `failover lab fault` asks. The callback `line` prints results, and `talk` prints remarks and errors for
+the person.
+"""
 
 import json
 import signal
@@ -34,7 +39,11 @@ def play(
     line: WriteLine,
     keep: Path | None = None,
 ) -> int:
-    """Play a scenario by name or file. Returns the exit code, 0 if all expectations are met."""
+    """Play a scenario by name or file. Returns the exit code, 0 if all expectations are met.
+
+    With `machine`, the report goes to `write` as data instead of being printed. `keep` is a directory in which the lab's files
+    stay afterwards.
+    """
     try:
         scenario = load_scenario(name)
         if keep is not None:
@@ -177,7 +186,10 @@ def up(
 
 
 def dns_lab_options(dns: Sequence[str], *, weights: bool, steer: bool = False) -> dict[str, Any]:
-    """Arguments of `make_lab` for these providers. Weighted records at Route 53 are prepared for health checks."""
+    """Validate the DNS options of `lab up`, and turn them into arguments of `make_lab`. Raises ScenarioError.
+
+    Weighted records at Route 53 are prepared for health checks.
+    """
     chosen = list(dns) or ["rfc2136"]
     for name in chosen:
         if name not in CAPABILITIES:
@@ -228,7 +240,10 @@ def _serve_fault_requests(lab: LabProcesses, talk: WriteLine) -> None:
 
 
 def _print_database_state(lab: LabProcesses, told: str, talk: WriteLine) -> str:
-    """Prints the database's true state when its writers have changed. Returns the text that names the current writers."""
+    """Print the fake database's actual state if the members that accept writes have changed.
+
+    Returns the text that names those members. `told` is the result of the previous call.
+    """
     with suppress(LabError):  # Ctrl-C may have ended its process already
         truth = truth_of(lab)
         if describe_writers(truth) != told:
@@ -238,7 +253,7 @@ def _print_database_state(lab: LabProcesses, told: str, talk: WriteLine) -> str:
 
 
 def _answer_request(lab: LabProcesses, text: str, talk: WriteLine) -> None:
-    """Handle one request. An error is its answer, and does not end the lab."""
+    """Carry out one request of `lab fault` and write the answer file. An error goes into that file, and does not end the lab."""
     answer = {"id": 0, "error": ""}
     try:
         request = json.loads(text)

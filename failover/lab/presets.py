@@ -24,14 +24,16 @@ REPLICAS_PER_CLUSTER = 2
 
 
 def make_lab(preset: str = "three-regions", **changes: Any) -> Lab:
-    """Create a lab with free ports.
+    """Build the description of a lab from a preset, and assign free ports to it. No process is started.
 
-    `changes` are fields of Lab, and:
-    * `dns`: its DNS providers.
-    * `standby`: reserve a port for a second controller. `dashboard`: for the live page. `etcd`: it has `sites`.
+    `changes` sets fields of `Lab`, and accepts these options:
+
+    * `dns`: the names of the DNS providers.
+    * `standby`, `dashboard`: reserve a port for a second controller, or for the live page.
+    * `etcd`: give each region a controller and an etcd member (`Lab.sites`).
     * `applications`: rows of (name, deployments, replicas[, mode[, further fields of LabApplication]]).
-    * `vantages`: 5, or 3 with `etcd`: the controllers are then the only ones.
-    * `nodes`: nodes of each cluster.
+    * `vantages`: 5, or 3 with `etcd`, in which case only the controllers probe.
+    * `nodes`: the number of nodes in each cluster.
     """
     places = PRESETS[preset]
     dns = tuple(changes.pop("dns", ["rfc2136"]))

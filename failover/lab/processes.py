@@ -1,4 +1,9 @@
-"""Starts, stops and kills the processes of a lab: name servers, regions, vantages and controllers."""
+"""Configures, starts, stops and kills the processes of a lab, the test fleet that runs on one machine.
+
+Each process has a name, which is also that of its log file. For example, `names` serves DNS, `region-north` serves the fake
+clusters of one region, and `vantage-north` probes. In a lab with etcd, each region also has a "site": one controller and one
+etcd member, with TCP relays that add network delay.
+"""
 
 import contextlib
 import json
@@ -68,7 +73,9 @@ class LabProcesses:
 
     @property
     def asleep(self) -> Path:
-        """The file that `lab.sleeper` creates when it has frozen the controller, and to which it writes the outcomes."""
+        """The file that `lab.sleeper` creates when it has frozen the controller. It later holds the outcomes of the delayed DNS
+        changes.
+        """
         return self.folder / "asleep"
 
     # -- files ---------------------------------------------------------------------------------------------------------
@@ -201,6 +208,7 @@ class LabProcesses:
         }
 
     def _names(self, secret: str) -> dict[str, Any]:
+        """Build the configuration of the process `names`: the DNS providers and their initial records."""
         records = [
             {
                 "name": f"{app.name}.{ZONE}.",
@@ -297,7 +305,7 @@ class LabProcesses:
         self._spawn(f"etcd-{site.region}", "etcd", [program, *member_arguments(site, self.lab.sites, data)])
 
     def spawn_site_controller(self, site: LabSite, prefix: str = PREFIX, policy: Sequence[str] = ()) -> None:
-        """Start or restart a region's controller. `policy`: other options about its policy."""
+        """Start or restart a region's controller. `policy` replaces the command-line options that say where its policy comes from."""
         own = next(one for one in self.lab.vantages if one.name == site.region)
         options = (
             "--state",
@@ -327,10 +335,11 @@ class LabProcesses:
     def start_controller(
         self, name: str = "controller", *, sleeps: bool = False, policy: Sequence[str] = ()
     ) -> None:
-        """Start the shipped controller, as a user would. `standby` is a second one.
+        """Start a controller with `failover run`, as a user would. The name `standby` starts a second one. A lab with etcd starts
+        all sites instead.
 
-        `sleeps`: freeze it between its last permit check and its first DNS changes (`lab.sleeper`). `policy`: other options
-        about its policy.
+        With `sleeps`, the controller freezes between its last permit check and its first DNS changes (`lab.sleeper`). `policy`
+        replaces the command-line options that say where its policy comes from.
         """
         if self.lab.sites:
             self.start_sites()
@@ -406,6 +415,7 @@ class LabProcesses:
             ) from None
 
     def _exchange(self, name: str, asked: dict[str, Any]) -> str:
+        """Send one JSON line to a process's control socket, and return the line that it answers."""
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
             connection.settimeout(5.0)
             try:

@@ -1,6 +1,8 @@
-"""A strict fake of an AWS Application Recovery Controller (ARC) cluster. Its five regional endpoints are paths on one port.
+"""A strict fake of an AWS Application Recovery Controller (ARC) cluster, for the lab and for tests.
 
-Route 53's own API never answers here. The sources are named in docs/development/provider-details.md.
+ARC holds routing controls: on/off switches that decide which addresses a DNS name returns. The ARC cluster's five regional
+endpoints are paths on one port. Route 53's own API never answers here. The sources are named in
+docs/development/provider-details.md.
 """
 
 import json
@@ -19,10 +21,14 @@ JSON = "application/x-amz-json-1.0"
 
 
 class ArcFake(SwitchFake):
-    """The fake ARC cluster. Each row has routing `controls`, and the `addresses` of the records that they control.
+    """The fake ARC cluster. For each DNS name, it holds the routing `controls` and the `addresses` that they switch.
 
-    `unavailable`: regions that refuse requests. `on_range`: the safety rule's minimum and maximum of controls that are on.
-    `busy`: how many changes to refuse as concurrent. `wait_s`: the rule's wait period after a change.
+    Tests can set these attributes:
+
+    * `unavailable`: the regions whose endpoints refuse requests.
+    * `on_range`: the minimum and maximum number of controls that ARC's safety rule allows to be on.
+    * `busy`: how many of the next changes are refused as concurrent.
+    * `wait_s`: how long the safety rule blocks further changes after a change.
     """
 
     def __init__(self, apex: str, *, ports: Iterable[int] = (0, 0)) -> None:
@@ -33,6 +39,7 @@ class ArcFake(SwitchFake):
 
     @staticmethod
     def written(name: str, places: Sequence[MemberSetup]) -> Row:
+        """Build the initial data of a DNS name, with one routing control for each of `places`."""
         controls = [
             {
                 "ControlPanelArn": PANEL,
@@ -116,7 +123,9 @@ class ArcFake(SwitchFake):
 
 
 def _error(code: str, message: str) -> web.Response:
-    """Every refusal has the status 400, also that of an unavailable endpoint: only the code tells them apart."""
+    """Build an ARC error response. Every refusal has status 400, even for an unavailable endpoint, so only `code` tells them
+    apart.
+    """
     status = 500 if code == "InternalServerException" else 400
     body = {"__type": code, "message": message}
     if code in ("ConflictException", "ResourceNotFoundException"):

@@ -55,6 +55,7 @@ class Checkers:
             self._fake.publish()
 
     def _changes_state(self, check: HealthCheck, passed: bool) -> bool:
+        """Count one result. Return True once `FailureThreshold` results in a row contradict the check's state."""
         count = 0 if passed == check.healthy else self._differing_in_a_row.get(check.id, 0) + 1
         turns = count >= int(dict(check.config).get("FailureThreshold", 3))
         self._differing_in_a_row[check.id] = 0 if turns else count

@@ -1,6 +1,8 @@
-"""Routing policies of the Cloud DNS fake: their items, how the API lists them, and how DNS answers are chosen.
+"""Routing policies of the Cloud DNS fake: how the API lists them, and which addresses a DNS query gets.
 
-The `asker` is the DNS client. The source is the discovery document `dns.v1`, schema RRSetRoutingPolicy.
+A policy is weighted round robin (`wrr`), by location (`geo`), or failover (`primaryBackup`). It consists of "items": groups of
+addresses, each with a weight or location. The `asker` is the DNS client. The source is Google's discovery document `dns.v1`,
+schema RRSetRoutingPolicy.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -76,7 +78,7 @@ def served(
 
 
 def _choices(policy: RoutingJson, unhealthy: Collection[str], asker_region: str) -> Choices:
-    """(share, values) of the answers; none if everything that could be answered is unhealthy."""
+    """Return the possible DNS answers as (share of queries, values). The result is empty if all candidates are unhealthy."""
     if "wrr" in policy:
         return _by_weight(items_of(policy), unhealthy)
     if "geo" in policy:
