@@ -1,4 +1,9 @@
-"""Changes replicas in clusters: reads the workloads of a run's scale steps, sends the changes, records steps that are done."""
+"""Carries out the steps of a run that change replica counts, for example "scale `web` in `west` from 4 to 6".
+
+Each round reads the workloads of one cluster, completes the steps that need no change any more, and sends the other changes. A
+step that cannot proceed is *blocked*: its reason is remembered and a later round tries again. Steps of the phase `RELEASE`
+remove replicas that are no longer needed.
+"""
 
 import asyncio
 from collections import defaultdict
@@ -70,7 +75,9 @@ class ScaleSteps:
             await self._send(run, () if run.plan.prepares and context.deciding else wanted)
 
     async def _steps_passing_checks(self, run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
-        """Filters out the steps that stop a single writer whose destination cluster fails the application's check."""
+        """Returns the steps that may proceed. A step that stops a single writer (a workload that must never run in two places) is
+        left out while the application's check fails in the destination cluster.
+        """
         stops = [step for step in steps if stops_a_writer(step)]
         if not stops:
             return steps
@@ -79,7 +86,10 @@ class ScaleSteps:
         return [step for step in steps if step.id not in held]
 
     def _readable(self, run: Run, cluster: ClusterName, steps: list[ScaleStep]) -> list[ScaleStep]:
-        """Blocks the steps of unreadable workloads and returns the others, if there are any: one error would fail the whole read."""
+        """Returns the steps whose workloads can be read and blocks the rest, because one error would fail the whole read.
+
+        If no workload can be read, returns all steps.
+        """
         unread = self._context.observed.unread(cluster, (step.workload for step in steps))
         others = [step for step in steps if step.workload not in unread]
         for step in steps if others else ():

@@ -1,4 +1,8 @@
-"""Sends one permitted change through its adapter, and returns the outcome. An unknown outcome is never guessed (I19)."""
+"""Sends one change to a cluster, DNS zone or database, and returns the outcome.
+
+The `Intent` is the journal entry that announces the change, and the `Permit` shows that the safety rules allowed it. If the
+change may or may not have been applied, the outcome is reported as unknown and never guessed (invariant I19).
+"""
 
 from dataclasses import dataclass
 from typing import assert_never
@@ -36,8 +40,11 @@ from failover.model.permit import Permit
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Effect:
-    """The effect of a change. `retry_after_s`: the pause that the target asks for; `object`: a Kubernetes object
-    after the change; `version`: the resourceVersion of that object, or of a scaled one; `permit`: the permit that it was sent under.
+    """The outcome of sending one change.
+
+    `after` describes the new state, such as "replicas=6". `retry_after_s` is the pause that a throttling target asks for.
+    `object` is the Kubernetes object after the change, and `version` is the resourceVersion of the applied or scaled object.
+    `permit` is the permit that the change was sent under.
     """
 
     result: EffectResult
@@ -93,6 +100,7 @@ async def _send_fence(context: Context, permit: Permit, change: RaiseFence) -> E
 
 
 async def _send_role(context: Context, permit: Permit, change: DatabaseChange) -> Effect:
+    """Fences, promotes or demotes a member of a database."""
     if (driver := context.ports.databases.get(change.database)) is None:
         return _no_connection(change.database)
     methods = {DatabaseAction.FENCE: driver.fence, DatabaseAction.PROMOTE: driver.promote}

@@ -1,4 +1,9 @@
-"""Checks an application in the clusters that are about to receive its traffic, and blocks the step while a check fails (I55)."""
+"""Checks that an application works in a cluster before a run sends clients there (invariant I55).
+
+For example, before a drain of `east` changes DNS, the controller sends the probe of `shop` to `west`. While that check fails,
+the DNS step waits, and after `GIVE_UP_AFTER_S` the step fails. An application without a probe of its own may have an *inferred*
+check, which `failover` derives by itself.
+"""
 
 import asyncio
 from collections.abc import Iterable
@@ -36,7 +41,7 @@ COMPARED_MAX = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Result:
-    """The latest check before a step. `since_mono`: the first of its `failures` in a row."""
+    """The latest check before a step. `failures` counts the failed checks in a row, which began at `since_mono`."""
 
     at_mono: float
     since_mono: float
@@ -86,8 +91,9 @@ class TargetChecks:
         )
 
     async def _refusal(self, due: DueCheck) -> Refusal | None:
-        """Refuses to send clients to a failing cluster. None if the targets pass or are unverified, or if those clients already
-        fail.
+        """Returns a refusal if the step would send clients to a cluster where the application's check fails.
+
+        Returns None if the target clusters pass or are unverified, or if those clients already fail where they are.
         """
         application = next(
             (one for one in self._context.policy.applications if one.name == due.application), None

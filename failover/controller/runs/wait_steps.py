@@ -1,4 +1,7 @@
-"""Checks steps that wait for a cluster: until enough replicas are ready, or until a single writer is gone.
+"""Checks whether the waiting steps of a run are over, for example whether enough replicas are ready in `west`.
+
+A step can also wait until a single writer (a workload that must never run in two places) has no pod left in its old cluster.
+Waits for rollouts, objects and dry runs are passed on to their own classes.
 
 Clusters are read independently: one that hangs must not hide that the others are ready.
 """
@@ -204,6 +207,10 @@ class WaitingSteps:
                 yield StepDone(step=step.id, note=f"{ready} of {sum(row[2] for row in step.targets)} ready")
 
     def _ready(self, run: Run, step: WaitReadyStep, since: float) -> Ended | None:
+        """Returns the journal entry that ends a wait for ready replicas, or None to keep waiting.
+
+        `since` is the monotonic time from which a read of a workload counts as fresh.
+        """
         for cluster, ref, _ in step.targets:
             if (overwritten := self._overwritten(run, cluster, ref, since)) is not None:
                 return StepFailed(step=step.id, refusal=overwritten)

@@ -1,7 +1,7 @@
-"""Runs the policy's schedules. A missed or failed job counts as unknown, never as healthy.
+"""Starts the policy's scheduled jobs, such as a nightly validation or a drill, and journals their results.
 
-APScheduler's triggers say when a job is due, and the `Clock` port gives the time. Jobs run on the event loop, one instance
-each, and missed start times are merged into one.
+A missed or failed job counts as unknown, never as healthy. APScheduler's triggers say when a job is due, and the `Clock` port
+gives the time. Jobs run on the event loop, one instance each, and missed start times are merged into one.
 
 Only the leader runs the calendar. A new leader reads earlier results from the journal, and each schedule's start date from
 `schedule_history`. A job that came due since then and has no result was missed, except for a drill that may still start late.
@@ -45,7 +45,7 @@ CALM_S = 30.0
 
 @dataclass(slots=True)
 class Job:
-    """A schedule in force. `following(previous, now)`: its trigger's next time. `due`: its next start, with jitter."""
+    """An active schedule. `following(previous, now)` computes its next cron time; `due` is its next start, with jitter."""
 
     schedule: Schedule
     following: Callable[[datetime | None, datetime], datetime | None]
@@ -53,7 +53,10 @@ class Job:
 
 
 class Calendar:
-    """Runs the schedules of the policy in force. `validate`: in place of `live_problems`."""
+    """Runs the schedules of the current policy.
+
+    `command` executes an API command for a job. `validate`, if given, replaces `live_problems` in validation jobs.
+    """
 
     def __init__(
         self,
@@ -158,7 +161,7 @@ class Calendar:
     # -- schedules -----------------------------------------------------------------------------------------------------
 
     def _install(self) -> None:
-        """Follow the policy in force. A job whose times did not change keeps its next start, with its jitter."""
+        """Rebuilds the jobs from the current policy. A job whose times did not change keeps its next start, with its jitter."""
         self._policy, now = self._context.policy, self._context.now().wall
         wanted = [one for one in schedules_of(self._policy) if not one.suspended]
         before, told, self._jobs, self._refused = self._jobs, self._refused, {}, {}
@@ -211,8 +214,9 @@ class Calendar:
             await self._context.ports.clock.sleep(POLL_EVERY_S)
 
     def _should_repeat(self, schedule: Schedule, now: datetime) -> bool:
-        """Whether to repeat a failed check now. Repeats wait out a run or pause, since a refusal would overwrite the result to
-        recheck.
+        """Whether to repeat a failed check now.
+
+        Repeats wait for the end of a run or pause: the job would be refused, and that result would overwrite the failure.
         """
         context, name = self._context, schedule.name
         if schedule.job not in CHECKS or name not in self._last:
@@ -243,6 +247,7 @@ class Calendar:
             self._running[name] = self._start(partial(self.run_now, schedule), broke)
 
     def _start_waiting(self, schedule: Schedule, until: datetime, *, taken_over: bool) -> None:
+        """Starts a task that runs a drill once the controller is idle, or at `until` at the latest."""
         name = schedule.name
 
         async def wait_and_run() -> None:
@@ -287,6 +292,7 @@ class Calendar:
         return finished
 
     async def _keep(self, finished: JobFinished) -> None:
+        """Remembers a job's result, emits an event, and journals the result if this controller leads."""
         context = self._context
         self._last[finished.schedule] = finished
         self._last_at[finished.schedule] = context.now().wall

@@ -1,6 +1,7 @@
-"""Records since when each schedule has had its current times, so that earlier due times are not reported as missed.
+"""Records since when each schedule has had its current cron expression and time zone.
 
-In names, `promises` are these records.
+A new leader uses this to decide whether a job was missed. For example, a daily 03:00 job that was added at noon did not miss
+that morning's start. `promises` in the store and `_objectives` in memory both hold these records.
 """
 
 import asyncio
@@ -39,7 +40,7 @@ class SavedSchedule:
 
 
 class ScheduleHistory:
-    """The schedules that the leader follows; outlives a restart."""
+    """Keeps the `ScheduledTimes` of every active schedule in the store, so that they outlive a restart."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -65,7 +66,7 @@ class ScheduleHistory:
         return objective.since if objective is not None and objective.matches_schedule(schedule) else None
 
     def make(self, schedules: Iterable[Schedule], now: datetime) -> None:
-        """Follow the present schedules. Unchanged ones keep their time."""
+        """Replaces the records with those of `schedules`. A new or changed schedule starts at `now`; the others keep their date."""
         made: dict[str, ScheduledTimes] = {}
         for schedule in schedules:
             former = self._objectives.get(schedule.name)

@@ -1,7 +1,8 @@
-"""Applies time windows: when one begins or ends, an ordinary guarded plan moves the replicas.
+"""Rebalances an application when one of its time windows begins or ends.
 
-What was applied is saved, so that neither a restart nor another leader applies it twice. A window that begins during an
-outage, a run or a pause waits until that is over.
+A time window is a recurring period in the policy, such as business hours, with its own distribution of replicas. An ordinary
+plan moves the replicas, under the usual safety rules. The applied window is saved, so that neither a restart nor another leader
+applies it twice. A window that begins during an outage, a run or a pause waits until that is over.
 """
 
 import json
@@ -30,7 +31,10 @@ RETRY_S = 30.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AppliedWindow:
-    """The window that an application was last moved for, or "", and the run that did it, or "" if nothing had to move."""
+    """The time window that was last applied to an application.
+
+    `window` is "" if none was active. `run` is the run that moved the replicas, or "" if nothing had to move.
+    """
 
     application: str
     window: str
@@ -110,6 +114,7 @@ class Windows:
         return made_way or run.state is RunState.FAILED
 
     async def _apply(self, application: Application) -> None:
+        """Starts the rebalance for the application's active window and records it, or notes why it cannot start."""
         name = self._active_window(application)
         what = (
             f"window {name} of {application.name}"
@@ -156,6 +161,7 @@ class Windows:
         self._applied = {item.application: item for item in kept.applied}
 
     async def _keep(self, applied: AppliedWindow) -> None:
+        """Saves an applied window in the store."""
         known = {**(self._applied or {}), applied.application: applied}
         text = canonical_json(SavedWindow(applied=tuple(known[name] for name in sorted(known))))
         try:

@@ -20,7 +20,10 @@ AUTOSCALERS = (("autoscaling", "HorizontalPodAutoscaler"), (keda.GROUP, keda.KIN
 
 
 def held_minimum(records: BaselineRecordMap, cluster: ClusterName, ref: ObjectRef, body: str | None) -> int:
-    """The replicas that failovers need of this autoscaler's workload in a cluster; 0 if none does, and for other kinds."""
+    """Returns the minimum replica count that a failover needs the autoscaler `ref` to keep in a cluster.
+
+    `body` is the object's JSON. Returns 0 if no failover has raised the count, or if `ref` is not an autoscaler.
+    """
     if (ref.group, ref.kind) not in AUTOSCALERS or body is None:
         return 0
     record = records.get(_workload(ref, _spec(body)), {}).get(cluster)
@@ -36,7 +39,9 @@ def _raised_to(record: BaselineRecord) -> int:
 def deployed_limits(
     records: BaselineRecordMap, releases: Releases, ledger: ObjectLedger
 ) -> Mapping[WorkloadAt, tuple[int, int]]:
-    """(minReplicas, maxReplicas) by the manifest of each autoscaler that was deployed after a failover had added replicas."""
+    """Returns (minReplicas, maxReplicas) from the manifest of each autoscaler that was deployed after a failover had added
+    replicas. The keys are (cluster, workload).
+    """
     if not (deployed := releases.deployed):
         return {}
     places = {

@@ -1,4 +1,8 @@
-"""Remembers why steps of running runs were blocked at their last attempt. In memory only: after a restart every step is retried."""
+"""Remembers why each step of a running run could not proceed at its last attempt.
+
+A step is blocked when a safety rule (guard) refuses it, or when its target, such as a cluster, returns an error. The reasons
+are kept in memory only: after a restart every step is retried.
+"""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,7 @@
-"""The caller of a command, and the channel by which it arrived."""
+"""Identifies who sent a command to the controller: a remote user, or someone on the controller's own machine.
+
+A remote user's change is journaled with a *receipt*, an entry that holds the request's id and the controller's answer.
+"""
 
 import json
 from dataclasses import dataclass, replace
@@ -12,9 +15,9 @@ from failover.model.user import User
 class Caller:
     """The sender of a command.
 
-    `user`: None on the controller's own machine, where every command is permitted. `brief`: omit the plan from the answer.
-    `unled`: no controller and no other command is running. `blank_receipt`: the journal entry for a user's change, still
-    without the answer.
+    `user` is None on the controller's own machine, where every command is permitted. `brief` omits the plan from the answer.
+    `unled` is true if no controller and no other command is running. `blank_receipt` is the receipt before its answer is filled
+    in.
     """
 
     actor: str
@@ -29,7 +32,7 @@ class Caller:
         return self.blank_receipt.request if self.blank_receipt else ""
 
     def receipt(self, answer: dict[str, Any]) -> list[tuple[str, Entry]]:
-        """The entry that goes with a command's change; none for a local command."""
+        """Returns the receipt with `answer` filled in, to be journaled with the change. Empty for a local command."""
         return [("", replace(self.blank_receipt, answer=json.dumps(answer)))] if self.blank_receipt else []
 
     def confirms_plan(self, named_hash: str, plan_hash: str) -> bool:
