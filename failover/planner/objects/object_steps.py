@@ -1,4 +1,9 @@
-"""Orders the changes to Kubernetes objects in one cluster, so that each object is applied after everything it may depend on."""
+"""Orders the changes to Kubernetes objects in one cluster, so that each object is applied after everything it may depend on.
+
+Kinds are grouped into stages (`STAGES`) that run one after another: a Namespace, for example, comes before a Deployment. A hook
+is a Helm hook, such as a migration Job. A webhook server is a workload that the API server calls, so it must run before its
+webhook is registered. The order is expressed in each step's `needs`: the steps that must finish first.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -73,10 +78,11 @@ def wait_step(application: ApplicationName, cluster: ClusterName, ref: ObjectRef
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectWork:
-    """The unordered steps for one object in one cluster. `replaces`: the UID of an object to delete first.
+    """Holds the steps for one object in one cluster, before they are ordered.
 
-    `wait`: waits for an unchanged Job, or for the Job being replaced. `untried`: the object's dry run depends on an earlier
-    step.
+    `wanted` is the object from the manifests, and `change` the step that applies it. `replaces` is the UID of an existing
+    object to delete first. `wait` waits for an unchanged Job, or for the Job being replaced. `untried` means that the object's
+    dry run is possible only after an earlier step.
     """
 
     wanted: WantedObject
@@ -94,11 +100,11 @@ class ObjectWork:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterSteps:
-    """The ordered steps of one cluster, and the points in that order at which others may begin.
+    """Holds the ordered steps of one cluster, and the points in that order that the rest of the plan can wait for.
 
-    `hooks`: the end of the hooks that come before all other objects; `lead`: the steps up to there, if other clusters wait for them. `early`: the steps that a
-    webhook's server needs. `served`: the wait for that server. `workloads`: the steps that other workloads need. `objects`: the
-    end of all objects but Jobs and hooks.
+    `hooks` marks the end of the Helm hooks that precede the other objects. `lead` holds all steps up to that point, if other
+    clusters wait for them. Webhook servers may start after `early`, and the step `served` waits until they are ready. Other
+    workloads may start after `workloads`. `objects` marks the end of all objects except Jobs and hooks.
     """
 
     steps: tuple[ChainStep, ...] = ()
@@ -132,7 +138,9 @@ class ClusterSteps:
         return tuple(step.id for step in self.steps if step.id not in needed)
 
     def before_replicas(self, workload: WorkloadRef, *, resident: bool = False) -> Needs:
-        """The steps that must be done before a workload can run. `resident`: it serves a webhook, or helps to."""
+        """Returns the steps that must finish before a workload can run. `resident` means that the workload is a webhook server or
+        its helper.
+        """
         target = object_of(workload)
         own = tuple(step.id for step in self.applies if step.object == target)
         # A ScaledObject is created paused, and the first replicas end that.
@@ -240,6 +248,7 @@ class _ObjectStepBuilder:
             )
 
     def _dry_run(self, beside: ObjectStep, name: str, reason: str, *, webhooks: bool = False) -> None:
+        """Appends a dry run in the cluster of the step `beside`. With `webhooks`, the dry run waits for the webhooks to answer."""
         step = DryRunStep(
             id=StepId(f"try:{beside.application}:{beside.cluster}:{name}"),
             application=beside.application,

@@ -1,4 +1,8 @@
-"""Keeps a deploy from taking replicas away that an autoscaler outside the manifests would bring back."""
+"""Keeps a deploy from removing replicas that an autoscaler outside the manifests would bring back.
+
+For example, the manifests ask for 3 replicas in `east`, but a hand-made autoscaler runs 8 there. The deploy leaves the 8 and
+says why. A division (`ReplicaDivision`) holds one workload's replicas per cluster, before and after the deploy.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,8 @@
-"""Plans the removal of applications' Kubernetes objects, in reverse order of creation.
+"""Plans the removal of applications' Kubernetes objects for a delete, prune or handover, in reverse order of creation.
 
-The snapshot holds exactly the objects to remove, and the plan shows what happens to each (its `RemovalDecision`). An unreachable cluster
-delays no other cluster: its removal stays pending.
+The planner's input (`fleet.snapshot.objects`) lists exactly the objects to remove, in one `reading` per cluster. Each object
+gets a `RemovalDecision`, called its `fate`, which the plan shows. An application is left out if the removal is unsafe, for
+example while DNS still sends clients to it. An unreachable cluster delays no other cluster: its removal stays pending.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -35,11 +36,13 @@ DELETED_JUST_AFTER = {
     "PersistentVolume": "PersistentVolumeClaim",
     "VolumeAttributesClass": "PersistentVolumeClaim",
 }
-"""A finalizer of Kubernetes holds these kinds as long as a claim uses them."""
+"""Kubernetes keeps these kinds, through a finalizer, as long as a PersistentVolumeClaim uses them."""
 
 
 def plan_removal(fleet: FleetView) -> list[ApplicationSteps]:
-    """Returns one plan part per requested application. An application that is left out keeps its objects and their namespace."""
+    """Returns the plan and the steps for each requested application. An application that is left out keeps its objects and their
+    namespace.
+    """
     names = fleet.request.applications
     fates = _decisions_by_cluster(fleet, names)
     parts = {name: _part(fleet, name, fates) for name in names}
@@ -70,6 +73,7 @@ def _decisions_by_cluster(fleet: FleetView, applications: Collection[Application
 
 
 def _part(fleet: FleetView, name: ApplicationName, fates: DecisionsByCluster) -> ApplicationPlan:
+    """Returns one application's plan: what happens to each object, and the refusal if the removal is unsafe."""
     application = next((one for one in fleet.policy.applications if one.name == name), None)
     rows: list[ObjectRow] = []
     notes: list[str] = []
@@ -155,6 +159,7 @@ def _data_loss_refusal(name: ApplicationName, kept: list[str]) -> Refusal:
 
 
 def _step(cluster: ClusterName, fate: RemovalDecision) -> ObjectStep:
+    """Returns the step that carries out one removal decision."""
     owned = fate.owned
     assert fate.action is not None
     what = str(owned.ref).replace("/", ".")

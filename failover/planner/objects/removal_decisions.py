@@ -1,6 +1,8 @@
-"""Decides what a delete, prune or handover does with each object in one cluster.
+"""Decides what a delete, prune or handover does with each Kubernetes object in one cluster.
 
-An object's `RemovalDecision` is to be deleted, released from management, passed to another application (its `heir`), or kept.
+An object is deleted, kept, or released, which means that it stays in the cluster but the application no longer manages it. The
+code calls this decision the object's `fate`. If another application's manifests include the object, it passes to that
+application, its `heir`. A namespace or CRD is kept if another application's manifests need it (`tenants`).
 """
 
 from collections.abc import Collection
@@ -42,7 +44,7 @@ class RemovalDecision:
         return not self.state.refused and (not self.state.exists or self.state.uid != self.owned.uid)
 
     def row(self, reading: ClusterObjects) -> ObjectRow:
-        """The row of the plan."""
+        """Returns the row that shows this decision in the plan."""
         return ObjectRow(
             cluster=reading.cluster,
             object=self.owned.ref,
@@ -111,6 +113,7 @@ def _decide_for_object(
 
 
 def _with_claim(fate: RemovalDecision, claims: dict[str, ContainedObject]) -> RemovalDecision:
+    """Marks an object as holding data if it owns a volume claim. `claims` maps the UIDs of owners to their volume claims."""
     claim = claims.get(fate.owned.uid)
     if claim is None or fate.is_gone or fate.data:
         return fate

@@ -1,4 +1,8 @@
-"""Builds a deploy's scaling steps, and lists the workloads and objects that the deploy waits for in each cluster."""
+"""Builds a deploy's scaling steps, and lists the workloads and objects that the deploy waits for in each cluster.
+
+The counts come from divisions: a `ReplicaDivision` holds one workload's replicas per cluster, before and after the deploy. The
+parameter `objects` holds each cluster's steps that apply the manifests, which the scaling steps depend on.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 
@@ -82,9 +86,10 @@ def watched_in(
     divisions: Sequence[ReplicaDivision],
     grow: Sequence[ScaleStep],
 ) -> WatchedObjects:
-    """The objects that a deploy touches in one cluster, and those that an earlier deploy of this version left unready.
+    """Returns the objects whose rollout a deploy must watch in one cluster.
 
-    Where the application is held at 0, its custom resources may lack their operator, and are not awaited.
+    These are the objects that the deploy touches, and those that an earlier deploy of this version left unready. Where the
+    application stays at 0 replicas, its custom resources may lack their operator, and are not awaited.
     """
     cluster, owned = (
         reading.cluster,

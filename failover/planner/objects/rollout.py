@@ -68,8 +68,9 @@ def waves_of(
 ) -> Waves:
     """Returns the clusters grouped into waves, or [] if all are deployed at once.
 
-    `changed` clusters have an earlier version; `lacking` clusters only get new objects. `one_by_one`: objects are replaced,
-    which interrupts service.
+    `changed` clusters have an earlier version; `lacking` clusters only get new objects. `held` clusters are not used to finish
+    the soak of an earlier deploy. `one_by_one` gives each later cluster its own wave, because objects are replaced, which
+    interrupts service.
     """
     proving = [
         name
@@ -111,9 +112,9 @@ def in_waves(
     steps: Steps,
     watched: Mapping[ClusterName, WatchedObjects],
 ) -> tuple[dict[ClusterName, ClusterSteps], tuple[WaitReadyStep, ...]]:
-    """The steps of each cluster, each wave after the one before it, and the steps that wait between the waves.
+    """Makes each wave depend on the previous one. Returns the updated steps of each cluster, and the waits between the waves.
 
-    A hook that runs once in the fleet comes before all clusters, so it goes with the first wave that has steps.
+    A Helm hook that runs once in the fleet must precede all clusters, so it goes with the first wave that has steps.
     """
     found, waits = dict(steps), list[WaitReadyStep]()
     soak_s = 0.0 if SOAK in fleet.request.overrides else fleet.policy.guards.soak_s

@@ -1,4 +1,9 @@
-"""Finds the clusters that serve an application after a plan is carried out, as opposed to its standby clusters."""
+"""Finds the clusters that serve an application after a plan is carried out, as opposed to its standby clusters.
+
+The policy's placement ranks clusters in groups. If `shop` prefers `east` and keeps warm replicas in its fallback `west`, only
+`east` serves; once `east` is drained, `west` does. `part` is the plan for the application, and `release` is a version of its
+manifests, rendered for each cluster.
+"""
 
 from collections.abc import Callable, Sequence
 
@@ -11,6 +16,7 @@ from failover.planner.objects.drained import empty_drained_clusters
 
 
 def replicas_after(fleet: FleetView, part: ApplicationPlan) -> Callable[[ClusterName, WorkloadRef], int]:
+    """Returns a function that gives a workload's replica count in a cluster after the plan."""
     after = {(row.cluster, row.workload): row.after for row in part.placements}
 
     def replicas(cluster: ClusterName, ref: WorkloadRef) -> int:
@@ -23,7 +29,7 @@ def replicas_after(fleet: FleetView, part: ApplicationPlan) -> Callable[[Cluster
 def is_in_service(
     fleet: FleetView, application: Application, part: ApplicationPlan, cluster: ClusterName
 ) -> bool:
-    """Whether the cluster is neither lost nor drained afterwards."""
+    """Whether the cluster is neither lost nor drained after the plan."""
     if cluster in fleet.sources:
         return fleet.returns
     grows = any(row.cluster == cluster and row.after > row.before for row in part.placements)
@@ -40,8 +46,10 @@ def serving_clusters(
     part: ApplicationPlan,
     refs: Sequence[WorkloadRef],
 ) -> list[ClusterName]:
-    """Return the clusters of the first group that runs any of `refs` afterwards, in order of preference. Later groups are standby
-    clusters.
+    """Returns the serving clusters, in order of preference.
+
+    These are the clusters in service that run any of the workloads `refs` after the plan, from the first placement group that
+    has such a cluster. Later groups are standby clusters. If no cluster runs `refs`, all clusters in service are considered.
     """
     replicas = replicas_after(fleet, part)
     placed = (*application.placement, *(rule for one in application.workloads for rule in one.placement))

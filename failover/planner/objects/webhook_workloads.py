@@ -26,7 +26,9 @@ def is_webhook_workload(workload: Workload) -> bool:
 
 
 def companions(application: Application, resident: Workload) -> list[Workload]:
-    """The other workloads with which a resident stays together, and which tell whether a cluster serves clients."""
+    """Returns the ordinary workloads that the policy's `together` ties to a resident. Their replicas show whether a cluster serves
+    clients.
+    """
     clusters = {rule.cluster for rule in resident.placement}
     return [
         one
@@ -61,7 +63,7 @@ def as_empty(state: WorkloadState) -> WorkloadState:
 def keep_webhook_replicas(
     residents: Collection[WorkloadRef], part: ApplicationPlan, steps: tuple[Step, ...]
 ) -> tuple[ApplicationPlan, tuple[Step, ...]]:
-    """The part and its steps, with a replica left wherever a step would stop the last one of a resident."""
+    """Returns an application's plan (`part`) and steps, changed so that no step stops a resident's last replica in a cluster."""
     last = {
         step.id: step
         for step in steps

@@ -1,7 +1,8 @@
 """Converts the planner's clusters and workloads to the placement engine's input, and its solution to replica counts and reasons.
 
 The engine knows only sites (clusters) and demands (workloads), not verdicts or modes. A `case` is one workload's placement
-request, and `room` is free capacity. numpy is imported lazily, because `status` and most commands place nothing.
+request. To shed is to scale down a less important workload, the `victim`, so that another workload fits. numpy is imported
+lazily, because `status` and most commands place nothing.
 """
 
 from collections.abc import Mapping, Sequence
@@ -95,6 +96,7 @@ def _place(
     free: FreeCapacity,
     targets: Eligibility,
 ) -> JointPlacement:
+    """Runs the engine for the workloads that `lost` replicas, which may take capacity from `victims`, and converts the result."""
     solution = _solve_on_nodes(problem_of(fleet, [*lost, *victims], free, targets), lost, free)
     by_key = {case.key: case for case in (*lost, *victims)}
     totals = {
@@ -247,9 +249,10 @@ class NodeFitCounter:
 
 
 def kept_replicas(fleet: FleetView, case: PlacementRequest, cluster: ClusterName, *, survey: bool) -> int:
-    """Replicas that the case keeps in a cluster; 0 in a source, and in a cluster whose replicas no longer count.
+    """Returns the replicas that a workload keeps in a cluster: 0 if the plan empties the cluster, or if its replicas no longer
+    count.
 
-    `survey`: see `problem_of`. Replicas left behind in a cluster by a run are duplicates.
+    For `survey`, see `problem_of`. Replicas that a run left behind in a cluster are duplicates.
     """
     counts = fleet.carries(cluster) or (
         survey and (cluster, case.application.name) not in fleet.snapshot.away
@@ -472,6 +475,7 @@ def _placed_elsewhere(
 
 
 def _findings(solution: "ArraySolution") -> dict[str, tuple[str, ...]]:
+    """Returns the engine's messages, grouped by their subject."""
     found: dict[str, list[str]] = {}
     for item in solution.findings:
         found.setdefault(item.subject, []).append(item.sentence)

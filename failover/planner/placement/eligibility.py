@@ -65,7 +65,8 @@ def last_resorts(fleet: FleetView, application: Application) -> dict[ClusterName
 
 
 def target_refusal(fleet: FleetView, entry: ClusterEntry) -> Refusal | None:
-    """The reason why this cluster may not take replicas, whether it is a source or not; None if it may.
+    """Returns why this cluster may not take replicas, or None if it may. Ignores whether the plan moves replicas out of the
+    cluster.
 
     A person overrides each reason by name. The cluster then counts with its last known inventory.
     """
@@ -111,8 +112,8 @@ def _may_accept_changes(fleet: FleetView, cluster: ClusterName) -> bool:
 
 
 def health_rank(fleet: FleetView, cluster: ClusterName) -> int:
-    """0 for clusters that a quorum calls healthy, which are filled first. Then come those that too few vantages see, and last
-    the degraded ones.
+    """Returns the order in which clusters are filled: 0 if a quorum calls the cluster healthy, 1 if too few vantages see it, 2 if
+    it is degraded.
     """
     kind = fleet.kind(cluster)
     if kind is VerdictKind.HEALTHY or fleet.trusted_by_hand(cluster):
