@@ -1,6 +1,9 @@
-"""Carries out one command without a controller: takes the lease, reads the fleet, acts, and releases the lease.
+"""Carries out one CLI command, such as `failover evacuate east`, while no controller is running.
 
-A plan takes no lease, because it changes nothing (I25). Commands such as `pause` need no valid policy (I23).
+The command builds a temporary controller in its own process, reads the clusters and zones, takes the leader's lease, acts, and
+gives the lease up. A "verb" is the name of the command's API route, such as `pause`.
+
+A plan takes no lease, because it changes nothing (invariant I25). Commands such as `pause` need no valid policy (I23).
 """
 
 import asyncio
@@ -76,7 +79,7 @@ POLICY_VERBS = frozenset(
     }
 )
 VERBS_WITHOUT_INVENTORY = (OPERATOR_VERBS | POLICY_VERBS | {"name-release"}) - {"resume"}
-"""Commands that need no inventory of the fleet. `resume` is excluded because it must see the fences first (I28)."""
+"""Commands that need not read the clusters. `resume` must first see which leader last wrote to the fleet (I28)."""
 REPLICA_FIELDS = (
     "replicas_ready",
     "replicas_wanted",
@@ -92,7 +95,10 @@ INVENTORY_FIELDS = ("inventory_at", "inventory_fresh", "inventory_error", "unrea
 def run_standalone(
     place: Place, route: api.Route[api.Q], request: api.Q, caller: Caller, *, after: int
 ) -> dict[str, Any]:
-    """Carry out one command; return when the run that it started has ended or halted. Raises Stop."""
+    """Carry out one command, and return when the run that it started has ended or halted. Raises Stop.
+
+    `place` says where the store and the policy are. Progress is printed from the journal entries that follow number `after`.
+    """
     alone = StandaloneCommand(place, route, request, caller, after)
     try:
         return asyncio.run(alone.act())
@@ -161,6 +167,7 @@ class StandaloneCommand:
             await _judge(controller)
 
     def _source(self) -> PolicySource:
+        """Return where the policy is read from: the store or a folder. Raises UsageError if a folder will not do."""
         if self._confinement is not None:
             return StoredPolicySource(self._confinement)
         if self._verb not in POLICY_VERBS:
@@ -260,7 +267,7 @@ class StandaloneCommand:
             )
 
     def _is_automatic_run(self, controller: Controller) -> bool:
-        """Whether the command is about a run of automation."""
+        """Return whether the command refers to a run that automation started."""
         run = controller.context.runs.get(RunId(self.run))
         return run is not None and is_automatic(run.actor)
 

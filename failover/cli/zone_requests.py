@@ -1,4 +1,8 @@
-"""Sends a command's requests to a DNS provider: directly, or through the controller for a remote client, which has no credentials."""
+"""Lets the CLI query a DNS provider, and read the local store that records what `failover` wrote there.
+
+A command on the controller's machine calls the provider directly. A remote client has no provider credentials, so the
+controller makes the call for it. The argument `place` says which case applies, and where the policy and the store are.
+"""
 
 import asyncio
 import time
@@ -19,14 +23,20 @@ ZoneAnswer = dict[str, Any]
 def ask_zone(
     place: Place, route: Route[Q], request: Q, here: Callable[[Policy], Coroutine[Any, Any, ZoneAnswer]]
 ) -> ZoneAnswer:
-    """Call `route` remotely, or its equivalent `here` locally. Raises Stop, PolicyError, UsageError, TargetError."""
+    """Send `request` to the controller if the client is remote; otherwise call `here`, which does the same work locally.
+
+    Raises Stop, PolicyError, UsageError, TargetError.
+    """
     if place.remote is not None:
         return command(place, route, request)
     return asyncio.run(here(policy_of(place).policy))
 
 
 def may_have_leader(place: Place) -> bool:
-    """Whether a controller or another command holds the lease of a local store, or may hold that of its etcd. Raises NoStore."""
+    """Return whether a controller or another command may be the leader now. Raises NoStore.
+
+    If the local store is only a copy of etcd, any recorded leader counts, because the copy may be stale.
+    """
     if not has_store(place.state):
         return False
     with place.reader() as reader:

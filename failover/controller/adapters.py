@@ -1,4 +1,8 @@
-"""Opens the adapters that a policy names: store, clusters, zones, probers."""
+"""Opens the controller's connections to the outside: the store, clusters, DNS zones, databases and probers.
+
+An adapter is the client for one such system, and `Ports` holds all adapters. Their set follows the policy: when cluster `west`
+is added or its kubeconfig changes, `OpenPorts.follow` opens a new client without a restart.
+"""
 
 import os
 import secrets

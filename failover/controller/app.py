@@ -1,4 +1,9 @@
-"""The controller's startup, main loop and shutdown. `assembly.py` constructs the controller."""
+"""The controller's startup, main loop and shutdown. `assembly.py` constructs the controller.
+
+Each turn of the main loop (a tick) converts new probe results into health verdicts. On the leader, the tick also decides
+whether to act, advances the runs and publishes the status. A "watch" is a periodic check for one kind of problem, such as DNS
+drift.
+"""
 
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable, Iterator
@@ -63,7 +68,7 @@ from failover.status.document import Status
 from failover.supervision import cancel_and_wait, start_task
 
 RESPONSE_GRACE_S = 0.3
-"""The time allowed for sending the response to a detach or attach before the controller stops."""
+"""The time allowed for answering `store detach` or `store attach`, after which the controller stops."""
 DUTIES_PER_S = 200.0
 """The rate, in applications per second, at which the controller recomputes which clusters should serve them."""
 Loop = Coroutine[None, None, None]
@@ -71,7 +76,12 @@ Loop = Coroutine[None, None, None]
 
 @dataclass(eq=False, kw_only=True)
 class Controller:
-    """One controller and its parts. `serve()` runs all of them, `run()` only those that probe, judge, lead and act."""
+    """One controller and its parts. `serve()` runs all of them, `run()` only those that probe, reach verdicts, lead and act.
+
+    `in_force` holds the current policy, `decider` responds to outages, `calendar` runs schedules and `conductor` runs drills.
+    `store_moved` is set when the controller must switch to another store, and `way_back` returns a detached store to etcd.
+    `listener_causes` lists problems of the process's listeners. `alone` means that the controller exists for one CLI command.
+    """
 
     context: Context
     inbox: Inbox
@@ -205,6 +215,7 @@ class Controller:
             outlook.cancel()
 
     def _loops(self) -> Iterator[Loop]:
+        """Yield every long-running loop that `serve` starts."""
         in_force = self.in_force
         yield from (in_force.watch_source(), in_force.follow_policy())
         yield from (in_force.follow_manifests(self.pace.manifests_every_s), in_force.follow_kubeconfigs())
@@ -325,6 +336,7 @@ class Controller:
             self.conditions.check()
 
     async def _act(self, now: Now) -> None:
+        """Do the leader's share of a tick: run the periodic checks, let automation decide, and advance the runs."""
         context = self.context
         if not context.leadership.acting(now):
             self._blindness.reset()
@@ -355,6 +367,7 @@ class Controller:
         self.runner.start_drivers()
 
     def _due(self, what: str, every_s: float, now: Now) -> bool:
+        """Return True at most once in `every_s` seconds for the periodic task named `what`."""
         if now.mono - self._last.get(what, float("-inf")) < every_s:
             return False
         self._last[what] = now.mono

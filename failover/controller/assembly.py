@@ -1,4 +1,8 @@
-"""Wires a controller. `failover run`, commands without a controller and the simulation all call `assemble`."""
+"""Builds a controller: creates its parts and connects them to each other.
+
+`failover run`, CLI commands that work without a controller, and the simulation all call `assemble`. They differ in the adapters
+to the outside (`Ports`) and in the process's settings (`Host`). `verbs` are the handlers of API commands such as `pause`.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
@@ -60,7 +64,11 @@ async def _same_targets(_: Policy) -> bool:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Host:
-    """Settings and hooks of the controller's process. The defaults assume no listeners, etcd or changing kubeconfigs."""
+    """Settings and hooks of the controller's process. The defaults assume no listeners, etcd or changing kubeconfigs.
+
+    `pace` sets the intervals of the loops. `make_store` creates the local store for `store detach`, and `way_back` returns to
+    etcd. `open_targets` reopens clusters and zones for a changed policy. `listener_causes` lists problems of the listeners.
+    """
 
     source: PolicySource
     pace: Pace = Pace()  # noqa: RUF009 - it is frozen
@@ -96,6 +104,7 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
         context.controllers = peers.controllers
 
     def observed(observation: Observation, ended_mono: float) -> None:
+        """Pass on a probe result of this controller's own vantage, for the verdicts here and for the other controllers."""
         peers.keep_vote(observation, ended_mono)
         inbox.put(observation, context.now())
         if not observation.signal.is_for_checks:
@@ -161,6 +170,7 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
 def _plain_verbs(
     context: Context, host: Host, notifications: Dispatcher, status: Callable[[], Status]
 ) -> Verbs:
+    """Return the handlers of the commands for pauses and cordons, checks, DNS names and the policy."""
     return {
         **HoldCommands(context).verbs,
         **CheckCommands(context, notifications, status).verbs,
@@ -196,6 +206,7 @@ def _connect(context: Context, in_force: ActivePolicy, *, alone: bool) -> None:
     """Connect the readers of the fleet and of the policy to the context."""
 
     def server_turned(zone: ZoneName, answer: ServerAnswer) -> None:
+        """Emit an event when a name server starts or stops agreeing with the zone's primary."""
         word = (
             "serves the same records as the primary" if answer.matches else answer.detail or "does not answer"
         )

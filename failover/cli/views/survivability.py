@@ -1,4 +1,8 @@
-"""`failover survivability`: shows the effect of losing each domain, and which objectives (`promises`) would be missed."""
+"""Prints the result of `failover survivability`: what would happen if a failure domain, such as a region, were lost.
+
+A table has one row for each assumed loss (`outcomes`). Below the table come the applications that would miss their `survives`
+objective (`broken`), and those for which the answer is unknown (`unshown`). `holds` is True if every objective is met.
+"""
 
 from collections.abc import Iterator
 from typing import Any
@@ -19,6 +23,7 @@ def show(found: dict[str, Any], output: render.Format) -> int:
 
 
 def _show(found: dict[str, Any], *, wide: bool) -> None:
+    """Print the table of assumed losses, then the warnings and the objectives that would be missed."""
     rows = [
         [
             " + ".join(item["domains"]),
@@ -125,7 +130,7 @@ def _show_clients(outcomes: list[dict[str, Any]], *, wide: bool) -> None:
 
 
 def _capacity_notes(outcomes: list[dict[str, Any]]) -> Iterator[str]:
-    """Capacity that is lost without a shortage, and applications that rely on new nodes."""
+    """Yield notes about replicas that the policy does not replace, and about applications that survive only with new nodes."""
     lost: dict[int, list[str]] = {}
     growing: dict[str, list[str]] = {}
     for item in outcomes:

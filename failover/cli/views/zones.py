@@ -60,6 +60,7 @@ def write_zones(rows: list[dict[str, Any]], output: render.Format) -> int:
 
 
 def _state_word(row: dict[str, Any]) -> str:
+    """Return the text of the STATE column, which names the zone's most serious problem."""
     if any(not item["warning"] for item in row["problems"]):
         return "cannot be changed"
     if row["drift"]:
@@ -143,7 +144,11 @@ def _values_with_weights(held: dict[str, Any] | None) -> list[str]:
 
 
 def record_change_rows(entries: Iterable[JournalEntry]) -> Iterator[dict[str, Any]]:
-    """A row for each changed record set. The entries come newest first, so a result is known before its intent."""
+    """Yield a `dns history` row for each record set that the journal's entries change.
+
+    The journal records a change before it is sent (the intent), and its result afterwards. `entries` must come newest first, so
+    that the result is already known when the intent is read.
+    """
     became: dict[tuple[str, str], str] = {}
     for entry in entries:
         if isinstance(entry.entry, EffectRecorded):

@@ -1,4 +1,8 @@
-"""Fences a database's old primary (`deposed` writer) once it is reachable, and journals when it has become a standby database."""
+"""The automatic job that stops a database's old primary when it comes back after a failover.
+
+For example, `west` was promoted while `east` was down, which makes `east` a deposed writer. Once `east` is reachable, the job
+fences it: it stops `east` from accepting writes. When `east` later replicates from `west`, the job records that in the journal.
+"""
 
 from collections.abc import Hashable, Iterable
 from functools import partial
@@ -23,6 +27,7 @@ class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
         super().__init__(context, Attempts(after_run=(5.0, 300.0)))
 
     def due(self) -> OldWriter | MemberRejoined | None:
+        """Return the next old primary to fence, or a journal entry saying that one needs no more fencing, or None."""
         context, now = self.context, self.context.now()
         if context.doubt:
             return None
@@ -72,6 +77,10 @@ class DeposedWriters(AutomationJob[OldWriter | MemberRejoined]):
         )
 
     def _rejoined(self, found: DatabaseSituation, *, moving: bool) -> MemberRejoined | None:
+        """Return a journal entry if an old primary now replicates from the new one, or was never replaced after all.
+
+        Returns None while a run is changing the database (`moving`).
+        """
         for deposed in found.state.record.deposed if not moving else ():
             member, event = (
                 found.member(deposed.cluster),

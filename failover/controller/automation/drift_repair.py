@@ -1,7 +1,9 @@
-"""Plans automatic repairs of DNS records.
+"""The two automatic jobs that undo other people's edits to DNS records.
 
-In zones with `repair: true`, drift from the records that runs wrote is corrected while no outage is being handled. In every
-zone, a routing record (`member`) is switched off again if somebody enabled it while its cluster awaits failback.
+`DriftRepair` restores the records that `failover` wrote, in zones with `repair: true` and while no outage is being handled.
+
+`RoutingRecordRepair` works in every zone. A routing record (`member`) is one cluster's entry in a DNS name, such as a weighted
+record. If `east` was evacuated and `terraform apply` enables its record before the failback, the job disables it again.
 """
 
 from collections.abc import Sequence
@@ -22,8 +24,8 @@ from failover.planner import plan as make_plan
 REPAIR_EVERY_S = 30.0
 """Least time between two checks of a zone: somebody who edits it by hand must be able to see that a repair undid the edit."""
 SWITCHED_ON_S = 5.0
-"""The delay before a re-enabled routing record is repaired: the page goes first, and `terraform apply` changes one record at a
-time.
+"""The delay before a re-enabled routing record is repaired. People should be paged first, and `terraform apply` changes one record
+at a time.
 """
 
 
@@ -53,6 +55,7 @@ class _Repair(AutomationJob[ZoneName]):
         return Proposal(plan=plan, snapshot=snapshot, reason=self.reason, cited=cited or (f"drift={zone}",))
 
     def select(self, allowed: Plan) -> Plan | None:
+        """Keep only the repairs for applications with `mode: auto`."""
         automatic = frozenset(
             part.application for part in allowed.applications if part.mode is Mode.AUTO and part.records
         )

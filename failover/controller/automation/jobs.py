@@ -1,4 +1,8 @@
-"""Runs automation's jobs. A job says what is due and plans it; the runner asks the guards, opens the run and backs off."""
+"""The base class and the runner of automation's background jobs, such as repairing DNS drift or stopping an old primary.
+
+A job says which work is due, and plans it. The runner checks the plan against the safety rules (guards), records it as a new
+run, and counts the attempt so that retries back off.
+"""
 
 import asyncio
 from abc import ABC, abstractmethod
@@ -29,7 +33,10 @@ class Proposal:
 
     plan: Plan
     snapshot: Snapshot | None
-    """The plan's input. None for fencing or a suspension, which must not wait for an application's mode or run."""
+    """The fleet state that the plan was made from.
+
+    None when fencing a database or suspending a CronJob, which must not wait for an application's mode or current run.
+    """
     reason: str = ""
     cited: tuple[str, ...] | None = None
     """The evidence for the journal. By default, the verdicts on the plan's source clusters."""
@@ -57,7 +64,7 @@ class AutomationJob(ABC, Generic[Work]):
         return (work,)
 
     def select(self, allowed: Plan) -> Plan | None:
-        """The part to run, once the guards have left out the applications that they refuse."""
+        """Return what to run of `allowed`, or None. `allowed` is the plan without the applications that the guards refused."""
         return None if allowed.is_empty else allowed
 
     def refused(self, work: Work, refusals: Sequence[Refusal]) -> None:
@@ -65,7 +72,7 @@ class AutomationJob(ABC, Generic[Work]):
 
 
 class JobRunner:
-    """Works in one background task, so jobs that must not wait for each other need a runner each."""
+    """Runs jobs one after another in a background task. Jobs that must not wait for each other need a runner each."""
 
     def __init__(self, context: Context, on_opened: Callable[[], None] = lambda: None) -> None:
         self._context, self._on_opened = context, on_opened
@@ -81,7 +88,7 @@ class JobRunner:
             self.start(self.due(job))
 
     def due(self, job: AutomationJob[Work]) -> list[DueWork]:
-        """The job's next attempt for `start`, or nothing. The attempt counts from now."""
+        """Return the job's next attempt in a list for `start`, or an empty list. The attempt's backoff begins now."""
         if (work := job.due()) is None:
             return []
         job.attempts.note_attempt(job.keys(work), self._context.now().mono)
@@ -101,6 +108,7 @@ class JobRunner:
         await cancel_and_wait(self._task)
 
     async def _attempt(self, job: AutomationJob[Work], work: Work) -> None:
+        """Plan the work, check the plan against the guards, and open a run for what they allow."""
         context = self._context
         if (proposal := await job.plan(work)) is None:
             return
