@@ -24,16 +24,13 @@ REPLICAS_PER_CLUSTER = 2
 
 
 def make_lab(preset: str = "three-regions", **changes: Any) -> Lab:
-    """Build the description of a lab from a preset, and assign free ports to it. No process is started.
+    """Describe a lab with free ports. `changes` sets fields of `Lab`, or these options:
 
-    `changes` sets fields of `Lab`, and accepts these options:
-
-    * `dns`: the names of the DNS providers.
+    * `dns`: the DNS providers. `nodes`: the number of nodes in each cluster.
     * `standby`, `dashboard`: reserve a port for a second controller, or for the live page.
     * `etcd`: give each region a controller and an etcd member (`Lab.sites`).
     * `applications`: rows of (name, deployments, replicas[, mode[, further fields of LabApplication]]).
     * `vantages`: 5, or 3 with `etcd`, in which case only the controllers probe.
-    * `nodes`: the number of nodes in each cluster.
     """
     places = PRESETS[preset]
     dns = tuple(changes.pop("dns", ["rfc2136"]))

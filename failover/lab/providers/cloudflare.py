@@ -1,7 +1,8 @@
-"""A strict fake for Cloudflare DNS: one zone with the API v4, its token, its batch and its rate limit.
+"""A strict fake of Cloudflare DNS for the lab and for tests: one zone behind the API v4, with token checks, batch changes and a
+rate limit.
 
-The sources are named in docs/development/provider-details.md.
-That a batch fails with 81044 at an unknown id is inferred from single deletions.
+The sources are named in docs/development/provider-details.md. A batch that names an unknown record id fails with error 81044;
+this is inferred from what Cloudflare does for a single deletion.
 """
 
 import json
@@ -32,16 +33,17 @@ class CloudflareRefusal(Exception):
 
 
 class CloudflareFake(TokenZone):
-    """One zone on the free plan, with tags.
+    """A fake Cloudflare zone that has the limits of the free plan, but allows tags on records.
 
-    These attributes can be set:
+    Tests can set these attributes:
 
-    * `edge`: the address that proxied names are answered with. It is on loopback, because vantages connect to it.
-      With "" they get their origins: the lab has no proxy. Those answers last a second, as a proxy follows a change at once.
-    * `balancers`: whether each load balancer is enabled, by its name. None: the token may not list them.
-    * `partial`: it is a zone with a CNAME setup. `flattens_all`: the zone's setting `flatten_all_cnames`.
-    * `gone`: (status, code, message) for an id that does not exist.
-    * `locked_out_s`: how long all requests are refused after one too many.
+    * `edge`: the address that DNS returns for proxied names. It is on loopback, because vantages connect to it. With "", DNS
+    returns the origins' addresses, since the lab has no proxy. Their TTL is then one second, because a proxy would follow a
+    change at once.
+    * `balancers`: whether each load balancer is enabled, by name. None means that the token may not list them.
+    * `partial`: the zone has Cloudflare's CNAME setup. `flattens_all`: the zone's setting `flatten_all_cnames`.
+    * `gone`: the error (status, code, message) for a record id that does not exist.
+    * `locked_out_s`: how long all requests are refused once the rate limit is exceeded.
     * `ttl_min`: the shortest TTL besides "Auto", in seconds.
     """
 

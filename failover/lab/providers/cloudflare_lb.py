@@ -1,4 +1,8 @@
-"""A strict fake of Cloudflare Load Balancing, based on the types of Cloudflare's SDK. Pools are read-only."""
+"""A strict fake of Cloudflare Load Balancing for the lab and for tests, based on the types of Cloudflare's SDK.
+
+A load balancer divides the traffic of a DNS name among pools of origin addresses, here one pool for each cluster. The API can
+edit load balancers, but only read pools.
+"""
 
 import hashlib
 import json
@@ -21,17 +25,18 @@ def id_of(name: str) -> str:
 
 
 class CloudflareLBFake(SwitchFake):
-    """A fake Cloudflare Load Balancing API. Each row has a `balancer`, and the account's `pools` that it uses.
+    """A fake Cloudflare Load Balancing API. For each DNS name, it holds a `balancer` and the `pools` that the balancer uses.
 
-    `merges`: a PATCH merges a map instead of replacing it. No source says which of the two Cloudflare does.
+    If `merges` is set, a PATCH merges a map instead of replacing it. No source says which of the two Cloudflare does.
     """
 
     merges = False
 
     @staticmethod
     def written(name: str, places: Sequence[MemberSetup]) -> Row:
-        """Build a load balancer with a pool per place. The first pool is also the fallback. A pool that is normally off has weight
-        0.
+        """Build the initial load balancer of a DNS name, with one pool for each cluster in `places`.
+
+        The first pool is also the fallback. A pool that is normally off has weight 0.
         """
         ids = [id_of(one.name) for one in places]
         weights = {id_of(one.name): 0.5 if one.on else 0 for one in places}
@@ -119,6 +124,7 @@ class CloudflareLBFake(SwitchFake):
         )
 
     def _problem(self, fields: Row, after: Row) -> str:
+        """Return why a PATCH of `fields` is invalid, or "". `after` is the load balancer with the PATCH applied."""
         lists = [after["default_pools"], *(pools for one in POOL_MAP_FIELDS for pools in after[one].values())]
         weights = after["random_steering"].get("pool_weights", {})
         named = {after["fallback_pool"], *weights, *(pool for one in lists for pool in one)}
@@ -138,7 +144,7 @@ class CloudflareLBFake(SwitchFake):
 
 
 def _merged(held: Row, sent: Row) -> Row:
-    """The sent fields, each map with the keys that it had before."""
+    """Return the fields of a PATCH (`sent`), with each map merged into the corresponding stored map in `held`."""
     return {
         key: held.get(key, {}) | _merged(held.get(key, {}), one) if isinstance(one, dict) else one
         for key, one in sent.items()

@@ -1,6 +1,7 @@
-"""A strict fake of one listener of AWS Global Accelerator.
+"""A strict fake of one listener of AWS Global Accelerator, for the lab and for tests.
 
-The sources are named in docs/development/provider-details.md.
+A listener has an endpoint group in each AWS region. `failover` moves traffic by setting a group's traffic dial, from 0 to 100
+percent. The sources are named in docs/development/provider-details.md.
 """
 
 import json
@@ -19,7 +20,7 @@ JSON = "application/x-amz-json-1.1"
 
 
 class GlobalAcceleratorFake(SwitchFake):
-    """A fake listener. Each row has the endpoint `groups`, and the `addresses` behind them by region.
+    """A fake listener. For each DNS name, it holds the endpoint `groups` and, by region, the `addresses` behind them.
 
     A real accelerator does not route through DNS, but the lab imitates it with a name server.
     """

@@ -163,6 +163,7 @@ class Route53Fake(ProviderFake):
         )
 
     def _after(self, batch: ChangeBatch) -> dict[tuple[str, str, str], RRSet]:
+        """Return the record sets that would result from a batch, without storing them."""
         return batch.applied_to(
             self.rrsets,
             apex=self.apex,
@@ -312,6 +313,7 @@ class Route53Fake(ProviderFake):
         )
 
     def _listed(self, one: RRSet) -> str:
+        """Render a record set as XML for a listing, without the fields that a fault removes."""
         whole = to_xml("ResourceRecordSet", one.row())
         if self.faults.untyped:
             return re.sub("<Type>.*?</Type>", "", whole)
@@ -451,5 +453,5 @@ def split_by_dns_name(batch: ChangeBatch) -> list[ChangeBatch]:
 
 
 def lax_routing_records(rrsets: Iterable[RRSet]) -> list[RRSet]:
-    """The records without health checks, and with 1 for the weight 0."""
+    """Apply the fault `lax_answers`: drop health checks and turn weight 0 into 1, so that disabled records are still served."""
     return [replace(one, check="", weight=1 if one.weight == 0 else one.weight) for one in rrsets]

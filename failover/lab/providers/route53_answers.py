@@ -44,7 +44,7 @@ class ZoneAnswers:
         return {key: found for key in self._groups if (found := self._answer(key)) is not None}
 
     def targets(self) -> dict[RecordKey, ServedRecords]:
-        """The addresses of the table's load balancers and of all other alias targets outside the zone."""
+        """Return address records for the registered load balancers, and for every other alias target outside the zone."""
         aliases = (one for group in self._groups.values() for one in group if one.alias)
         hosts = {*self._load_balancers, *(one.alias for one in aliases if not self._is_in_zone_alias(one))}
         return {

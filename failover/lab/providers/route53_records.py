@@ -55,11 +55,13 @@ class InvalidChange(Exception):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RRSet:
-    """One resource record set. It has at most one of `weight`, `region`, `failover`, `location` and `multivalue`.
+    """One Route 53 record set. At most one routing field is set: `weight`, `region`, `failover`, `location` or `multivalue`.
 
-    * `alias`: the target of an alias, which has no TTL and no values. `alias_zone`, `evaluates_target`: its other fields.
-    * `location`: one field of LOCATIONS with its value, in boto3's shape.
-    * `instance`: id of the traffic policy instance that made it.
+    * `kind`: the record type. `identifier`: the SetIdentifier. `check`: the id of the health check.
+    * `alias`: the target name of an alias record, which has no TTL and no values. `alias_zone` and `evaluates_target` are the
+    target's HostedZoneId and EvaluateTargetHealth.
+    * `location`: one field of LOCATIONS with its value, in boto3's format.
+    * `instance`: the id of the traffic policy instance that made the record set.
     """
 
     name: str
@@ -268,6 +270,7 @@ def parse_batch(body: bytes) -> ChangeBatch:
 
 
 def _problems(one: RRSet, *, apex: str) -> list[str]:
+    """List the reasons why Route 53 would refuse this record set, regardless of the zone's other records."""
     found = []
     if one.name != apex and not one.name.endswith(f".{apex}"):
         found.append(f"RRSet with DNS name {one.name} is not permitted in zone {apex}")

@@ -1,4 +1,4 @@
-"""The fakes of global load balancers and routing controls (`switches`), by provider name."""
+"""Maps provider names to the lab's fakes of global load balancers and routing controls. The code calls these services "switches"."""
 
 from failover.lab.providers.arc import ArcFake
 from failover.lab.providers.cloudflare_lb import CloudflareLBFake

@@ -1,7 +1,8 @@
-"""The base class for fakes of global load balancers and routing controls (`switches`).
+"""The base class for the lab's fakes of global load balancers and routing controls, such as Azure Traffic Manager and AWS ARC.
 
-A `member` is a pool, endpoint or routing control. A fake's name servers return the addresses of the members that receive
-traffic.
+The code calls such a service a "switch". Its "members" are the pools, endpoints or routing controls that each lead to a
+cluster. A `Row` holds the vendor's JSON objects for one DNS name. A fake's name servers return the addresses of the members
+that receive traffic.
 """
 
 import time
@@ -22,7 +23,7 @@ Row = dict[str, Any]
 
 
 class MemberSetup(NamedTuple):
-    """A pool, endpoint or routing control, as its owner configures it."""
+    """The initial setup of one pool, endpoint or routing control. `on` says whether it normally receives traffic."""
 
     name: str
     address: str
@@ -53,7 +54,7 @@ class SwitchFake(ProviderFake):
     @staticmethod
     @abstractmethod
     def zone_fields(endpoint: str) -> Row:
-        """The vendor's fields of a DNSZone document."""
+        """Return the vendor-specific fields that a policy's DNSZone document needs to use this fake at the URL `endpoint`."""
 
     @abstractmethod
     def served(self, name: str) -> list[str]:
