@@ -1,7 +1,7 @@
-"""Counts changes to each target, for the rate limit (I12).
+"""Counts the changes sent to each target (a cluster or DNS zone), for the limit on changes per second (invariant I12).
 
-A change counts as soon as it is permitted. The journal is written before the change is sent, and meanwhile another run must not
-use the same share of the limit.
+A change counts as soon as the safety rules permit it. The journal is written before the change is sent, and meanwhile another
+run must not use the same share of the limit.
 """
 
 from collections import Counter, defaultdict, deque
@@ -9,7 +9,7 @@ from types import TracebackType
 
 
 class ChangeRate:
-    """By target: changes of the last second, the latest change, and permitted changes that are not sent yet."""
+    """Remembers for each target when changes were sent, and how many are permitted but not sent yet."""
 
     def __init__(self) -> None:
         self._sent: dict[str, deque[float]] = defaultdict(deque)
@@ -40,7 +40,7 @@ class ChangeRate:
         return counts
 
     def permits(self) -> "RateReservation":
-        """A reservation for one batch."""
+        """Returns an empty reservation, with which one batch of changes reserves its share of the rate limit."""
         return RateReservation(self._permitted)
 
 

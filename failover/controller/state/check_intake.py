@@ -1,7 +1,8 @@
-"""Passes each application check result from the vantages to `Checks`, once and in order.
+"""Receives the results of application health checks from the vantages, and passes each to `Checks`, once and in order.
 
-Also stores requests `by name`, which go through DNS as a client's do, for drills and `rto`. Requests on long-lived (`kept`)
-connections are counted separately, so that they affect neither `stopAt` nor `rto`.
+A request *by name* resolves a DNS name such as `shop.example.com`, as a client does. These results are also stored, to measure
+drills and the recovery time (`rto`). Requests on long-lived (`kept`) connections are counted separately, so that they affect
+neither `rto` nor a drill's limit of failed requests (`stopAt`).
 """
 
 from failover.controller.drills.kept_connections import order_id
@@ -55,8 +56,9 @@ class CheckIntake:
         return self._applications[1].get(observation.subject.application)
 
     def _has_path_problem(self, observation: Observation) -> bool:
-        """Whether the vantage also fails the cluster's own probe, although the cluster is not down. The cluster's verdict reports
-        that.
+        """Whether this vantage votes the whole cluster down although the cluster is not down.
+
+        Its failed checks then say nothing about the application. The cluster's verdict reports the network problem.
         """
         cluster = ClusterName(observation.subject.cluster or observation.reached)
         verdict = self._context.judgement.of_cluster(cluster)
@@ -72,6 +74,7 @@ class CheckIntake:
         suspect: str,
         meaning: bool | None,
     ) -> None:
+        """Stores the result of a request by name. `meaning` is whether a client was served, or None if unknown."""
         context = self._context
         if suspect or observation.outcome is Outcome.LOCAL:
             meaning = None

@@ -1,4 +1,8 @@
-"""Computes each application's `duty`: which clusters should serve it now, and whether it may be checked."""
+"""Computes each application's check scope: which clusters should serve it now, and whether health checks may be sent.
+
+For example, a failed check of `shop` in `west` matters only if DNS points to `west` or replicas are ready there. An application
+that scales to zero gets no checks unless it has its own probe, because the requests would keep it running.
+"""
 
 from collections.abc import Collection
 from itertools import islice

@@ -33,7 +33,10 @@ FORMAT = "checkpoint 1"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedJournal:
-    """A frozen copy of the state. Runs and ledgers are stored apart, so that no single piece takes long to convert."""
+    """A frozen copy of `JournalState`, which explains the fields. `resting` holds the baseline replica counts.
+
+    Runs and ledgers (the objects deployed to each cluster) are stored apart, so that no single piece takes long to convert.
+    """
 
     head: int
     hash: str
@@ -79,7 +82,7 @@ def frozen(state: JournalState) -> Frozen:
 
 
 def text_of(parts: Frozen) -> str:
-    """A JSON list with one item a line. The first has the format, and the digest of all other lines."""
+    """Serializes a snapshot as a JSON list with one item per line. The first item has the format and a digest of the others."""
     rest, runs, ledgers = parts
     lines = [canonical_json(one) for one in (rest, *runs, *ledgers)]
     return "[\n" + ",\n".join((json.dumps([FORMAT, _digest(iter(lines)), len(runs)]), *lines)) + "\n]"

@@ -1,7 +1,10 @@
-"""Collects application check results from all vantages, and determines in which clusters clients are served.
+"""Collects application health check results from all vantages, and determines in which clusters clients are served.
 
-Standby controllers do this too. A direct check goes to one cluster, and a request `by name` goes through DNS. An application's
-`duty` says which clusters should serve it.
+A *direct* check goes to one cluster, and a request *by name* goes through DNS, as a client's does. An application without a
+probe of its own gets an *inferred* check, whose answer is judged by comparison: HTTP 404 for `shop` in `east` is a failure if
+`west` passes. An application's `duty` is its `CheckScope`: the clusters that should serve it now.
+
+Standby controllers collect the results too.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
@@ -28,7 +31,7 @@ Places = Mapping[tuple[ApplicationName, ClusterName], str]
 
 
 class CheckKey(NamedTuple):
-    """One series of an application. `host` is "" for the application's own probe."""
+    """Identifies one series of an application's check results. `host` is the DNS name, or "" for its own probe."""
 
     host: str
     cluster: ClusterName
@@ -36,7 +39,10 @@ class CheckKey(NamedTuple):
 
 
 class _DNSAnswer(NamedTuple):
-    """`heard_until`: a vantage that has not asked again by then is gone. `cached_until`: the end of the answer's TTL."""
+    """The clusters in the DNS answer that one vantage last received.
+
+    The vantage counts as gone if it has not asked again by `heard_until`. `cached_until` is the end of the answer's TTL.
+    """
 
     clusters: tuple[ClusterName, ...]
     heard_until: float
@@ -179,6 +185,7 @@ class Checks:
     def _interpret_result(
         self, known: _ApplicationChecks, key: CheckKey, definition: ProbeDefinition, result: CheckResult
     ) -> bool | None:
+        """Returns True if the result shows that clients are served, False if they fail, and None if it shows neither."""
         if not definition.inferred:
             # A probe may use a port or path that the public name does not offer.
             proves = result.outcome is not Outcome.LOCAL and (
@@ -198,7 +205,7 @@ class Checks:
     def _passing_elsewhere(
         self, known: _ApplicationChecks, key: CheckKey, definition: ProbeDefinition
     ) -> tuple[str, Certificate | None]:
-        """Another cluster in which the check passes now, and how."""
+        """Returns another cluster in which the check passes now, with its certificate level, or ("", None)."""
         direct = next(
             (one for at, one in known.definitions.items() if not at.by_name and not one.certificate_only),
             definition,

@@ -65,7 +65,12 @@ from failover.policy.windows import active_window
 
 @dataclass(slots=True, kw_only=True)
 class Context:
-    """Shared state of one controller. Only its own event loop uses it."""
+    """The shared state of one controller. Only its own event loop uses it.
+
+    `ports` are the connections to clusters, DNS and the store. `judgement` holds the current health verdicts. `people_version`
+    is the store's version of `operator_state` (pauses, cordons). `doubt` says why the journal needs a person's review, or is
+    empty.
+    """
 
     ports: Ports
     policy: Policy
@@ -79,7 +84,7 @@ class Context:
     people_version: int = 0
     journal: JournalState = field(default_factory=JournalState)
     claims: dict[ApplicationName, RunId] = field(default_factory=dict)
-    """Applications for which a run is about to open: its id, or that of the run which it supersedes."""
+    """Reserves each application for a run that is about to open. The value is that run's id, or the id of the run it replaces."""
     last_run_number: int = 0
     deciding: bool = False
     """True while automation plans a failover. Pre-scaling pauses, since the plan would miss its changes."""
@@ -154,7 +159,7 @@ class Context:
         return json.loads(found[1]) if found else None
 
     def use_policy(self, policy: Policy | None = None) -> None:
-        """Put a written policy in force, or complete the last one anew after a release has changed."""
+        """Activates `policy`, completed with the deployed manifests. Without an argument, completes the last policy again."""
         self._written = policy or self._written or self.policy
         found = with_releases(self._written, self.releases.effective_releases(self.deploying()))
         if policy is not None or found != self.policy:
@@ -412,7 +417,10 @@ class Context:
         )
 
     def other_versions(self) -> OtherVersions:
-        """Computed anew after a journal entry, or a change of the policy or the releases."""
+        """Returns the clusters that run another version of an application than the desired one.
+
+        The result is cached until the journal, the policy or the deployed versions change.
+        """
         complete = NEVER if self.doubt else self.operator_state.doubt_resolved_at
         key = (
             self.journal.head,
@@ -486,7 +494,7 @@ class Context:
         self.notice("defect", f"{type(error).__name__}: {error}", about=type(error).__name__)
 
     def notice(self, name: str, sentence: str, *, about: str = "", **fields: object) -> None:
-        """Emit an event about trouble that leaves no state behind, and keep it in the status for a while: its condition warns."""
+        """Reports a one-off problem: emits an event, and shows a warning in `status` for a while."""
         self.emit_event(name, sentence, **fields)
         self.notices.add(name, about, sentence, self.now())
 

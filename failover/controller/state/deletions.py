@@ -1,4 +1,8 @@
-"""Deletion orders. They are stored, so that an unreachable cluster's objects are removed once it is back."""
+"""Stores people's requests to delete an application's Kubernetes objects. Such a request is called an *order*.
+
+For example, if `east` is unreachable during `failover delete shop`, the stored request lets the controller remove the objects
+there once `east` is back.
+"""
 
 import json
 from collections.abc import Collection, Iterator, Mapping
@@ -17,14 +21,14 @@ DELETIONS_KEY = "deletions"
 
 @dataclass(slots=True)
 class Deletions:
-    """`ordered`: the latest order for each application, until a deploy cancels it."""
+    """The stored deletion requests. `ordered` holds the latest one for each application, until a deploy cancels it."""
 
     ordered: Mapping[ApplicationName, Deletion] = field(default_factory=dict)
     _version: int = 0
     _stored: str = ""
 
     async def load(self, store: Store) -> None:
-        """Load the saved orders."""
+        """Loads the saved requests."""
         found = await store.get(DELETIONS_KEY)
         if found is not None:
             self._version, self._stored = found
@@ -32,7 +36,7 @@ class Deletions:
             self.ordered = {one.application: one for one in orders}
 
     async def order(self, store: Store, deletion: Deletion, epoch: Epoch | None) -> None:
-        """Save an order before its first change. Raises StoreError, Conflict."""
+        """Saves a deletion request before its first change is made. Raises StoreError, Conflict."""
         await self._save(store, {**self.ordered, deletion.application: deletion}, epoch)
 
     async def cancel(
@@ -42,7 +46,7 @@ class Deletions:
         epoch: Epoch | None,
         before: Deletion | None = None,
     ) -> None:
-        """Cancel an order that a deploy supersedes or that was not carried out. Restores the order `before`, if given."""
+        """Cancels a request that a deploy supersedes or that was not carried out. Restores the earlier request `before`, if given."""
         if before is not None:
             await self.order(store, before, epoch)
         elif application in self.ordered:
@@ -68,7 +72,11 @@ class Deletions:
         identities: Mapping[ClusterName, str],
         silent: Collection[InterruptedDeploy],
     ) -> Iterator[tuple[Deletion, ClusterName, tuple[OwnedObject, ...]]]:
-        """The objects left to remove from clusters that were unreachable at the order, or during its run (`silent`)."""
+        """Yields the objects that still have to be removed from each cluster that missed a deletion.
+
+        Such a cluster was unreachable at the request, or stopped answering during its run (listed in `silent`). `ledger` lists
+        the deployed objects, and `identities` gives each cluster's UID.
+        """
         for name, deletion in sorted(self.ordered.items()):
             fell = {
                 cluster for application, version, cluster in silent if (application, version) == (name, "")

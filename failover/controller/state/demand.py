@@ -1,6 +1,10 @@
-"""Computes demand: how many replicas of each workload clients need.
+"""Computes demand: how many replicas of each workload clients need, and so how many a failover must provide.
 
-Demand follows from the inventories and rollouts of the last 24 h, and from the baseline replicas (`resting` in names).
+Demand is the highest fleet-wide ready count that inventories and rollouts showed in the last 24 h, capped at the desired count.
+If `shop` runs 4 replicas in each of three clusters, its demand stays 12 when `east` fails.
+
+`resting` means baseline replicas, which a cluster runs in normal operation. `moves` describes the evacuations and drains that
+await failback.
 """
 
 from collections import Counter, defaultdict
@@ -143,9 +147,9 @@ class DemandTracker:
         moves: MovesAwaitingFailback,
         now: Now,
     ) -> int:
-        """The peak, at most the replicas that the fleet is asked to run now.
+        """Returns one workload's demand: its peak ready count, capped at the replicas that the fleet is asked to run now.
 
-        While the inventory of one of its clusters is missing, that sum is unknown, and demand is the peak.
+        While the inventory of one of its clusters is missing, that cap is unknown and does not apply.
         """
         peak = max(self._peaks.get((application, workload.ref), {}).values(), default=0)
         for at, total in self._rolled_out.get((application, workload.ref), ()):
@@ -165,9 +169,10 @@ class DemandTracker:
         moves: MovesAwaitingFailback,
         now: Now,
     ) -> int:
-        """The baseline replicas, plus the usual ones of clusters that returned into the placement while they were down.
+        """Estimates demand when a cluster was added back to the placement while it was down. Returns 0 without such a cluster.
 
-        The peak can be lower than this sum, if a person has added replicas elsewhere meanwhile. 0 without such a cluster.
+        The estimate is that cluster's usual replica count plus the baseline replicas of the others. The peak can be lower than
+        this sum, if a person has added replicas elsewhere meanwhile.
         """
         usual = self.usual.replicas.get((application, workload.ref), {})
         rows = replicas_by_cluster(moves, application, workload, inventories, now)

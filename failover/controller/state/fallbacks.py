@@ -1,4 +1,8 @@
-"""Tracks `fallbacks`: disabled routing records that name servers still return. Covers the DNS names that use `steer`."""
+"""Detects name servers that still send clients to a cluster whose DNS record `failover` has disabled.
+
+This covers DNS names with `steer: true`, where another tool owns one routing record per cluster. For example, a drain sets the
+weight of the record for `east` to 0. If the name servers return `east` anyway, that answer is called a *fallback*.
+"""
 
 from collections.abc import Sequence
 

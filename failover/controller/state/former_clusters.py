@@ -1,5 +1,7 @@
-"""Watches workloads without manifests that still run in a cluster which was removed from their placement. No inventory covers
-them.
+"""Watches workloads that still run in a cluster which was removed from their placement.
+
+For example, the policy no longer places `shop` in `east`, but its pods there keep running. The regular read of `east` (its
+inventory) now omits them, so they are read here. Workloads that `failover` deploys from manifests are not covered.
 """
 
 from failover.model.errors import TargetError, Throttled, Unavailable
