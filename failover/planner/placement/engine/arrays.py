@@ -1,8 +1,11 @@
-"""Converts a problem to numpy arrays, with one row for each (demand, site) pair that the rules allow (CSR layout).
+"""Converts the placement engine's input to numpy arrays, on which the rest of the engine computes.
 
-Shapes: D demands, S sites, R resources, P rows. The rows of demand d are `start[d]:start[d + 1]`, ordered by site.
-Sites are ordered by domain and name, demands by tier and then by a hash of their key. So the order of the input does
-not change the answer, and no workload is always served first.
+A site is a cluster and a demand is a workload. There is one row for each (demand, site) pair that the rules allow: a workload
+that may run in `east` and `west` has two rows. Brackets give array shapes: D demands, S sites, R resources, P rows. The rows of
+demand d are `start[d]:start[d + 1]`, ordered by site (CSR layout).
+
+Sites are ordered by domain and name, demands by tier and then by a hash of their key. So the order of the input does not change
+the answer, and no workload is always served first.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -228,7 +231,7 @@ def _freed_resources(demands: Sequence[EngineDemand], request: Ints, resources: 
 
 
 def _prices(sites: Sequence[EngineSite], resources: tuple[str, ...]) -> Floats:
-    """Negative and infinite prices count as 0; `validation` reports them."""
+    """Returns the price of each resource at each site. Negative and infinite prices count as 0; `validation` reports them."""
     table = np.array([[site.price.get(name, 0.0) for name in resources] for site in sites], dtype=np.float64)
     table = table.reshape(len(sites), len(resources))
     return np.where(np.isfinite(table) & (table > 0), np.minimum(table, PRICE_MAX), 0.0)

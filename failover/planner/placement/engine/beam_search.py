@@ -1,15 +1,16 @@
-"""Repacks a few sites (clusters) at a time when replicas stay unplaced although the linear program finds enough capacity.
+"""Repacks a few sites (clusters) at a time, when the placement engine leaves replicas unplaced although the capacity may suffice.
 
-Small sites waste capacity that no whole replica fills, and single moves do not help. So this plan's new replicas are removed
-from a few neighbouring sites, which are then packed again one by one: close to the program's fractions, and as full as a beam
-search can make them. The result is kept if it is better, tier by tier, or equal, because the next sites may gain from the new
-mix.
+Small sites waste capacity that no whole replica fills, and single moves do not help. So the search removes this plan's new
+replicas from a few sites that share demands (workloads). A linear program then proposes fractional counts, such as 2.4 replicas
+in `east`, and a beam search picks nearby integers that fill each site best. The result is kept if it is better, tier by tier,
+or equal, because the next sites may gain from the new mix.
 
-Running replicas, minimums, standby replicas, `whole` demands and demands with a strict spread never move. Groups, weights and
-soft spreads guide the program. The result is deterministic: sites are drawn from a fixed sequence, and work is counted in
-programs, not seconds.
+Running replicas, minimums, standby replicas, demands that must stay at one site (`whole`) and demands with a strict spread over
+failure domains never move. Placement groups, weights and soft spreads guide the linear program. The result is deterministic:
+sites are drawn from a fixed sequence, and work is counted in linear programs, not seconds.
 
-Source: Shaw, "Using constraint programming and local search methods to solve vehicle routing problems" (1998).
+A row is a (demand, site) pair. Brackets give array shapes: D demands, S sites, R resources, P rows, n rows at one site. Source:
+Shaw, "Using constraint programming and local search methods to solve vehicle routing problems" (1998).
 """
 
 from collections.abc import Iterator
@@ -26,7 +27,7 @@ from failover.planner.placement.engine.state import EngineState, missing_by_tier
 
 PACK = STRATEGIES.index(EngineStrategy.PACK)
 WORK_BUDGET = 100_000_000
-"""Limit on multiplications in the programs' dense systems, plus `WORK_EACH` for each program: one or two seconds."""
+"""The limit on multiplications spent on linear programs, each of which also counts `WORK_EACH`. It lasts one or two seconds."""
 WORK_EACH = 300_000
 GAIN_SHARE_MIN = 0.01
 """The search starts only if the linear program places more replicas, by this share of all replicas. Most small fleets gain less."""
@@ -36,7 +37,7 @@ SIMILARITY_BASE = 0.3
 """The constant part of the random factor that scales two sites' similarity when sites are chosen for repacking."""
 BEAM_WIDTH = 32
 DEVIATIONS = (0.02, 0.15)
-"""Cost of one replica more or less than the program's fraction, as a share of its price."""
+"""The penalties for placing one replica more or less than the linear program proposes, as shares of the replica's price."""
 SHORTAGE_PENALTY = 1.5
 """The penalty for capacity that later demands will lack, relative to capacity left over."""
 REPAIR_ATTEMPTS = 30
@@ -46,7 +47,11 @@ SITE_ORDERINGS = 4
 
 @dataclass(slots=True, kw_only=True)
 class Repack:
-    """One search. `weight` [P], `size` [D]: as in the plan. `movable` [D]: demands whose replicas may move one by one."""
+    """Runs one repacking search on the placement in `state`.
+
+    `weight` [P] is the preference for each row, and `size` [D] the size of each demand's replicas. `movable` [D] marks the
+    demands whose replicas may move one by one. `work` is what is left of `WORK_BUDGET`.
+    """
 
     state: EngineState
     spreads: Spreads

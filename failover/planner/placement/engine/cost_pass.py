@@ -1,8 +1,11 @@
-"""Lowers the cost of demands with strategy `cost`, by moving their new replicas to cheaper sites or swapping two replicas.
+"""Makes a placement cheaper for the demands (workloads) with strategy `cost`, by moving or swapping their new replicas.
 
-A move needs free capacity for the replica. A swap needs only the difference in size, and pays off if one demand saves more than
-the other loses. Minimums and the replica count of each placement group, including warm standby replicas, stay unchanged. No
-spread gets worse: no domain exceeds its limit or is emptied.
+A move to a cheaper site (cluster) needs free capacity for the replica. A swap needs only the difference in size, and pays off
+if one demand saves more than the other loses. Minimums and the replica count of each placement group, including warm standby
+replicas, stay unchanged.
+
+A row is a (demand, site) pair. A spread is a rule over failure domains, such as "at most 50 % in one region". No spread gets
+worse: no domain exceeds its limit or is emptied.
 """
 
 import numpy as np
@@ -66,6 +69,9 @@ class MoveConstraints:
         return self._parts(rows[~self._spreads.with_hard[prepared.demand[rows]]])
 
     def _parts(self, rows: Ints, *domains: Rows) -> tuple[Ints, Ints]:
+        """Groups the rows by demand, placement group and `domains`. Returns the sorted rows, and the offsets that delimit the
+        parts.
+        """
         prepared = self._state.prepared
         keys = [
             np.asarray(key, dtype=np.int64) for key in (*domains, prepared.group[rows], prepared.demand[rows])
@@ -118,7 +124,7 @@ class MoveConstraints:
         return bool(self.most(np.array([source]), np.array([target]))[0] > 0)
 
     def moved(self, sources: Ints, targets: Ints, numbers: Ints) -> None:
-        """Count replicas that moved."""
+        """Updates each domain's replica count after `numbers` replicas moved from the rows `sources` to the rows `targets`."""
         for table, held in zip(self._spreads.tables, self._held, strict=True):
             inside = table.slot[sources] >= 0
             np.subtract.at(held, table.slot[sources[inside]], numbers[inside])
@@ -141,9 +147,10 @@ def _domain_limits(state: EngineState, table: SpreadTable, position: int) -> Int
 def _move_to_cheaper(
     state: EngineState, keeps: MoveConstraints, rows: Ints, offset: Ints, table: Floats, *, crosses: bool
 ) -> int:
-    """Moves each part's most expensive movable replicas to its cheapest site with free capacity, all parts at once.
+    """Moves the most expensive movable replicas to the cheapest site with free capacity, and returns how many moved.
 
-    `crosses`: a move may change the spread domain.
+    `offset` splits `rows` into parts, which are handled at once; a replica stays within its part. `table` holds the cost of one
+    replica for each row. With `crosses`, a move may lead into another failure domain.
     """
     prepared = state.prepared
     total = 0

@@ -1,7 +1,8 @@
-"""Finds the optimal placement for tiny problems (one or two sites, few replicas) by dynamic programming.
+"""Finds the optimal placement of demands (workloads) on one or two sites (clusters) with few replicas, by dynamic programming.
 
-A state is the free capacity left at both sites. Among equal states, the placement with the most replicas wins. After each tier,
-only the states with the most replicas of that tier are kept, so higher tiers always come first.
+A search state is the free capacity left at both sites. Among equal states, the placement with the most replicas wins. After
+each tier (priority level), only the states with the most replicas of that tier are kept, so more important tiers always come
+first. A placement lists replica counts by row, which is a (demand, site) pair.
 """
 
 from itertools import groupby, product

@@ -25,12 +25,14 @@ COST = STRATEGIES.index(EngineStrategy.COST)
 
 @dataclass(slots=True, kw_only=True)
 class FillRequest:
-    """The replicas to place in one call of `fill`.
+    """Describes the replicas to place in one call of `fill`.
 
-    `demands` [n], in order. `quota` [n]: replicas of each. `rows` [m]: their rows, delimited by `offset` [n + 1]. `cap` [m]:
-    the most that each row may still take. `weight` [m]. `limits`: spread limits. `order` [n]: sort key if capacity is short;
-    None sorts by hash. `single` [n]: all replicas go to one row, drawn by weight or, if `best` [n], the row with the highest
-    weight.
+    One entry per demand: `demands` lists the demands in order, and `quota` their replicas to place. `order` decides who is
+    served first if capacity is short; None sorts by hash. A `single` demand puts all replicas on one row: the heaviest if it is
+    also marked `best`, else one drawn by weight.
+
+    One entry per row: `rows` lists the demands' rows, `weight` their weights, and `cap` the most that each may still take. The
+    rows of demand i are `rows[offset[i]:offset[i + 1]]`. `limits` bounds the replicas per failure domain.
     """
 
     demands: Ints
@@ -69,8 +71,10 @@ class FillRequest:
 
 
 class SpreadLimits:
-    """Upper limits on groups of rows, for spreads. `slot` [P]: the group of a row, -1 for none; `left`: what each
-    group may still take.
+    """Enforces spread rules such as "at most 50 % in one region" as upper limits on groups of rows.
+
+    Each table is a pair of arrays: `slot` gives each row's group, or -1 for none, and `left` the replicas that each group may
+    still take.
     """
 
     def __init__(self, tables: list[tuple[Rows, Ints]]) -> None:
@@ -118,7 +122,7 @@ def fill_request(
     limits: SpreadLimits | None = None,
     order: Floats | None = None,
 ) -> FillRequest:
-    """An `Ask` over all rows of these demands. `weight` [P] covers all rows, `order` [D] all demands."""
+    """Builds a `FillRequest` over all rows of these demands. `weight` covers all rows of the problem, and `order` all its demands."""
     demands, quota = demands[quota > 0], quota[quota > 0]
     rows, offset = rows_of_demands(state.prepared, demands)
     strategy = state.prepared.strategy[demands]
@@ -166,7 +170,10 @@ def fill(state: EngineState, ask: FillRequest, *, fresh: bool = False) -> None:
 
 
 def _open_rows(state: EngineState, ask: FillRequest) -> Bools:
-    """Returns which rows can take one more replica of a demand that still has a quota, or all replicas of a `whole` demand."""
+    """Returns which rows can take one more replica of a demand that still has a quota.
+
+    If the demand must stay at one site (`whole`), all of its replicas must fit.
+    """
     prepared = state.prepared
     length = np.diff(ask.offset)
     result = (ask.cap > 0) & (ask.weight > 0)
@@ -202,9 +209,9 @@ def _propose(state: EngineState, ask: FillRequest, fresh: bool, number: int) -> 
 
 
 def _shares(weight: Floats, quota: Floats, offset: Ints, held: Rows | None) -> Floats:
-    """Divides each demand's quota among its rows [m], by how far each row is below its weighted share.
+    """Divides each demand's quota among its rows, by how far each row is below its weighted share.
 
-    If `held` is None, the rows count as empty.
+    `held` gives the replicas that each row has already. If it is None, the rows count as empty.
     """
     length, first = np.diff(offset), offset[:-1]
     total = np.add.reduceat(weight, first)

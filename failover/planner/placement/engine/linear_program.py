@@ -43,13 +43,16 @@ GRAIN = 1024
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Program:
-    """The linear program as arrays: one row for each (demand, site) pair, then one for each spread limit that may be
-    exceeded.
+    """Holds the linear program as arrays. A demand is a workload, and a site is a cluster.
 
-    `rows` [p]: row numbers in the problem. `owner` [p + e]: the demand of each row, counted without gaps. `cell` [p +
-    e, k]: the constraints that a row loads: site times R plus resource, then spread domains; the last cell means
-    none. `asked` [p + e, k]: the load, as a share of the constraint's limit. `wanted` [n]: replicas by demand.
-    `bound`, `worth`, `weight` [p + e].
+    There is one row (variable) for each (demand, site) pair, then one for each limit on a failure domain that may be exceeded
+    at a cost. `rows` gives the pairs' row numbers in the placement problem. `wanted` gives the replicas to place for each
+    demand.
+
+    For each row, `owner` is its demand, numbered without gaps; `bound` is its most replicas, `worth` the value of one replica,
+    and `weight` its preference. `cell` lists the constraints that the row counts against, and `asked` the share of each that
+    one replica uses. Constraints are numbered site * resources + resource, then by failure domain; the last of the `cells`
+    means none.
     """
 
     rows: Ints
@@ -71,8 +74,9 @@ def is_small_enough(state: EngineState, demands: Ints) -> bool:
 
 
 def build_program(state: EngineState, spreads: Spreads, weight: Floats, demands: Ints) -> Program | None:
-    """The program for the missing replicas of these demands; None if nothing can be placed. `weight` [P]: without
-    shadow prices.
+    """Builds the linear program for the missing replicas of these demands, or returns None if nothing can be placed.
+
+    `weight` has an entry for every row of the placement problem, and must not be adjusted for scarce capacity (shadow prices).
     """
     prepared = state.prepared
     rows, _ = rows_of_demands(prepared, demands)
@@ -158,8 +162,10 @@ def _with_penalty_rows(
 
 @dataclass(frozen=True, slots=True)
 class Relaxation:
-    """`parts` [p]: fractional replicas at each of `rows`. `gain` [p]: value of a replica there above its value
-    elsewhere. `price` [S * R]: shadow price of all free resources of each site.
+    """Holds the solution of the linear program.
+
+    For each (demand, site) pair, `parts` gives the fractional replicas, and `gain` how much more a replica is worth there than
+    elsewhere. For each site and resource, `price` gives the shadow price (the marginal value) of the entire free amount.
     """
 
     parts: Floats
@@ -168,9 +174,7 @@ class Relaxation:
 
 
 def solve(program: Program) -> Floats:
-    """Returns the fractional replicas [p] at each of the program's rows. After a numerical failure, returns the last feasible
-    point.
-    """
+    """Returns the fractional replicas for each (demand, site) pair. After a numerical failure, returns the last feasible point."""
     return _round_to_grain(_follow_central_path(program).primal[: len(program.rows)])
 
 

@@ -1,9 +1,10 @@
-"""Places one tier by rounding the linear program's fractions to whole replicas, largest replicas first.
+"""Places the replicas of one tier (priority level) by solving a linear program and rounding its answer, largest replicas first.
 
-A site's "budget" is its free capacity, less what the program assigns there to demands not yet rounded. Each demand returns its
-fractions to the budgets and takes whole replicas, rounding up where that exceeds a budget least. Each demand thus corrects the
-previous rounding error, and a site is off by about one replica. Replicas that fit no budget wait for the program's next
-solution.
+The linear program assigns fractional replicas (`parts`) to rows, which are pairs of a demand (workload) and a site (cluster):
+for example, 2.4 replicas of `web` in `east`. A site's budget is its free capacity, less what is assigned there to demands not
+yet rounded. Each demand returns its assigned capacity to the budgets and takes whole replicas, rounding up where that exceeds a
+budget least. Each demand thus corrects the previous rounding error, and a site is off by about one replica. Replicas that fit
+no budget wait until the linear program is solved again.
 """
 
 import numpy as np
@@ -85,7 +86,9 @@ def _domain_limits(state: EngineState, spreads: Spreads, rows: Ints, parts: Floa
 
 
 def _round_one(state: EngineState, rows: Ints, parts: Floats, budget: Floats, domains: Domains) -> None:
-    """Place one demand's `parts` at `rows` as whole replicas. Changes `budget` [S, R]."""
+    """Places one demand's fractional `parts` at `rows` as whole replicas, and updates `budget`, which is indexed by site and
+    resource.
+    """
     prepared = state.prepared
     demand, site = int(prepared.demand[rows[0]]), prepared.site[rows]
     request = prepared.request[demand]

@@ -1,6 +1,9 @@
-"""Places the replicas of one tier, rule by rule: minimums, spread, standby replicas, then placement groups by weight.
+"""Places the replicas of one tier (priority level), rule by rule: minimums, spread, standby replicas, then placement groups by
+weight.
 
-Soft spread limits are exceeded only as a last resort.
+A demand is a workload, a site is a cluster, and a row is a (demand, site) pair. A spread is a rule over failure domains, such
+as "at most 50 % in one region"; a soft one is exceeded only as a last resort. A shadow price measures how scarce a site's
+resource is, and lowers that site's weight. Brackets give array lengths: [D] one entry per demand, [S] per site, [P] per row.
 """
 
 from dataclasses import dataclass
