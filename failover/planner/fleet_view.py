@@ -1,4 +1,8 @@
-"""Indexes a snapshot and its policy for the planner, so that each lookup takes constant time."""
+"""Defines `FleetView`, through which the planner looks up cluster health, workloads and DNS records in constant time.
+
+A view is built for one plan, from a snapshot of the observed fleet, the policy and the request. Its `sources` are the clusters
+that the plan leaves or, in a failback, returns to. An inventory is the last read of a cluster's nodes and workloads.
+"""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -32,18 +36,21 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FleetView:
-    """Snapshot, policy and request of one plan, with indexes. Built by `view_fleet`, never changed.
+    """The snapshot, policy and request of one plan, with indexes. Built by `view_fleet`, never changed.
 
-    `creations`: objects that clusters lack and could get; their workloads are in `states`, with 0 replicas.
-    `has_waiting_replicas`: False only if no inventory shows an unready replica. `behind_probe`: running workloads that answer
-    the cluster's own probe; without them the cluster would look down. `standby`: the true states of webhook servers in standby
-    clusters, which `states` shows as empty. `residents`: all workloads that webhooks need. `keep_one`: running workloads that a
-    rebalance must not empty: those behind a probe, and residents.
-
-    `spares`: replicas that failover added and no move still needs. `outside_windows`: the applications at their baseline,
-    without a time window and beside their database's baseline writer. `unable`: clusters that count as unable to serve an
-    application; only `survivability` sets any. `overrides_used`: rules whose refusals a person overrode; filled during
-    planning.
+    * `published`: each cluster's DNS values. `owners`: the clusters behind each DNS value.
+    * `creations`: objects that clusters lack and could get; their workloads are in `states`, with 0 replicas.
+    * `has_waiting_replicas`: False only if no inventory shows an unready replica.
+    * `behind_probe`: running workloads that answer the cluster's probe; without them the cluster would look down.
+    * `residents`: the workloads that Kubernetes webhooks need.
+    * `standby`: the true states of webhook servers in standby clusters, which `states` shows as empty.
+    * `keep_one`: running workloads that a rebalance must not empty: those behind a probe, and residents.
+    * `spares`: replicas that failover added and no evacuation or drain still needs.
+    * `outside_windows`: applications as in normal operation, with no time window applied and no database moved.
+    * `releases`: each application's version of its manifests. `unproven`: versions whose rollout has not succeeded.
+    * `decisions`: whether and where each database's writer (primary) moves.
+    * `unable`: clusters that count as unable to serve an application; only `survivability` sets any.
+    * `overrides_used`: rules whose refusals a person overrode; filled during planning.
     """
 
     snapshot: Snapshot
@@ -146,7 +153,7 @@ class FleetView:
         return kind.answers_loss or kind is RunKind.PREPARATION
 
     def gets_writer(self, application: Application, cluster: ClusterName) -> bool:
-        """Whether the plan makes a member in this cluster's region the writer that the application is beside."""
+        """Whether the application must be served `beside` its database's writer, and the plan puts that in this cluster's region."""
         decision = self.decisions.get(application.beside) if application.beside is not None else None
         if decision is None or decision.way is None or decision.target is None:
             return False
@@ -202,7 +209,7 @@ class FleetView:
         return state is None or not state.exists
 
     def read_state(self, cluster: ClusterName, workload: WorkloadRef) -> WorkloadState | None:
-        """The workload as the inventory has it, also if it does not exist."""
+        """Return the workload's entry in the cluster's inventory, even if it says that the workload does not exist."""
         seen = self.inventories.get(cluster)
         return seen.workload(workload) if seen is not None else None
 
@@ -255,7 +262,7 @@ class FleetView:
         return False
 
     def just_started(self, application: Application, cluster: ClusterName) -> bool:
-        """Whether runs started the application in an empty cluster so lately that failures of its probe say nothing yet."""
+        """Whether the application was started in this empty cluster so recently that its probe is still expected to fail."""
         refs = application.workloads_at(cluster)
         spare = [found for ref in refs if (found := self.spares.get((cluster, ref))) is not None]
         running = sum(bool(state and state.wanted) for state in (self.state(cluster, ref) for ref in refs))
@@ -379,7 +386,7 @@ def _with_writers(
 
 
 def _with_webhook_servers(fleet: FleetView) -> FleetView:
-    """The view in which a webhook's replica in a standby cluster is neither capacity nor demand."""
+    """Return the view in which webhook servers in standby clusters count neither as capacity nor as demand."""
     found = [
         (one, item)
         for one in fleet.policy.applications

@@ -1,7 +1,11 @@
 """Plans a failback or a `sync` of one application.
 
-Clusters first get the desired version and scale up. Traffic then moves in stages, and replacement replicas are removed last. A
-`sync` is a failback without returning clusters (`sources`), so evacuated domains stay evacuated.
+Clusters first get the desired version (`renewal`) and scale up. Traffic then moves in stages (`ramp`). Last, the replicas that
+had replaced the lost ones elsewhere are removed. `targets` holds the replica count that each workload should reach in each
+cluster.
+
+`fleet.sources` are the returning clusters. A `sync` corrects drift in the same way but has no returning clusters, so evacuated
+domains stay evacuated.
 """
 
 from collections.abc import Collection, Iterator
@@ -66,7 +70,10 @@ def plan_failback(
     free_capacity: FleetCapacity,
     making_capacity: Collection[ClusterName] = (),
 ) -> ApplicationFailback:
-    """Plans one application, or leaves it out with a reason. `making_capacity`: see `give_back`."""
+    """Plan one application's failback or `sync`, or leave the application out with a reason.
+
+    `making_capacity`: clusters in which it must remove replacement replicas, to free capacity for another application.
+    """
     savepoint = free_capacity.savepoint()
     growth = grow_targets(fleet, application, free_capacity)
     if not fleet.sources:
@@ -246,7 +253,9 @@ def _describe_shortfall(
 
 
 def emptied_clusters(fleet: FleetView, application: Application, targets: Targets) -> frozenset[ClusterName]:
-    """Clusters that keep no replica that answers clients, and so leave the application's record sets."""
+    """Return the clusters where the plan removes the last replica that answers clients. They must leave the application's DNS
+    names.
+    """
     after = replicas_after(fleet, targets)
 
     def keeps(cluster: ClusterName) -> bool:

@@ -1,4 +1,9 @@
-"""Builds the rows, notes, refusals and capacity totals that describe a workload's target replicas in a failback or `sync` plan."""
+"""Builds the rows, notes, refusals and capacity totals that describe the replica changes of a failback or `sync` plan.
+
+A row says, for example, that `web` in `east` goes from 0 to 4 replicas, and why. A `Target` holds the count that a workload
+should reach in each cluster (`goal`). The baseline (`resting`) is the count in normal operation, and `home` is a returning
+cluster.
+"""
 
 from collections.abc import Iterator
 
@@ -14,9 +19,10 @@ from failover.planner.target.writers import other_writer_clusters, writer_failba
 
 
 def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
-    """One row for each cluster that has the workload.
+    """Yield a row with the replicas before and after the plan for each cluster that has the workload.
 
-    A single writer keeps no baseline in a cluster where its failback stops it. Otherwise `status` would offer to move it back there.
+    A single writer (a workload that must never run twice) gets the baseline 0 where the failback stops it. Otherwise `status`
+    would offer to move it back there.
     """
     changes = {one.cluster: one for one in changes_of(fleet, target)}
     stopped = other_writer_clusters(fleet, target)[0] if target.single else ()

@@ -1,4 +1,9 @@
-"""Plans the failback or the `sync` of several applications together, so that none blocks capacity that another needs."""
+"""Plans the failback or the `sync` of several applications together, so that none blocks capacity that another needs.
+
+For example, during an outage `shop` ran replacement replicas in `west`, and `reports` was scaled down to make them fit. Once
+`shop`, the giver, removes them, the same plan scales `reports` back up to its baseline, its normal count. A part holds one
+application's steps, and an earlier tier means a higher priority.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace

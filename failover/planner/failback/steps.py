@@ -1,4 +1,9 @@
-"""Builds the steps of a failback or a `sync`: grow, wait, move single writers, return the clients, shrink."""
+"""Builds the ordered steps of one application's failback or `sync`.
+
+The steps scale clusters up, wait for the replicas, move single writers (workloads that must never run twice), change DNS, and
+remove the replacement replicas. The inputs are already decided: `targets` has the replica counts to reach, `renewal` the
+version update of outdated clusters, and `ramp` the staged DNS changes.
+"""
 
 from collections.abc import Collection, Iterable
 
@@ -93,7 +98,9 @@ def _writer_scale_downs(fleet: FleetView, writer: Target) -> list[Resize]:
 def _replicas_to_await(
     fleet: FleetView, application: Application, targets: Collection[Target]
 ) -> list[ReadyTarget]:
-    """The replicas of the clusters that return or grow."""
+    """Return the replica counts that must be ready in the clusters that return, scale up, or follow a new database primary into
+    DNS.
+    """
     found = []
     for target in targets:
         changes = {change.cluster: change for change in changes_of(fleet, target)}

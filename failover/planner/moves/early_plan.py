@@ -1,4 +1,7 @@
-"""Decides whether a plan that was made just before a loss was confirmed may still run. If not, the controller plans again."""
+"""Decides whether a plan that was made just before an outage was confirmed may still run. If not, the controller plans again.
+
+The plan is reused only if its inputs are effectively unchanged: the policy, and the `Snapshot` of health, DNS and workloads.
+"""
 
 from dataclasses import dataclass, fields, replace
 
@@ -11,7 +14,9 @@ from failover.planner.clients.latest_probes import LatestProbes
 COMPARED_SEPARATELY = frozenset(
     {"now", "judgement", "zones", "inventories", "resting", "databases", "usual", "failing_checks"}
 )
-"""All other snapshot fields, including any added later, must be equal. Plans that respond to a loss never read `usual`."""
+"""All other snapshot fields, including any added later, must be equal. The `usual` replica counts are ignored, because plans that
+respond to a loss never read them.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,6 +71,7 @@ def _is_complete_plan(plan: Plan) -> bool:
 
 
 def _health(snapshot: Snapshot, policy: Policy) -> object:
+    """Return the facts about health that must be equal in both snapshots."""
     probes = LatestProbes(judgement=snapshot.judgement, fleet=policy.fleet, now_mono=snapshot.now.mono)
     return [
         (

@@ -8,11 +8,13 @@ from failover.model.policy import Application, OnShortage
 def with_floor_for_partial_outage(
     application: Application, *, lost: int, demand: int, failing_percent: int
 ) -> Application:
-    """Return the application with the floor for a partial outage, or unchanged if the sources are fully down.
+    """Return the application with its `floor` set for a partial outage, or unchanged if every request fails.
 
-    Whatever `floor` and `onShortage` say, traffic moves only once the share of missing replicas is at most the share of failing
-    requests. For example, if half of the fleet fails 40 % of its requests, the floor is 80 %. `lost`: replicas of the sources
-    that the demand needs.
+    The floor is the percentage of the `demand`, the replicas that clients need, that must be ready before traffic moves. `lost`
+    of those replicas are in the failing clusters, which fail `failing_percent` of their requests.
+
+    Whatever the policy's `floor` and `onShortage` say, traffic moves only once the share of missing replicas is at most the
+    share of failing requests. For example, if half of the fleet fails 40 % of its requests, the floor is 80 %.
     """
     if failing_percent >= 100:
         return application

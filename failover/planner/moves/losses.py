@@ -1,5 +1,8 @@
-"""Counts the replicas that each workload loses with the `sources`, the clusters being left, and finds the clusters that may
-replace them.
+"""Counts the replicas that each workload loses in an evacuation or drain, and finds the clusters that may replace them.
+
+The `sources` are the clusters being left, and the demand is the number of replicas that clients need. If `web` has a demand of
+12 and ran 4 in the source `east`, and the others keep 8, then 4 are lost. The result is a `PlacementRequest` per workload, from
+which the placement is computed. `targets` maps each cluster to the reason why it may take no replicas, or to None.
 """
 
 from collections.abc import Mapping
@@ -46,12 +49,13 @@ class Loss:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlacementRequest:
-    """One workload to place, called a *case* in this package. `candidates`: clusters that may take it; `notes`: why
-    others may not.
+    """One workload whose lost replicas must be placed. Variables of this type are often named `case`.
 
-    `closed`: a single writer that still runs elsewhere, so no second one is started. `without_traffic`: clusters
-    whose replicas do not count, because no DNS name sends clients there. `stuck`: replicas that count as lost, because
-    they cannot start where they are.
+    * `candidates`: the clusters that may take replicas. `notes`: why others may not.
+    * `single`: the workload is a single writer, which must never run twice.
+    * `closed`: no new instance of that single writer is started, because it may not move or already runs elsewhere.
+    * `without_traffic`: clusters whose replicas do not count, because no DNS name sends clients there.
+    * `stuck`: replicas that count as lost, because they cannot start where they are.
     """
 
     application: Application
@@ -75,7 +79,7 @@ class PlacementRequest:
     """Candidates whose minimum is what their share of the clients needs."""
 
     def with_minimums(self, least: Mapping[ClusterName, int]) -> "PlacementRequest":
-        """The case in which these clusters get at least so many replicas, as far as their maximums allow."""
+        """Return a copy in which each cluster gets at least its count in `least`, as far as its maximum allows."""
         raised = {
             name: (replace(rule, min_replicas=min(least[name], rule.max_replicas or least[name])), state)
             for name, (rule, state) in self.candidates.items()
@@ -103,7 +107,7 @@ def demand_key(application: ApplicationName, workload: WorkloadRef) -> str:
 
 
 def request_of(workload: Workload, states: list[WorkloadState]) -> tuple[Resources, str]:
-    """See `PlacementRequest.request`."""
+    """Return the largest resource requests of one replica among `states`, and a warning if there are no requests."""
     most: dict[str, int] = {}
     for state in states:
         for name, amount in replica_requests(workload, state).amounts():
@@ -127,7 +131,7 @@ def replica_requests(workload: Workload, state: WorkloadState) -> Resources:
 def placement_requests(
     fleet: FleetView, application: Application, targets: Eligibility
 ) -> tuple[PlacementRequest, ...]:
-    """One case for each workload of an application."""
+    """Return a `PlacementRequest` for each workload of the application."""
     without_traffic = _clusters_without_traffic(fleet, application, targets)
     return tuple(
         _placement_request(fleet, application, workload, targets, without_traffic)
@@ -311,9 +315,10 @@ def candidates(
 
 
 def _last_resort_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
-    """The clusters that fail the application's check. Those that no DNS name lists stay behind them: no client would go there.
+    """Return the clusters that get replicas last, because they fail the application's check.
 
-    If a person overrides `failing-check`, a cluster that has clients gets its usual share of the replicas.
+    If there are any, clusters that no DNS name lists are included, so that they still rank lower: no client would go there. If
+    a person overrides `failing-check`, a cluster that has clients gets its usual share of the replicas.
     """
     last = set(last_resorts(fleet, application))
     if last and FAILING_CHECK in fleet.request.overrides:
@@ -337,8 +342,8 @@ def _rank_by_traffic(
 ) -> dict[ClusterName, int]:
     """Rank clusters so that replacement replicas go where the clients go. A higher number comes later.
 
-    Clusters with clients come first, then standby clusters and each reserve in turn, and last those that no DNS name lists. A
-    reserve that runs the workload comes before an empty one.
+    Clusters with clients come first, then standby clusters and each reserve (listed for a DNS name, but not published) in turn,
+    and last those that no DNS name lists. A reserve that runs the workload comes before an empty one.
     """
     found = standby_order(fleet, application)
     if not application.dns or not (clients := clients_in(fleet, application)).known:

@@ -1,4 +1,8 @@
-"""Decides which clusters get the clients of an application in an evacuation, a steering or a drain."""
+"""Decides which clusters get an application's clients when its traffic leaves a failed or drained cluster.
+
+The replicas are placed first: each `Move` says where one workload runs afterwards. DNS then gains only clusters that can serve
+the application. The result is a `Traffic`, which holds the DNS record changes.
+"""
 
 from collections.abc import Collection
 from dataclasses import replace
@@ -24,7 +28,11 @@ def moved_traffic(
     moves: tuple[Move, ...],
     targets: Eligibility,
 ) -> Traffic:
-    """The record changes that go with these moves of the application's workloads."""
+    """Return the DNS changes that match these `moves` of the application's workloads.
+
+    `cases` are the requests from which the moves were placed. `targets` maps each cluster to the reason why it may take no
+    replicas, or to None.
+    """
     carried: dict[ClusterName, list[bool]] = {}
     for move in moves:
         if move.single and not move.bound and any(not other.single for other in moves):
@@ -81,9 +89,10 @@ def _republished_clusters(
 def _serves_more(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], one: Traffic, other: Traffic
 ) -> bool:
-    """Whether more clients are served after `one`, and they need not wait for a floor that it misses.
+    """Whether the DNS changes `one` serve clearly more clients than `other`, without being blocked by `onShortage: hold`.
 
-    Suppose that a cluster returns with a weight of 80 % and a third of the replicas. The others alone serve more clients.
+    For example, `other` puts a cluster back into DNS with 80 % of the traffic and a third of the replicas, and `one` leaves it
+    out.
     """
     if one.refusal is not None or one.held_back != other.held_back:
         return False
@@ -104,7 +113,7 @@ def _serves_more(
 def _meet_floor(
     fleet: FleetView, application: Application, move: Move, clusters: Collection[ClusterName]
 ) -> bool:
-    """Whether these clusters alone have enough replicas after the move to meet the floor."""
+    """Whether these clusters alone reach the policy's `floor`, the required percentage of the needed replicas, after the move."""
     need = replace(need_of(fleet, application, move.workload, move.loss.demand), follows_names=True)
     after = {row.cluster: row.after for row in move.placements if row.cluster in clusters}
     shares = dict.fromkeys(clusters, Fraction(1, len(clusters)))
