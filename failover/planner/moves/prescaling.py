@@ -33,7 +33,7 @@ from failover.planner.together.groups import published_in
 
 
 def only_additions(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
-    """The steps of an evacuation that add replicas of its own application, within the limits of its autoscalers."""
+    """Reduce one application's evacuation plan to the steps that add its own replicas, within its autoscalers' limits."""
     if part.plan.left_out is not None:
         return part
     application = next(one for one in fleet.policy.applications if one.name == part.plan.application)

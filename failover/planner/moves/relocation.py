@@ -1,6 +1,11 @@
-"""Plans one application's part of an evacuation, steering or drain, or explains why the application is left out.
+"""Plans one application's move away from failed or drained clusters (the `sources`), or explains why it is left out.
 
-The `sources` are the clusters that the application leaves.
+The replicas are already placed, and a `Move` holds the result for one workload. This file adds the DNS changes and the
+refusals, for example when too few replicas would remain: the `floor` is the required percentage of the replicas that clients
+need.
+
+A single writer (`single`) is a workload that must never run twice; `bound` workloads must run in its cluster. `targets` maps
+each cluster to the reason why it may take no replicas, or to None.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -418,6 +423,7 @@ def _all_targets_inspected(fleet: FleetView, move: Move) -> bool:
 
 
 def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...]) -> tuple[str, ...]:
+    """Return the plan's warnings about unreplaced replicas, single writers, and sources that cannot be scaled down."""
     notes = []
     for move in moves:
         if move.unplaced:
@@ -456,7 +462,7 @@ def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...
 def _with_sources(
     fleet: FleetView, placements: tuple[Placement, ...], steps: tuple[Step, ...]
 ) -> tuple[Placement, ...]:
-    """The placements, with the sources' rows as the steps leave them."""
+    """Return the placement rows, updated with the replica counts to which the steps scale the sources down."""
     after = {
         (step.cluster, step.workload): step.after
         for step in steps

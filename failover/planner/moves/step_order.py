@@ -1,6 +1,8 @@
 """Orders the steps of one application's move: add replicas, move traffic and, in a drain, stop ("release") the old replicas.
 
-A single writer is stopped before it is started elsewhere.
+The sources are the clusters being left. In a drain, DNS changes once all replicas are ready. After an outage, it waits only for
+a sufficient share, at most the policy's `floor`. A single writer, a workload that must never run twice, is stopped before it is
+started elsewhere. A step's `needs` are the steps that must finish first.
 """
 
 from collections import Counter
@@ -28,7 +30,10 @@ ZonedChanges = tuple[tuple[ZoneName, RecordChange], ...]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StepOrder:
-    """Builds the steps of one application that may move."""
+    """Builds the steps of one application from its workloads' `moves` and its DNS changes (`traffic`).
+
+    `sheds`: scale-downs of lower-priority applications that free capacity. `placed_elsewhere`: where their replicas restart.
+    """
 
     fleet: FleetView
     application: Application
@@ -50,8 +55,9 @@ class StepOrder:
         return self.application.traffic is TrafficOrder.FIRST and not self.is_drain
 
     def steps(self) -> tuple[Step, ...]:
-        """Shed, add replicas, wait for the floor, change records, wait for the rest; a drain then waits for the old
-        TTL and releases.
+        """Return the steps: free capacity, add replicas, wait until enough are ready, change DNS, and wait for the rest.
+
+        A drain then waits for the old TTL and stops the sources' replicas.
         """
         if self._is_idle():
             return self._verify_remaining_ready()
@@ -203,7 +209,10 @@ class StepOrder:
         added: list[ReadyTarget],
         needs: tuple[StepId, ...],
     ) -> list[Step]:
-        """Clients leave a dead address as soon as that does less harm than staying; the run then waits for the rest."""
+        """Return a wait for enough of the remaining replicas (`rest`) to move traffic, then a wait for all `added` replicas.
+
+        Clients leave a dead address as soon as that does less harm than staying.
+        """
         build, steps = self.build, list[Step]()
         if added:
             steps = [
@@ -302,12 +311,12 @@ class StepOrder:
         return [self.build.wait_ready("whole", rows, needs=needs, reason=reason)] if rows else []
 
     def _required_first_replicas(self) -> list[ReadyTarget]:
-        """One replica of each workload that stays together, in the clusters that get new clients and are not ready yet."""
+        """Return the entries of `_first_replicas` for workloads without which a cluster cannot serve the application."""
         needed = {move.workload.ref for move in self.moves if move.least or (move.single and move.bound)}
         return [row for row in self._first_replicas() if row[1] in needed] if needed else []
 
     def _first_replicas(self) -> list[ReadyTarget]:
-        """One replica of each workload that is not ready yet, in the clusters that get new clients."""
+        """Return a wait target of one replica for each workload in the clusters that are added to DNS but are not ready yet."""
         gaining = {
             owner
             for _, change in self.traffic.changes
@@ -319,7 +328,7 @@ class StepOrder:
         return [(name, ref, 1) for name, ref, _ in self._unready() if name in gaining]
 
     def _floor_is_ready(self) -> bool:
-        """Whether there are new clusters, and the others carry the floor of every workload without them."""
+        """Whether some clusters are not ready yet, but the ready clusters alone reach the floor of every workload."""
         if not self._unready():
             return False
         ready: Counter[WorkloadRef] = Counter()
@@ -343,7 +352,7 @@ class StepOrder:
         ]
 
     def _unready(self) -> list[ReadyTarget]:
-        """Workloads in clusters that serve, where one of them has no ready replica yet."""
+        """Return the planned replica counts of each remaining cluster in which some workload has no ready replica yet."""
         rows = [
             (row.cluster, row.workload, row.after, row.ready)
             for move in self.moves
@@ -402,11 +411,10 @@ def _min_ready_count(rows: Sequence[ReadyTarget]) -> int:
 def split_by_readiness(
     changes: ZonedChanges, unready: Collection[str], served: Collection[str]
 ) -> tuple[ZonedChanges, ZonedChanges]:
-    """Splits record changes after a loss: dead addresses leave first, new ones come once their clusters can serve clients.
+    """Split DNS changes after a loss, so that dead addresses leave first and new ones are added once their clusters can serve.
 
-    (changes that may go at once, changes that wait for the clusters behind the `unready` values).
-
-    A change waits as a whole if none of its other values is `served`: clients would get no serving cluster until then.
+    Return the changes that may be made at once, and those that wait for the clusters behind the `unready` values. A change
+    waits as a whole if none of its other values is `served`, because clients would have no serving cluster meanwhile.
     """
     now: list[tuple[ZoneName, RecordChange]] = []
     later: list[tuple[ZoneName, RecordChange]] = []
@@ -439,7 +447,7 @@ def _values(item: RecordSet | None) -> frozenset[str]:
 
 
 def _without_values(change: RecordChange, values: Collection[str]) -> RecordSet:
-    """The new record set without these values. Those that are switched by their weight keep the old one."""
+    """Return the new record set without activating `values`: new ones are left out, and existing ones keep their old weight."""
     old = change.before.values if change.before is not None else ()
     first = without(change.after, [value for value in values if value not in old])
     stay = {value: change.before.weight_of(value) for value in values if change.before and value in old}

@@ -1,4 +1,8 @@
-"""Keeps a single writer with volume claims in its cluster: elsewhere it would start empty, or on old data (I47)."""
+"""Keeps a single writer, a workload that must never run twice, in the cluster that has its PersistentVolumeClaims.
+
+failover copies no data, so elsewhere the workload would start with empty volumes or old data (invariant I47). It moves only if
+the policy declares its volumes shared or replicated, or a person overrides the rule.
+"""
 
 from collections.abc import Iterable
 

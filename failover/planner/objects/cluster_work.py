@@ -1,4 +1,9 @@
-"""Finds the applies and waits that bring one cluster's Kubernetes objects to a given version of an application."""
+"""Finds the applies and waits that bring one cluster's Kubernetes objects to a given version of an application.
+
+A `Release` holds that version's objects. Each object gets an `ObjectRow` for the printed plan, whose `standing` says how the
+cluster compares with the manifest, and an `ObjectWork` if it must be applied or awaited. `reading` is what was read from the
+cluster, and `owned` is failover's record of an object that it manages.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -69,10 +74,10 @@ def work_in_cluster(
     *,
     held: bool,
 ) -> tuple[list[ObjectRow], list[ObjectWork]]:
-    """Returns the plan rows for one cluster's objects, and the work that the objects need.
+    """Return the plan rows for one cluster's objects, and the work that the objects need.
 
-    Changing an object not managed by failover, or another manager's fields, needs an override. A `held` cluster gets no change,
-    but a Job that runs there for the whole fleet is still awaited.
+    Changing an object not managed by failover, or another manager's fields, needs an override. With `held`, the cluster is held
+    back and gets no change, but a Job that runs there `once` for the whole fleet is still awaited.
     """
     named = {item.ref for item in release.clusters[reading.cluster]}
     found = rows_of(application.name, wanted, reading)

@@ -1,6 +1,8 @@
-"""Compares an application's desired objects with those in a cluster.
+"""Compares the Kubernetes objects in an application's manifests with those in a cluster, to plan a deploy.
 
-The result for each object is its `standing`, for example missing, the same, different, or not managed by failover.
+Each comparison has three inputs: the manifest (`wanted`), the live object (`state`), and the entry in the ledger, failover's
+record of what it has applied (`owned`). The result is the object's `standing`, for example missing, the same, different, or not
+managed by failover. `OWED` means that the object could not be read and its apply is still pending.
 """
 
 from collections.abc import Iterable
@@ -45,7 +47,7 @@ def classify_object(
 def _classify_job(
     wanted: WantedObject, state: ObjectState, owned: OwnedObject | None
 ) -> tuple[ObjectSyncStatus, str] | None:
-    """Standing and detail of a Job that was created as the manifest is now; None for any other."""
+    """Return the status and explanation of a Job that failover created from the current manifest; None for any other Job."""
     if owned is None or owned.digest != wanted.digest or (state.exists and state.uid != owned.uid):
         return None
     if state.exists:
@@ -139,6 +141,7 @@ def _is_settled(row: ObjectRow) -> bool:
 
 
 def _detail(application: ApplicationName, standing: ObjectSyncStatus, state: ObjectState | None) -> str:
+    """Return the explanation shown beside an object's status, such as the fields that differ."""
     if state is None:
         return ""
     if standing is ObjectSyncStatus.REFUSED:

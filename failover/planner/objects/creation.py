@@ -1,7 +1,8 @@
-"""Plans the creation of an application's missing objects in clusters that are about to receive its replicas.
+"""Plans the creation of an application's missing Kubernetes objects in clusters that are about to receive its replicas.
 
-The planner treats such a cluster as having the workload with 0 replicas. The objects are created before the first step that
-scales the workload up.
+For example, `east` is lost and `west` has no Deployment `web`. The planner treats `west` as having it with 0 replicas, and
+creates the objects before the first step that scales it up. They come from a `Release`, one version of the application's
+manifests. Workloads that serve the application's Kubernetes webhooks start first.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -46,7 +47,9 @@ ADOPT = "not-ours"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WebhookServers:
-    """The servers of an application's webhooks in one cluster. `stopped`: those of them and of their helpers that have no replica."""
+    """The workloads that serve an application's webhooks in one cluster. `stopped`: the servers, and workloads they need, at 0
+    replicas.
+    """
 
     servers: tuple[WantedObject, ...]
     stopped: tuple[WorkloadRef, ...]
@@ -219,9 +222,10 @@ def create_before_scale(
     steps: tuple[Step, ...],
     residents: Collection[WorkloadRef] = (),
 ) -> tuple[ApplicationPlan, tuple[Step, ...]]:
-    """The part and its steps, with what each cluster lacks created before it gets replicas. Servers of webhooks start first.
+    """Return one application's plan and steps, extended to create each cluster's missing objects before it gets replicas.
 
-    `residents`: the servers and their helpers that may run in every cluster.
+    Webhook servers start first. `made`: the objects that can be created. `residents`: the webhook servers and the workloads
+    they need, which may run in every cluster.
     """
     grown = [
         one for one in steps if isinstance(one, ScaleStep) and one.after > one.before and one.owner is None
@@ -273,6 +277,7 @@ def _webhooks_start_first(
 def _after_objects(
     step: Step, created: Mapping[ClusterName, ClusterSteps], residents: Collection[WorkloadRef]
 ) -> Step:
+    """Make a scale-up step wait for the objects that are created in its cluster. Other steps stay unchanged."""
     if not isinstance(step, ScaleStep) or step.cluster not in created or step.after <= step.before:
         return step
     needs = created[step.cluster].before_replicas(step.workload, resident=step.workload in residents)
