@@ -1,6 +1,7 @@
-"""Changes that the lab's name servers refused because of a newer fence, written to their log and read back from it.
+"""Writes and parses the log lines in which the lab's name servers record that they refused a former leader's DNS change.
 
-The servers' own log proves the refusal, independently of the controller.
+Each zone has a "fence": a TXT record with the leader's epoch, a number that grows with each new leader. A change from epoch 7
+is refused once the fence says 8. Scenarios use the servers' own log to prove the refusal, independently of the controller.
 """
 
 import json

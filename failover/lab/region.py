@@ -90,16 +90,17 @@ class LabRegion:
             await self.set_faults(request["cluster"], request["light"])
 
     async def _flap(self, request: dict[str, Any]) -> None:
+        """Alternate forever between the request's `dark` fault settings for `down_s` seconds and its `light` ones for `up_s`."""
         while True:
             for state in ("dark", "light"):
                 await self.set_faults(request["cluster"], request[state])
                 await asyncio.sleep(request["down_s" if state == "dark" else "up_s"])
 
     async def set_faults(self, name: str, changes: dict[str, Any]) -> None:
-        """Set faults of one cluster: fields of EndpointFaults under `endpoint`, of ApiFaults under `api`, of Kubelets
-        under `kubelets`. Others stay.
+        """Change some fault settings of one cluster, and keep the others.
 
-        `block`, `unblock`: one source address.
+        `changes` has fields of EndpointFaults under `endpoint`, of ApiFaults under `api`, and of Kubelets under `kubelets`. In
+        the first two, `block` and `unblock` name one source address to block or to allow again.
         """
         endpoint, server = self.endpoints[name], self.servers[name]
         if "endpoint" in changes:

@@ -1,6 +1,7 @@
-"""A strict fake for one profile of Azure Traffic Manager.
+"""A strict fake of one profile of Azure Traffic Manager, for the lab and for tests.
 
-The sources are named in docs/development/provider-details.md.
+A profile divides the traffic of a DNS name among endpoints, here one for each cluster. The API can read the profile, and enable
+or disable an endpoint. The sources are named in docs/development/provider-details.md.
 """
 
 import json
@@ -19,7 +20,7 @@ KINDS = {one[0].lower() + one[1:]: one for one in ("ExternalEndpoints", "AzureEn
 
 
 class TrafficManagerFake(SwitchFake):
-    """A fake Traffic Manager. Each row has a `profile`, but the API serves only the profile of the first DNS name.
+    """A fake Traffic Manager. It holds a `profile` for each DNS name, but the API serves only that of the first name.
 
     * `busy`: this many changes are refused with 409, because another change of the profile is in progress.
     * `monitored`: by endpoint name, the monitor status after the endpoint is enabled. The default is Online.
@@ -30,6 +31,7 @@ class TrafficManagerFake(SwitchFake):
 
     @staticmethod
     def written(name: str, places: Sequence[MemberSetup]) -> Row:
+        """Build the initial weighted profile of a DNS name, with one endpoint for each cluster in `places`."""
         endpoints = [
             {
                 "id": f"{ID}/externalEndpoints/{one.name}",

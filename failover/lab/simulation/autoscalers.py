@@ -1,4 +1,7 @@
-"""Simulates HorizontalPodAutoscalers under rising and falling load. Each scales with its cluster's share of the traffic."""
+"""Simulates the HorizontalPodAutoscalers of the application `ledger` under rising and falling load.
+
+Each cluster's autoscaler follows that cluster's share of the traffic, so replica counts change without the controller's doing.
+"""
 
 from collections import defaultdict, deque
 from math import ceil, sin

@@ -1,4 +1,8 @@
-"""A simulated controller process: it can be frozen, killed or cut off from the network."""
+"""Models a controller's process in the simulation, so that faults can freeze it, kill it or cut it off from the network.
+
+The real controller runs as an asyncio task. "Frozen" means suspended, as by SIGSTOP: the task makes no progress while time
+passes for everybody else.
+"""
 
 import asyncio
 from collections.abc import Callable, Mapping
@@ -16,7 +20,7 @@ from .manifest_folder import ManifestFolder
 
 
 class SimSource(InMemoryPolicySource):
-    """Gives one controller the manifests of the fleet's folder, if there is one."""
+    """One controller's source of application manifests. It rereads the simulated manifest folder, if any, after each change."""
 
     def __init__(self, folder: ManifestFolder | None, holder: str) -> None:
         super().__init__()
@@ -51,7 +55,7 @@ class SimProcess:
     holder: str
     clock: ProcessClock
     paths: Layers
-    """Faults of the whole fleet. `own-network` cuts off every controller."""
+    """The active network faults of the whole fleet. The key `own-network` cuts off every controller."""
     vantage: str = "control"
     controller: Controller | None = None
     task: asyncio.Task[None] | None = None

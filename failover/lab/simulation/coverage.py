@@ -1,6 +1,8 @@
-"""Checks that a sweep of 1,000 seeds exercised every fault, verdict, refusal, oracle and step often enough.
+"""Checks that a batch of 1,000 random simulations exercised every fault, verdict, safety rule, oracle and run step often enough.
 
-A `mark` is the minimum count. Refusals that correct code never reaches are exempt; the tables here give the reason for each.
+Otherwise the simulations could pass without testing anything. A "seed" is one simulation, and a "sweep" is the batch. An
+"oracle" checks one numbered invariant, such as I44, and a "mark" is a minimum count. A safety rule is exercised when it refuses
+a change. Rules that correct code never triggers are exempt; the tables here give the reason for each.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -16,7 +18,7 @@ SEEDS = 1000
 FAULTS_MARK = 50
 MARK = 20
 NOT_IN_INSTALLED = ("vantage-stuck", "vantage-clock-skewed", "vantage-suspended", "reports-doubled", "reports-reordered", "two-controllers")  # fmt: skip
-"""These faults have no effect in a third of the seeds, so `MARK` suffices."""
+"""Faults that have no effect in a third of the seeds. They need only `MARK` occurrences instead of `FAULTS_MARK`."""
 RUNS = {"evacuation": 250, "steering": 120}
 STEPS = {
     "evacuation": ("scale", "wait-ready", "change-records"),
@@ -69,8 +71,9 @@ ENFORCED_EARLIER = {
         "the planner reports the problem for the affected cluster or DNS name, and plans with the remaining ones",
     ),
 }
-"""Second checks: rules that refuse only if an earlier part of the controller has a defect. Mutants and the rules' own
-tests cover them.
+"""Safety rules that refuse only if an earlier part of the controller has a defect.
+
+They are covered by their own tests, and by mutants: controllers with a deliberate defect.
 """
 NOT_SIMULATED = {
     "data": "no seed deletes an application",

@@ -1,4 +1,7 @@
-"""The simulated person who starts a drill again and again, and sometimes stops it."""
+"""Simulates an operator who runs drills: rehearsals that move traffic out of a region and back.
+
+The operator either runs one drill, or starts one after another and sometimes stops one early.
+"""
 
 from random import Random
 

@@ -1,4 +1,8 @@
-"""Compares a scenario's expectations with the true state, the `status` document and the log. Read-only."""
+"""Checks the expectations of a scripted simulation scenario, for example "the DNS name of `shop` points only to `west`".
+
+They are compared with the actual state of the simulated fleet (`world`), the leader's `status` document, and the log. Nothing
+is changed.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -13,9 +17,10 @@ from .world import SimulatedWorld
 
 @dataclass(slots=True)
 class ChangeRecorder:
-    """Records the changes that clusters and zones accepted. Raised fences do not count: clients do not notice them.
+    """Collects the changes that clusters and DNS zones accepted; `see` receives each simulation event.
 
-    `lost`: by application, the share of requests that fail now.
+    A new leader's fence markers do not count, because clients do not notice them. `lost` is the share of requests that fail
+    now, by application.
     """
 
     changes: list[trace.Applied] = field(default_factory=list)
@@ -128,6 +133,7 @@ def _describe_wait(row: RunRow) -> str:
 
 
 def _missing_codes(what: str, wanted: list[str], standing: Sequence[AlertRow | RefusalRow]) -> Iterator[str]:
+    """Yield a sentence for each `wanted` code that is missing from `standing`, the alerts or refusals that `status` shows."""
     codes = {str(item["code"]) for item in standing}
     for code in wanted:
         if code not in codes:

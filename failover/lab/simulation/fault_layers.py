@@ -1,4 +1,7 @@
-"""Overlapping faults: each can start and end independently of the others on the same target."""
+"""Keeps track of simulated faults that overlap on the same target, so that each can start and end independently.
+
+For example, if one fault kills a region and another kills a cluster in it, that cluster stays dead until both have ended.
+"""
 
 from collections.abc import Callable
 from typing import Any

@@ -43,7 +43,10 @@ def clone_by_hand(world: SimulatedWorld, cluster: ClusterName) -> None:
 
 
 def reclone_broken_standbys(world: SimulatedWorld, conditions: Iterable[Condition]) -> None:
-    """Clone each database member that a condition reports as not replicating or impossible to fence, if it suggests no command."""
+    """Act as an operator who re-clones the database members that `status` reports as not replicating or impossible to stop.
+
+    Findings for which `status` suggests a command are skipped.
+    """
     for one in conditions:
         if one.code in ("copy-diverged", "copy-behind", "two-writers") and not one.commands:
             for name in world.clusters:

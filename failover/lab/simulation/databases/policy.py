@@ -1,4 +1,8 @@
-"""Adds a random database to a seed's policy, and chooses how the applications use the database."""
+"""Adds a randomly configured database, `orders`, to the policy of a simulation.
+
+The random seed chooses the driver, the members, when a standby may be promoted, and how the simulated applications `shop` and
+`ledger` use the database.
+"""
 
 from dataclasses import replace
 from random import Random
@@ -13,7 +17,10 @@ AFTER_S = 30.0
 
 
 def with_database(policy: Policy, seed: int) -> Policy:
-    """Return the policy with a database that `shop` uses, usually with `beside`. In some seeds `ledger` uses the database too."""
+    """Return the policy with a database that `shop` uses, and for some seeds `ledger` too.
+
+    `shop` usually gets `beside`, which means that it is served only in the region of the database's primary.
+    """
     dice = Random(f"database/{seed}")  # noqa: S311 - reproducible, not secret
     driver = dice.choices((Driver.CLOUDNATIVE_PG, Driver.PATRONI), (3, 1))[0]
     promote = dice.choices(tuple(Promote), (2, 3, 4))[0]

@@ -1,4 +1,8 @@
-"""The simulated database driver of one controller process. It reaches each database member through its cluster's API server."""
+"""Connects one simulated controller to the simulation's fake database, in place of a real database driver.
+
+Each database member (the instance in one cluster) is reached through its cluster's API server, so that server's faults apply.
+Reads and role changes are recorded as `trace` events, against which the simulation checks its invariants.
+"""
 
 from failover.lab.fakes.database import InMemoryDatabaseDriver
 from failover.lab.simulation import trace
@@ -26,6 +30,7 @@ class SimDriver(InMemoryDatabaseDriver):
         self._paths = {name: SimClusterPort(world, world.clusters[name], process) for name in world.clusters}
 
     async def look(self, cluster: ClusterName) -> MemberReport:
+        """Read the state of a cluster's database member. A fault can delay the answer, so that it arrives out of date."""
         look = await super().look(cluster)
         if late_s := self._database.trouble.top((cluster, "late_s"), 0.0):
             await self._sim.clock.sleep(late_s)
@@ -34,6 +39,7 @@ class SimDriver(InMemoryDatabaseDriver):
         return look
 
     async def fence(self, permit: Permit, change: DatabaseChange) -> None:
+        """Send a role change, and stall while the controller is frozen. `demote` and `promote` are this same method."""
         await self._process.wait_while_frozen()
         try:
             await super().fence(permit, change)
@@ -43,6 +49,7 @@ class SimDriver(InMemoryDatabaseDriver):
     demote = promote = fence
 
     def _change(self, permit: Permit, change: DatabaseChange) -> None:
+        """Apply and record a role change. With CloudNativePG, raises FencedOff if a newer leader has taken over the cluster."""
         sim, fence = self._sim, self._sim.clusters[change.cluster].fence or 0
         if self._database.database.driver is Driver.CLOUDNATIVE_PG and permit.epoch < fence:
             raise FencedOff(

@@ -1,4 +1,8 @@
-"""Chooses random faults, and their times, for a seed with a database."""
+"""Chooses the random faults, and their times, for a simulation that has a database.
+
+First come one to three "losses": faults that call for moving the writer (the database's primary), such as killing its region.
+The other faults start near those moments, so that they disturb the move.
+"""
 
 from collections.abc import Iterator, Sequence
 from random import Random
@@ -16,16 +20,17 @@ GENERAL_FAULTS = (
 )  # fmt: skip
 """The general faults that can disturb a database switchover or failover."""
 UNREACHABLE_WRITER_FAULTS = ("writers-region-killed", "writers-region-cut-off")
-"""Drawn twice as often: few of them end in a promotion."""
+"""These losses are chosen twice as often as the others, because few of them end in the promotion of a standby."""
 LASTING_SHARE, PAGED_SHARE = 0.35, 0.4
 
 
 def database_faults(
     dice: Random, rotation: int, only: Sequence[str]
 ) -> Iterator[tuple[str, float, float, bool]]:
-    """Yield (fault, start, duration, whether the fault is lasting).
+    """Yield (fault name, start, duration, whether the fault is lasting), with times in seconds.
 
-    The writer has to move up to three times, and the other faults start near those moves.
+    `dice` is the random generator. `rotation` selects one database fault that is always included, so that each gets its turn.
+    `only`, if not empty, names the faults to use instead; losses are still added if it names none.
     """
     own = faults_of(TROUBLE)
     losses = [name for name in only if FAULTS[name].area == LOSS] or [

@@ -1,4 +1,8 @@
-"""The actual state of a simulated fleet's database: a fake that follows its clusters' faults and keeps a history for the oracles."""
+"""The actual state of the database in a simulation, as opposed to what the controller believes about it.
+
+The fake database has one member in each of several clusters; the "writer" is the primary. A member fails or is cut off together
+with its cluster. The history of each member's roles is kept for the oracles, which check the simulation's invariants.
+"""
 
 from random import Random
 from typing import NamedTuple
@@ -56,7 +60,9 @@ class SimDatabase(DatabaseWorld):
         return ref != WEB or not self.beside or cluster in self._home
 
     def install(self, seed: int, zones: dict[ZoneName, SimZone]) -> None:
-        """Create the writer's DNS record. In half of the seeds, give the single writer of `ledger` a volume claim."""
+        """Create the writer's DNS record. In half of the simulations, give `ledger`'s single-writer workload a
+        PersistentVolumeClaim.
+        """
         if self.database.dns is not None:
             zones[ZONE].set_records(self.database.dns.leading_to(self.database.members[0]))
         if Random(f"claims/{seed}").random() < CLAIMS_SHARE:  # noqa: S311 - reproducible, not secret
@@ -99,6 +105,7 @@ class SimDatabase(DatabaseWorld):
         return next((one for one in other[shared:] if one.at is not None), None)
 
     def _remember(self, member: InMemoryDatabaseMember) -> None:
+        """Record the member's current roles in `history`."""
         roles, history = Roles(member.configured, member.role, member.source), self.history[member.cluster]
         if history and history[-1][1] == roles:
             history.pop()

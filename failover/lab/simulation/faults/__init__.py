@@ -1,7 +1,7 @@
-"""All faults that seeds and scenarios can use. Importing this package fills the table `FAULTS`.
+"""All faults that random simulations and scripted scenarios can inject. Importing this package fills the table `FAULTS`.
 
-To add one, write a function `(world) -> Undo | None` in the module of its area and put `@fault("name", ...)` above it.
-It returns the function that ends the fault, or None if the fault is over at once.
+To add one, write a function `(world) -> Undo | None` in the module of its area and put `@fault("name", ...)` above it. It
+returns the function that ends the fault, or None if the fault is over at once.
 """
 
 from . import (

@@ -1,7 +1,7 @@
-"""Faults during the prune of a second namespace, called the `annex`.
+"""Simulated faults that disturb `failover prune`, which deletes objects that are no longer in an application's manifests.
 
-Operators add the namespace to the application and then prune it. Meanwhile, other clients create objects there or block the
-deletion of managed objects. Only fleets with manifests use these faults.
+Simulated operators deploy a second namespace, called the "annex", with the object `NOTES` in it, and then prune both.
+Meanwhile, other Kubernetes clients create objects there or block the deletion. Only fleets with manifests use these faults.
 """
 
 import asyncio
@@ -111,6 +111,7 @@ def _clusters_with_annex(world: SimulatedWorld) -> list[SimCluster]:
 def _create(
     cluster: SimCluster, group: str, plural: str, metadata: RawObject, *, foreign: bool = True
 ) -> RawObject:
+    """Create an object as another Kubernetes client. `foreign` records it as one that `failover` must not delete."""
     namespace = "" if plural == "clusterroles" else ANNEX.name
     address = ApiPath(group, plural, namespace, "", {"fieldManager": OTHER_FIELD_MANAGER})
     body = {"metadata": {**metadata, "namespace": namespace} if namespace else metadata}

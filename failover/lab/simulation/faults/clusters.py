@@ -1,4 +1,10 @@
-"""Faults of regions, datacenters and clusters: machines, control planes and data planes, alone or many at once."""
+"""Simulated faults of regions, datacenters and clusters: of their machines, API servers (control plane) and endpoints (data
+plane).
+
+Each `@fault` function breaks a part of the simulated fleet, `world`, usually chosen at random. It returns the function that
+ends the fault (`Undo`), or None if nothing needs undoing. An `Outcome` is what probes get meanwhile, such as a timeout. In a
+"gray" failure, only some requests fail.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -43,6 +49,7 @@ def kill_clusters(world: SimulatedWorld, names: Sequence[ClusterName], outcome: 
 
 
 def break_path(world: SimulatedWorld, key: object, value: object) -> Undo:
+    """Start a fault on the network path `key`, for example ("data", cluster), and recompute which clusters serve clients."""
     undo_layer = world.paths.put(key, value)
     world.refresh_serving()
 
@@ -140,7 +147,7 @@ def datacenter_slow(world: SimulatedWorld) -> Undo:
 
 
 def kill_and_partly_recover(world: SimulatedWorld, names: Sequence[ClusterName]) -> Undo:
-    """The clusters come back with one node of three; the other pods wait for their nodes."""
+    """Kill the clusters, and bring them back after 10 to 40 s with one node of three. The other pods wait for their nodes."""
     dead = kill_clusters(world, names, Outcome.REFUSED)
     machines = [lose_nodes(world.clusters[name], 2, noticed_s=NEVER_NOTICED_S) for name in names]
     asyncio.get_running_loop().call_later(world.random.uniform(10.0, 40.0), dead)
