@@ -1,4 +1,9 @@
-"""Turns verdicts into runs: finds outages, has them planned, checks the guards, and opens or widens a run."""
+"""Decides what automation does about outages, and starts automation's background jobs.
+
+For each outage (`case`), the loop has a plan made, checks the plan against the safety rules (guards), and records it as a new
+run. If a run already handles that region, the loop widens the run instead: when `east-2` fails after `east-1`, the running
+evacuation is extended to cover both. A steering is a run that moves traffic away but leaves the cluster's workloads running.
+"""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -39,7 +44,7 @@ from failover.model.steps import ChangeRecordsStep, ScaleStep
 from failover.planner import widen
 
 DNS_FIRST_S = 1.0
-"""The longest time after a verdict for which the status, and so the page, waits for the DNS changes."""
+"""The longest time after a confirmed outage for which status updates and paging wait, so that DNS changes go first."""
 REPLAN_DELAY_FACTOR, REPLAN_DELAY_MAX_S = 20.0, 5.0
 """While a run handles an outage, replanning waits this multiple of the last planning time, because planning stalls the run."""
 
@@ -128,6 +133,7 @@ class AutomationLoop:
         return [abort] if any(find()) else []
 
     def _due(self, case: Outage, now: float) -> bool:
+        """Return whether to decide on this outage now: it is new, has changed, or was last decided long enough ago."""
         last = self._considered.get(case.key)
         if case.failing_percent < 100:
             fleet, judgement = self.context.policy.fleet, self.context.judgement
@@ -156,6 +162,7 @@ class AutomationLoop:
                 self.context.deciding = False
 
     async def _decide(self, case: Outage) -> None:
+        """Plan the response to one outage, then open or widen runs for what the guards allow and record what they refuse."""
         context = self.context
         plan, snapshot = await self._planner.plan(case)
         _, known_since = outage_times(context, case.sources)
@@ -197,7 +204,10 @@ class AutomationLoop:
                 self._on_opened()
 
     async def _replicas_still_pending(self, plan: Plan) -> bool:
-        """Check with a fresh inventory that the replicas the plan releases are still pending. If not, a new plan is needed."""
+        """Read the clusters again, and return whether the stuck replicas that the plan removes are still not ready.
+
+        If some have become ready, a new plan is needed.
+        """
         observed = self.context.observed
         given_up = {
             (step.cluster, step.workload): step.after
@@ -208,7 +218,7 @@ class AutomationLoop:
         return all((observed.ready_at(*key) or 0) <= after for key, after in given_up.items())
 
     def _split_by_mode(self, plan: Plan) -> list[tuple[Plan, bool]]:
-        """The part of the plan that may run now, and the part that needs approval; each with whether it is approved."""
+        """Split the plan into what may run now and what needs approval. Returns (plan, approved) pairs."""
         included = [part for part in plan.applications if part.left_out is None]
         situation = self.context.guard_context()
         at_once = frozenset(
@@ -231,6 +241,7 @@ class AutomationLoop:
         return found
 
     def _recommend(self, case: Outage, plan: Plan) -> None:
+        """Keep the plan for `status` if it has changes for applications whose `mode` does not let automation act."""
         shown = [
             part for part in plan.applications if part.left_out is not None and part.left_out.code == "mode"
         ]
@@ -256,7 +267,7 @@ class AutomationLoop:
     # -- widening ------------------------------------------------------------------------------------------------------
 
     def _covering_runs(self, case: Outage) -> tuple[Run, ...]:
-        """Unfinished automatic runs away from the same region, for the same reason.
+        """Return the unfinished automatic runs that already respond to an outage of the same region.
 
         Applications that are in none of them (refused before, or waiting for approval) are decided separately.
         """
@@ -307,7 +318,7 @@ class AutomationLoop:
 
 
 def _waiting_for_capacity(plan: Plan) -> Iterator[Refusal]:
-    """Applications that were moved and still lack replicas: planned again as soon as there is capacity."""
+    """Yield a refusal for each moved application that still lacks replicas. They are placed as soon as there is capacity."""
     for part in plan.applications:
         if part.left_out is None and part.unplaced:
             yield replace(

@@ -1,6 +1,10 @@
 """Reads the affected DNS zones and plans the response to an outage.
 
-Both start just before the outage is confirmed, so that neither delays the failover. A `preparation` is a pre-scaling run.
+A failure must last for the policy's `confirm` time before automation acts; "the verdict" here is the end of that wait. Reading
+and planning start just before it (the head start), so that neither delays the failover. The early plan is used only if its
+inputs have not changed since.
+
+A `preparation` is a pre-scaling run, which starts replacement replicas during the wait.
 """
 
 from dataclasses import dataclass
@@ -24,7 +28,7 @@ CATCH_UP_S = 2.0
 PRESCALING_CATCH_UP_S = 0.1
 """How long a plan waits for the inventories of clusters that are being pre-scaled."""
 EARLY_PLAN_LEAD_S = 1.3
-"""The time for planning before the verdict."""
+"""How long before the expected verdict the early planning starts."""
 EARLY_WORKLOADS_MAX = 500
 """Above this many workloads there is no early plan, because planning would not finish before the verdict."""
 VERDICT_DELAY_MAX_S = 1.5
@@ -35,6 +39,8 @@ ZONE_FRESH_S = 0.3
 
 @dataclass(slots=True)
 class _HeadStart:
+    """The early plan and zone reads for an outage that is about to be confirmed."""
+
     outage: Outage
     began_mono: float
     early: EarlyPlan | None = None

@@ -1,4 +1,9 @@
-"""Finds the outages to which automation may respond: confirmed losses and flapping regions."""
+"""Groups the clusters' health verdicts into outages, the units that automation plans for.
+
+An outage is a confirmed loss of clusters in one region, one application's failure in one cluster, or a flapping region.
+Clusters that are DOWN call for an evacuation. The other cases call for a steering, which moves traffic away but leaves the
+cluster's workloads running. A `Judgement` holds the current verdicts of all clusters.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -18,10 +23,11 @@ from failover.planner.records.record_changes import values_of
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outage:
-    """Clusters of one region that automation may move traffic away from.
+    """Failing clusters (`sources`) of one region that automation may move traffic away from.
 
-    `beside`: these clusters only lose their traffic, while others in the region are evacuated. `failing_percent`: below 100 for
-    flapping clusters, which are never confirmed down.
+    `applications` is set if only those applications fail there. `beside` means that these clusters only lose their traffic,
+    while others in the region are evacuated. `failing_percent` is below 100 for flapping clusters, which are never confirmed
+    down.
     """
 
     region: RegionName

@@ -1,7 +1,10 @@
-"""Plans pending object changes (`find_pending_changes`).
+"""The automatic job that completes a person's deploy or deletion in the clusters that have not received it yet.
 
-These are the creations and deletions that a cluster missed while unreachable, and the versions that standby clusters get once a
-Rollout is promoted. A person ordered them, so they run in every `mode`. A pause stops them.
+For example, `west` was unreachable during `failover deploy shop`; once it answers, the job creates the objects that it lacks.
+The job also gives standby clusters the new version once an Argo Rollout is promoted. A `release` is one version of an
+application's Kubernetes objects.
+
+A person requested these changes, so they run in every `mode`. A pause stops them.
 """
 
 from collections.abc import Hashable, Iterable, Mapping
@@ -31,6 +34,7 @@ class PendingObjects(AutomationJob[tuple[PendingClusterChanges, ...]]):
         super().__init__(context, Attempts(after_attempt=(30.0, 3600.0)))
 
     def due(self) -> tuple[PendingClusterChanges, ...] | None:
+        """Return the pending changes for the next run: one application's, all of the same kind. None if nothing is due."""
         context, now = self.context, self.context.now().mono
         found = tuple(
             pending_change for pending_change in find_pending_changes(context) if not pending_change.waits_for
@@ -83,7 +87,7 @@ class PendingObjects(AutomationJob[tuple[PendingClusterChanges, ...]]):
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
     async def _plan_removal(self, pending: tuple[PendingClusterChanges, ...]) -> Proposal | None:
-        """The plan that completes a person's deletion order."""
+        """Plan the deletions that these clusters missed. Returns None if a newer command has replaced the person's request."""
         context = self.context
         deletion = context.releases.deletions.ordered[pending[0].application]
         request = PlanRequest(
@@ -106,7 +110,7 @@ class PendingObjects(AutomationJob[tuple[PendingClusterChanges, ...]]):
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
     async def _record_kept_objects(self, deletion: Deletion, plan: Plan) -> None:
-        """Remove the objects that the plan keeps from the pending deletion."""
+        """Record in the stored deletion request which objects the plan keeps, so that they no longer count as pending."""
         context, (part,) = self.context, plan.applications
         deletions, kept = context.releases.deletions, staying_uids(context, part.objects)
         if not kept or part.left_out is not None or deletions.ordered.get(part.application) is not deletion:

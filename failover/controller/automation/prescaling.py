@@ -42,7 +42,7 @@ class SuspectedLoss:
 
 
 class PreScalingJob(AutomationJob[SuspectedLoss]):
-    """Adds replacement replicas for a suspected loss: once, until other clusters of the region fail."""
+    """Adds replacement replicas once for each suspected loss, and again if more clusters of the region fail."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context, Attempts(after_attempt=(RETRY_S, RETRY_S), after_run=NEVER_AGAIN))
@@ -73,6 +73,7 @@ class PreScalingJob(AutomationJob[SuspectedLoss]):
     def _suspicion(
         self, region: RegionName, entries: Sequence[ClusterEntry], now: float
     ) -> SuspectedLoss | None:
+        """Return the region's unconfirmed loss, or None. Waits up to one probe interval while more clusters start to fail."""
         judgement = self.context.judgement
         verdicts = [found for entry in entries if (found := judgement.of_cluster(entry.name)) is not None]
         failing = [found for found in verdicts if found.kind.no_longer_serves]
@@ -103,6 +104,7 @@ class PreScalingJob(AutomationJob[SuspectedLoss]):
         return Proposal(plan=plan, snapshot=snapshot)
 
     def select(self, allowed: Plan) -> Plan | None:
+        """Keep only the applications that have `mode: auto` and get replicas."""
         adding = {step.application for step in allowed.steps if isinstance(step, ScaleStep)}
         names = frozenset(
             part.application
@@ -192,6 +194,7 @@ class PreScalingCleanup(AutomationJob[tuple[Run, ...]]):
         return [name for name in run.plan.sources if name in named]
 
     async def plan(self, standing: tuple[Run, ...]) -> Proposal | None:
+        """Plan the removal of the replicas that the pre-scaling runs in `standing` have added."""
         context = self.context
         if any(automation_blockers(context.guard_context())):
             return None

@@ -1,4 +1,9 @@
-"""The command `store-attach`: ends the controller of a detached store, so that its process brings the store back to etcd."""
+"""Handles `failover store attach`, which moves a controller's state back into etcd.
+
+When etcd has lost its quorum, `failover store detach` lets one controller continue on a local copy of the store. This command
+reverses that. The handler only checks and records the request, then stops the controller; the surrounding process does the
+move.
+"""
 
 import asyncio
 from typing import Protocol

@@ -67,6 +67,7 @@ class CheckCommands:
         return {"results": results, "controller": holder}
 
     async def check_live(self, request: api.Nothing, caller: Caller) -> api.Data:
+        """Check the policy against the real fleet, notifiers and etcd members, for `failover validate --live`."""
         context = self._context
         found = await check_live(
             context.policy, self._status(), context.releases.manifests.values(), context.document
@@ -78,6 +79,7 @@ class CheckCommands:
         return {"results": found, "controller": context.ports.identity.holder}
 
     async def _zones(self, check: Callable[..., Awaitable[object]], request: api.Zones) -> api.Data:
+        """Run `check` on the requested DNS zones, and return its results."""
         context = self._context
         return {
             "results": await check(

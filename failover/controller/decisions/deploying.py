@@ -1,6 +1,8 @@
-"""Collects the input of a deploy plan (desired and live objects), and saves the deployed version.
+"""Collects the input for the plan of `failover deploy`, and saves which version was deployed.
 
-A `release` is one version of an application's objects. A `reading` is a cluster's live objects.
+The planner compares a `release`, which is one version of an application's Kubernetes objects, with a `reading` of each cluster,
+which holds the objects that exist there now. `releases.wanted` comes from the current manifest files, and `releases.deployed`
+from the last deploy. A `part` is one application's share of a plan.
 """
 
 import asyncio
@@ -85,7 +87,11 @@ def _releases(context: Context, wanted: PlanRequest) -> tuple[Release, ...]:
 
 
 def _with_inherited_settings(context: Context, release: Release) -> Release:
-    """Keep the old behaviour in the release if the application predates `together` and its policy does not set that field."""
+    """Carry settings of earlier deploys over to the release.
+
+    An application that was deployed before the policy field `together` existed keeps its behaviour unless its policy sets that
+    field. Workloads that still serve a webhook stay marked.
+    """
     predates = any(
         one.name == release.application and one.predates_together for one in context.policy.applications
     )
@@ -131,7 +137,7 @@ def _require_named(releases: Iterable[Release], names: Iterable[str]) -> None:
 
 
 def earlier_version(context: Context, application: ApplicationName) -> Release:
-    """The version before the last. Raises UsageError where there is none."""
+    """Return the release that was deployed before the latest one, for a rollback. Raises UsageError if there is none."""
     found = context.releases.deployed.get(application)
     if found is None or found.previous is None:
         raise UsageError(f"the store has no earlier version of {application}")
@@ -244,8 +250,10 @@ def _last_deploy_notes(
 
 
 def release_needs_saving(context: Context, plan: Plan) -> bool:
-    """Whether a deploy must be saved even if it changes nothing now: it brings another version, cancels a deletion order, or
-    misses an unreachable cluster. Likewise a failback that only ends earlier runs.
+    """Return whether a deploy must be saved even if it changes nothing now.
+
+    That is so if it brings another version, cancels a requested deletion, or misses an unreachable cluster. It is also so for a
+    failback that only marks earlier runs as reverted.
     """
     if plan.run_kind is RunKind.FAILBACK:
         return bool(plan.reverts)
@@ -262,7 +270,7 @@ def release_needs_saving(context: Context, plan: Plan) -> bool:
 
 
 def _pending_clusters(part: ApplicationPlan) -> list[ClusterName]:
-    """The clusters that get the version later."""
+    """Return the clusters that get the version later, because they are unreachable or wait for a Rollout's promotion."""
     return [
         *(row.cluster for row in part.objects if row.standing is ObjectSyncStatus.OWED),
         *part.awaits_promotion,
@@ -299,7 +307,7 @@ def _traits(release: Release) -> tuple[bool, list[Traits]]:
 
 
 def _find_release(context: Context, application: ApplicationName, version: str) -> Release | None:
-    """The release of this version: the one of the manifests, or the one before the last."""
+    """Return the release with this version, from the current manifests or from the deploy before the latest one."""
     deployed = context.releases.deployed.get(application)
     known = (context.releases.wanted.get(application), deployed.previous if deployed is not None else None)
     return next(

@@ -1,4 +1,9 @@
-"""The command `store-detach`: turns this controller's local copy into an independent store when etcd has no quorum."""
+"""Handles `failover store detach`, which lets one controller continue alone when etcd has lost its quorum.
+
+Each controller keeps a local copy of the state in etcd. The command turns that copy into an independent store, with automation
+paused. The new store gets a much higher epoch (the number of a leader's term), so that clusters and zones can reject former
+leaders.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -90,6 +95,7 @@ class DetachCommand:
         return answer
 
     def _refusals(self, trouble: str) -> Iterator[Refusal]:
+        """Refuse while etcd works or another controller leads. `trouble` says why etcd is unusable, or is empty."""
         context = self._context
         if not trouble or context.leadership.lease is not None:
             yield Refusal(

@@ -1,4 +1,7 @@
-"""Operators' commands that hold automation back, or release it: `pause`, `resume`, `ack`, `cordon`, `uncordon`.
+"""Handles the commands with which operators restrict automation, or lift a restriction.
+
+`pause` stops automation and `resume` restarts it. `cordon` keeps new replicas out of a domain, or stops a vantage from voting,
+until `uncordon`. `ack` ends a hold-down, the period in which a flapping cluster receives no replicas.
 
 A pause takes effect before it is journaled, and its end is journaled before it takes effect: if one of the two writes fails,
 the person gets an error and automation stays paused.
@@ -78,7 +81,10 @@ class HoldCommands:
         return await self._journal_command("pause", request, caller, {"paused": to_plain(pause)})
 
     async def resume(self, request: api.OnTarget, caller: Caller) -> api.Data:
-        """End a pause, a freeze and a required review: a person has reviewed the cause."""
+        """Let automation act again, now that a person has reviewed why it stopped.
+
+        This ends a pause, a freeze (too many regions failed at once), and the block due to an unverified journal (`doubt`).
+        """
         context = self._context
         ended = [
             word
@@ -107,9 +113,9 @@ class HoldCommands:
         return answer
 
     async def ack(self, request: api.OnTarget, caller: Caller) -> api.Data:
-        """Release hold-downs, of one domain or of all, and end the pause after failed runs.
+        """End the hold-downs of one domain or of all, and the wait that follows failed runs.
 
-        `identity`: accept that the named cluster was rebuilt and has a new identity.
+        With `request.identity`, accept instead that the named cluster was rebuilt and has a new kube-system UID.
         """
         context, target = self._context, request.target
         if request.identity:

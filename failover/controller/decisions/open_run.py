@@ -1,4 +1,8 @@
-"""Opens a run for a plan, for automation and for a person's command."""
+"""Opens a run: records in the journal that a plan is to be carried out, for automation or for a person's command.
+
+`controller/runs/` then executes the plan's steps. An application may have only one run at a time. While the journal entry is
+being written, `context.claims` reserves the plan's applications, so that a concurrent run for them is refused.
+"""
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from datetime import datetime
@@ -32,10 +36,12 @@ async def open_run(
     superseded: Collection[RunId] = (),
     beside: Callable[[RunId], list[tuple[str, Entry]]] = lambda _: [],
 ) -> RunId:
-    """Open a run for a plan. The guards are asked again here, with no await before the journal entry (I2).
+    """Record a new run for the plan, and return its id. Raises Refused, for example if another run began meanwhile.
 
-    `superseded`: runs that have stopped for this one. `beside`: further entries of the same batch.
-    Raises Refused if another run began for an application meanwhile.
+    For automation, the safety rules are checked again here, with no await before the journal entry (invariant I2).
+
+    `cited` is the evidence for the run. `failed` and `at` are the times when the outage began and was confirmed. `superseded`
+    lists the runs that have stopped for this one. `beside` returns further journal entries to write in the same batch.
     """
     if actor == AUTOMATION:
         refusals = check_run(plan, context.guard_context(), actor=actor)
@@ -72,7 +78,7 @@ async def open_run(
 
 
 async def open_on_verdicts(context: Context, plan: Plan, *, approved: bool = True) -> RunId:
-    """Open a run of automation whose evidence is the verdicts on its source clusters. Raises Refused."""
+    """Open an automatic run, citing the failed probes of the plan's source clusters as evidence. Raises Refused."""
     failed, confirmed = outage_times(context, plan.sources)
     cited = tuple(
         f"{item.observation} {item.signal} {item.outcome}"
@@ -93,7 +99,7 @@ async def open_on_verdicts(context: Context, plan: Plan, *, approved: bool = Tru
 def outage_times(
     context: Context, clusters: Sequence[ClusterName]
 ) -> tuple[datetime | None, datetime | None]:
-    """Wall times of these clusters' first failure, and of their last confirmed verdict."""
+    """Return when the first of these clusters began to fail, and when the last of their failures was confirmed."""
     now, verdicts = context.now(), list(filter(None, map(context.judgement.of_cluster, clusters)))
     firsts = [item.first_failure_mono for item in verdicts if item.first_failure_mono is not None]
     over = [item.confirming_s - item.confirm_needed_s for item in verdicts if item.confirming_s is not None]

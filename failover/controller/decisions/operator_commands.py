@@ -1,6 +1,10 @@
-"""Carries out operators' commands, both inside the controller and in a command without a controller.
+"""Carries out operators' commands that plan, start, approve, abort or resume a run, and dispatches all other commands.
 
-A `verb` is a command handler: it takes the request and the caller, and returns plain data. Refusals are raised as `Refused`.
+For example, `failover drain east` first calls `plan`, and calls `start` with the plan's hash once the person agrees. The same
+code runs in the controller and in a CLI command that works without one.
+
+A `verb` is a command handler: it takes the request and the caller, and returns plain data or raises `Refused`. `taken` holds
+the unfinished runs that a new run supersedes, which must stop first.
 """
 
 import asyncio
@@ -84,9 +88,11 @@ from failover.planner import plan as make_plan
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedPlan:
-    """A plan, why it is refused, and the evidence. `command`: overrides the rules that refuse it; "" for none.
+    """A plan together with the result of checking it against the safety rules.
 
-    `also_overridden`: explains the rules of that command which `refusals` do not show.
+    `asked` holds fresh probe results of the plan's source clusters, and `rights` the check of a deploy's Kubernetes
+    permissions. `command` is the command line that would override the refusals, or "". `also_overridden` explains the rules
+    that this command line overrides beyond those in `refusals`.
     """
 
     plan: Plan
@@ -109,7 +115,10 @@ def _store_space_refusals(context: Context, plan: Plan) -> tuple[Refusal, ...]:
 
 
 class Commands:
-    """Handles the commands about runs, plus `others`. `alone`: no controller runs, so verdicts come from one local probe."""
+    """Handles the commands about runs, and passes the remaining commands to the handlers in `others`.
+
+    `alone` means that no controller is running, so health verdicts come from a single local probe.
+    """
 
     def __init__(
         self,
@@ -243,6 +252,7 @@ class Commands:
     async def _apply_now(
         self, plan: Plan, request: api.Applying, caller: Caller, taken: tuple[Run, ...]
     ) -> api.Data:
+        """Check that a saved plan equals a plan made now and passes the guards, then open its run. Raises Refused."""
         context = self._context
         await self._refresh()
         asked = await self._ask(plan.sources)
@@ -366,7 +376,7 @@ class Commands:
         return await probe_once(self._context.ports, self._definitions(), clusters)
 
     async def _judgement(self) -> Judgement:
-        """The quorum's judgement if a controller is running and has warmed up, otherwise that of a single probe from here."""
+        """Return the clusters' health verdicts: the vantages' if the controller has warmed up, else from one local probe."""
         context = self._context
         if context.judgement.warm_up is None:
             return context.judgement
@@ -380,7 +390,7 @@ class Commands:
         caller: Caller,
         taken: tuple[Run, ...] = (),
     ) -> api.Data:
-        """Save the release or deletion order, and open a run if needed. `taken`: the runs that it supersedes."""
+        """Save the version to deploy or the deletion request, and open a run if one is needed."""
         actor, ids, news = caller.actor, [run.id for run in taken], self._needs_saving(plan)
         async with AsyncExitStack() as saved:
             if (news or not plan.is_empty) and plan.run_kind.removes_objects:

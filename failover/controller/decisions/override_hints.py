@@ -19,10 +19,10 @@ REFUSALS_SHOWN_MAX = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OverrideHint:
-    """`rules`: the overrides that let the whole plan go ahead.
+    """The overrides (`rules`) that would let the whole plan go ahead.
 
-    `reasons` explains each of their refusals or rules that the first plan does not show, such as `solo: single-writer: ... runs
-    in both north-1 and south-1`.
+    Overriding one rule can reveal a refusal that the person has not seen yet. `reasons` explains those, for example `solo:
+    single-writer: ... runs in both north-1 and south-1`.
     """
 
     rules: tuple[str, ...] = ()

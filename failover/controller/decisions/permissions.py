@@ -112,6 +112,7 @@ def require_no_adoption(user: User | None, plan: Plan, policy: Policy) -> None:
 
 
 def _require_among(user: User, applications: Iterable[str]) -> None:
+    """Raise NotPermitted if any of these applications is outside the user's limit."""
     if others := sorted(set(applications) - set(user.applications)):
         raise NotPermitted(
             f"user {user.name} may act only on {join_abbreviated(user.applications)}, "

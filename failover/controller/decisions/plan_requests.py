@@ -140,6 +140,7 @@ def _database_request(
 
 
 def _with_beside(policy: Policy, database: Database) -> tuple[ApplicationName, ...]:
+    """Return the database's name in plans, followed by the applications that must run in its primary's region (`beside`)."""
     return (
         part_name(database.name),
         *(one.name for one in policy.applications if one.beside == database.name),

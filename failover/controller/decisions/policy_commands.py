@@ -1,4 +1,9 @@
-"""The commands that read and push the policy: `policy-get`, `policy-history`, `policy-stakes`, `policy-suggest`, `policy-check`, `policy-push`."""
+"""Handles the API commands that read the policy, check a new one, and push it into the controllers' store.
+
+A push uploads a `bundle`, the packed policy files and manifests, which is saved as the next numbered revision. A team may also
+push its own application, within limits that the policy sets. A policy push that would invalidate such a team push is refused,
+unless the application is named with `--undo-team-push`.
+"""
 
 import asyncio
 from contextlib import suppress
@@ -68,7 +73,10 @@ class PolicyCommands:
         }
 
     async def stakes(self, request: api.Nothing, caller: Caller) -> api.Data:
-        """Return the data from which `policy diff` computes consequences locally, since a viewer cannot send a policy."""
+        """Return what a policy change could affect: the moves that await failback, and the managed DNS names.
+
+        `policy diff` computes the consequences from this on the client, since a user with the role viewer cannot send a policy.
+        """
         found: api.Data = to_plain(policy_impact_of(self._context))
         return found
 
@@ -187,7 +195,10 @@ class PolicyCommands:
     async def _with_teams(
         self, source: StoredPolicySource, bundle: Bundle, request: api.Pushing
     ) -> LoadResult:
-        """Returns the policy with the teams' pushes that stay. Raises Refused if it undoes one that the request does not name."""
+        """Return the pushed policy combined with the teams' pushes.
+
+        Raises Refused if the policy invalidates a team's push that the request does not ask to undo.
+        """
         stored = await self._teams.latest()
         if unknown := [name for name in request.undoes if name not in stored]:
             raise UsageError(
@@ -212,14 +223,17 @@ class PolicyCommands:
         return await asyncio.to_thread(source.validate, whole)
 
     async def _pushes_to_undo(self, request: api.Pushing) -> dict[str, TeamRevision]:
-        """Returns the teams' revisions in force that the request undoes."""
+        """Return the current team revision of each application named with `--undo-team-push`."""
         stored = await self._teams.latest() if request.undoes else {}
         return {
             name: entry.history[-1] for name, entry in stored.items() if entry.push and name in request.undoes
         }
 
     async def _undo(self, request: api.Pushing, caller: Caller) -> None:
-        """Undo the named team pushes. Call this before saving the revision, so that a crash leaves no push outside its boundary."""
+        """Undo the named team pushes.
+
+        Call this before saving the revision, so that a crash leaves no team push that the new policy forbids.
+        """
         for name, last in (await self._pushes_to_undo(request)).items():
             revision = TeamRevision(
                 number=last.number + 1,
@@ -254,6 +268,7 @@ class PolicyCommands:
         return any(one.owns_policy and not one.has_expired(self._context.now().wall) for one in policy.users)
 
     async def check(self, request: api.Pushing, caller: Caller) -> api.Data:
+        """Validate a push without saving it, and return its warnings and consequences."""
         _, result = await self._validated(request)
         return {
             "revision": request.base + 1,

@@ -1,4 +1,8 @@
-"""Aborts planned runs that block a failover."""
+"""Aborts planned work, such as a drain or a deploy, that blocks the response to an outage.
+
+An application has only one run at a time. If `east` fails while `shop` is being rebalanced, the rebalance is asked to stop at
+its next safe point, so that the evacuation of `east` can start.
+"""
 
 from collections.abc import Collection
 from datetime import datetime

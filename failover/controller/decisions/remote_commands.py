@@ -64,6 +64,10 @@ class RemoteCommands:
     async def _execute_once(
         self, user: User, route: api.Route[Any], request: api.Request, blank: RequestAnswered
     ) -> api.Data:
+        """Execute the command and journal its answer (the receipt), or return the recorded answer if this is a retry.
+
+        `blank` is the receipt without its answer.
+        """
         context, key = self._context, (user.name, blank.request)
         caller = Caller(actor=user.name, user=user, brief=True, blank_receipt=blank)
         require_leader(self._context)
@@ -84,6 +88,7 @@ class RemoteCommands:
         return answer
 
     def _forget(self, key: RequestKey, task: asyncio.Task[api.Data]) -> None:
+        """Drop a finished request from memory, unless it was refused. Only the latest `REFUSALS_KEPT` refusals stay."""
         if task.cancelled() or task.exception() is None or isinstance(task.exception(), RETRYABLE_ERRORS):
             del self._tasks[key]
         for old in [name for name, (_, one) in self._tasks.items() if one.done()][:-REFUSALS_KEPT]:

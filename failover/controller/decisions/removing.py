@@ -1,6 +1,10 @@
-"""Selects the objects that `delete` and `prune` remove, reads their state, and saves the deletion order.
+"""Selects the Kubernetes objects that `failover delete` and `failover prune` remove, and reads their state for the planner.
 
-The `ledger` lists the objects that failover manages. The saved order lets unreachable clusters catch up later.
+`delete` removes a whole application, and `prune` the objects that are no longer in its manifests. The candidates come from the
+`ledger`, which has one row for each object that `failover` manages.
+
+The person's request is saved in the store (the code calls it an `order`), so that a cluster that is unreachable now can catch
+up later. Such clusters are marked as `owed`.
 """
 
 import asyncio
@@ -54,7 +58,7 @@ class Removal:
 def applications_to_remove(
     context: Context, kind: RunKind, asked: tuple[str, ...], leaving: tuple[ClusterName, ...] = ()
 ) -> tuple[ApplicationName, ...]:
-    """The applications that a removal covers. Raises UsageError.
+    """Return the applications that a `delete` or `prune` covers. Raises UsageError.
 
     `delete` takes the named applications, even one that has no policy and is only in the ledger. `prune` compares with the
     manifests, so it needs them, unless it empties clusters that are `leaving` the fleet.
@@ -81,7 +85,10 @@ def applications_to_remove(
 def outside_placement(
     context: Context, cluster: ClusterName, asked: tuple[str, ...]
 ) -> tuple[ApplicationName, ...]:
-    """The applications that have objects in a cluster outside their placement; of these, the `asked` ones. Raises UsageError."""
+    """Return the applications to prune from a cluster that their placement no longer includes. Raises UsageError.
+
+    These are the `asked` ones or, if none is named, all such applications that still have objects there.
+    """
     if cluster not in context.policy.fleet.region_of:
         raise UsageError(
             f"there is no cluster {cluster!r}; there are {', '.join(context.policy.fleet.region_of)}"
@@ -132,7 +139,7 @@ def _select_rows(
 
 
 def _is_extra(context: Context, cluster: ClusterName, row: OwnedObject) -> bool:
-    """Whether a cluster of the placement has an object that no manifest names. One that left the placement keeps everything."""
+    """Return whether the object is no longer in the manifests. Always False in a cluster outside the placement."""
     release = context.releases.wanted.get(row.application)
     wanted = release.clusters.get(cluster) if release is not None else None
     return wanted is not None and all(item.ref != row.ref for item in wanted)
@@ -149,6 +156,7 @@ async def read_owned_objects(context: Context, removal: Removal) -> ObjectReadin
 
 
 async def _read_cluster_objects(context: Context, removal: Removal, cluster: ClusterName) -> ClusterObjects:
+    """Read one cluster's objects, with the contents of namespaces and CRDs, and the PersistentVolumeClaims (`claims`)."""
     request, owned = removal.request, removal.rows[cluster]
     port, began = context.ports.clusters.get(cluster), context.now().mono
     facts = _claims_of_others(context, request, cluster, owned)
@@ -218,7 +226,11 @@ def _has_only_new_pods(context: Context, cluster: ClusterName, ref: ObjectRef) -
 def _claims_of_others(
     context: Context, request: PlanRequest, cluster: ClusterName, owned: tuple[OwnedObject, ...]
 ) -> RemovalFacts:
-    """Find other applications' claims on these objects. Claims are ignored for a cluster that leaves the fleet."""
+    """Find out whether other applications still need these objects. Skipped for `--orphan` and a cluster that leaves the fleet.
+
+    `heirs` are applications whose manifests contain the same object. `tenants` are applications that use a namespace which
+    would be deleted. `unread` lists those whose manifests cannot be read.
+    """
     if request.domain.kind is DomainKind.CLUSTER or request.run_kind is RunKind.HANDOVER:
         return RemovalFacts()
     going = request.applications if request.run_kind is RunKind.DELETION else ()
@@ -239,7 +251,7 @@ async def _listings(port: Cluster, refs: Sequence[ObjectRef], only: str = "") ->
 
 
 def deletion_needs_saving(context: Context, plan: Plan) -> bool:
-    """Whether the deletion order must be saved, even if the plan changes nothing now."""
+    """Return whether the deletion request must be saved, even if the plan changes nothing now."""
     deletions = context.releases.deletions
     return any(
         part.left_out is None
@@ -268,9 +280,9 @@ def staying_uids(context: Context, rows: Iterable[ObjectRow]) -> tuple[str, ...]
 
 @asynccontextmanager
 async def saving_deletion_order(context: Context, plan: Plan, actor: str) -> AsyncIterator[None]:
-    """Save a person's deletion order before the first removal, so that unreachable clusters can catch up later.
+    """Save a person's deletion request before the first removal, so that unreachable clusters can catch up later.
 
-    A refusal restores the previous orders. After a failed write the order may still have been saved, and the error says so.
+    A refusal restores the previous requests. After a failed write the request may still have been saved, and the error says so.
     """
     deletions, store, epoch = context.releases.deletions, context.ports.store, context.leadership.epoch
     before, new = dict(deletions.ordered), list(_orders(context, plan, actor))
@@ -289,6 +301,7 @@ async def saving_deletion_order(context: Context, plan: Plan, actor: str) -> Asy
 
 
 def _orders(context: Context, plan: Plan, actor: str) -> Iterator[Deletion]:
+    """Yield the deletion request to save for each application of a person's plan."""
     deletions, pruned = context.releases.deletions, plan.run_kind is RunKind.PRUNE
     for part in plan.applications if not is_automatic(actor) else ():
         rows = [row for row in part.objects if row.applied or row.standing is ObjectSyncStatus.OWED]
