@@ -65,12 +65,7 @@ from failover.policy.windows import active_window
 
 @dataclass(slots=True, kw_only=True)
 class Context:
-    """The shared state of one controller. Only its own event loop uses it.
-
-    `ports` are the connections to clusters, DNS and the store. `judgement` holds the current health verdicts. `people_version`
-    is the store's version of `operator_state` (pauses, cordons). `doubt` says why the journal needs a person's review, or is
-    empty.
-    """
+    """Used by one event loop only. `judgement` holds the health verdicts; `doubt` says why a person must review the journal."""
 
     ports: Ports
     policy: Policy
@@ -84,7 +79,7 @@ class Context:
     people_version: int = 0
     journal: JournalState = field(default_factory=JournalState)
     claims: dict[ApplicationName, RunId] = field(default_factory=dict)
-    """Reserves each application for a run that is about to open. The value is that run's id, or the id of the run it replaces."""
+    """Reserves applications for runs that are about to open. Each value is the run's id, or that of the run it replaces."""
     last_run_number: int = 0
     deciding: bool = False
     """True while automation plans a failover. Pre-scaling pauses, since the plan would miss its changes."""
@@ -417,10 +412,7 @@ class Context:
         )
 
     def other_versions(self) -> OtherVersions:
-        """Returns the clusters that run another version of an application than the desired one.
-
-        The result is cached until the journal, the policy or the deployed versions change.
-        """
+        """Returns where other versions than the desired one run. Cached until the journal, policy or releases change."""
         complete = NEVER if self.doubt else self.operator_state.doubt_resolved_at
         key = (
             self.journal.head,

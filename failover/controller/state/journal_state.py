@@ -43,7 +43,11 @@ STEPS_KEPT, LARGE_RUNS_KEPT = 5000, 20
 
 @dataclass(slots=True, kw_only=True)
 class JournalState:
-    """The state after all entries up to the one with the number `head` and the hash `hash`."""
+    """The state after all journal entries up to the one with the number `head` and the hash `hash`.
+
+    `folded` keeps the baseline replica counts from old runs. `receipts` holds the answers to remote commands, and `writers`
+    what the journal says about each database's primary.
+    """
 
     head: int = 0
     hash: str = ""
@@ -58,7 +62,7 @@ class JournalState:
     runs: dict[RunId, Run] = field(default_factory=dict)
     folded: Folded = field(default_factory=Folded)
     owned: frozenset[OwnedName] = frozenset()
-    """DNS names that failover has written, and that no person has released since."""
+    """DNS names that failover has written, except those that a person has since told it to stop managing."""
     ledger: ObjectLedger = field(default_factory=ObjectLedger)
     """Kubernetes objects that failover created or adopted."""
     receipts: Receipts = field(default_factory=Receipts)
@@ -85,6 +89,7 @@ class JournalState:
         return deploys
 
     def _note(self, entry: JournalEntry) -> None:
+        """Applies the effects of an entry that do not belong to one run."""
         event = entry.entry
         self.head, self.hash, self.epoch = entry.sequence, entry.hash, max(self.epoch, int(entry.epoch))
         if entry.sequence == 1:

@@ -1,4 +1,9 @@
-"""Holds the latest request totals of each vantage's long-lived (`kept`) connections for one drill, in standby controllers too."""
+"""Counts how requests on long-lived (`kept`) connections fare during a drill.
+
+Vantages keep connections open, like clients that do not look up DNS again, and report running totals of successes and failures.
+Every controller, also a standby, holds the latest totals. An `order` is the id of the drill's request for such connections; a
+new id discards the earlier totals.
+"""
 
 from dataclasses import replace
 

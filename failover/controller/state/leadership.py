@@ -1,6 +1,7 @@
-"""Manages the leader's lease in the store, which a separate task renews.
+"""Acquires and renews the lease in the store that makes this controller the leader.
 
-A leader is `acting`, and may make changes, from when it has read the journal until shortly before the lease ends (I22).
+A leader is `acting`, and may make changes, from when it has read the journal until shortly before the lease ends (invariant
+I22). The `epoch` is a number that rises with each new leader. A separate task renews the lease.
 """
 
 from collections.abc import Callable
@@ -14,9 +15,10 @@ from failover.model.timing import Timing
 
 
 class Leadership:
-    """Acquires, renews and releases the lease. `standby`: who leads instead, "" while this process leads.
+    """Acquires, renews and releases the lease.
 
-    `barred`: why it must never lead again. `held_by_another`: the latest attempt met another's lease.
+    `standby` says why this process does not lead, and is "" while it does. `barred` says why it must never lead again.
+    `held_by_another` is true if the latest attempt found another controller's lease.
     """
 
     def __init__(self, ports: Ports, timing: Callable[[], Timing]) -> None:
@@ -45,9 +47,9 @@ class Leadership:
         return self.lease.expires_mono - self._timing().lease_margin_s
 
     async def try_acquire(self, *, minimum_epoch: int = 0, take_over: bool = False) -> bool:
-        """Try once to get the lease. False: somebody else leads, see `standby`. Raises StoreError.
+        """Tries once to get the lease. Returns False if this process cannot lead; `standby` says why. Raises StoreError.
 
-        The lease keeps others from writing to the journal. `begin` says that what they wrote has been read.
+        The lease keeps others from writing to the journal. The caller then reads their entries and calls `begin`.
         """
         identity = self._ports.identity
         self._knows_history = False

@@ -1,6 +1,10 @@
-"""Finds objects that have moved from one application's manifests to another's.
+"""Finds Kubernetes objects that have moved from one application's manifests to another's, so that they are not deleted.
 
-Such an object is transferred to the other application, its `heir`, instead of being deleted.
+If a ConfigMap moves from the manifests of `shop` to those of `cart`, then `cart` is its *heir* and takes it over. A *tenant* is
+an application with objects in a namespace, or of a CRD, that another application owns.
+
+The *ledger* lists the objects that `failover` manages, with one *row* per object and cluster. A `Release` is one version of an
+application's manifests.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -55,7 +59,7 @@ def unread_manifests(context: Context, besides: Collection[ApplicationName]) -> 
 def rows_with_moved(
     context: Context, cluster: ClusterName, releases: Iterable[Release]
 ) -> tuple[OwnedObject, ...]:
-    """The ledger as a deploy of these releases sees it: an object that has moved to their manifests is theirs already."""
+    """Returns a cluster's ledger rows for a deploy of `releases`, with each moved object assigned to its new application."""
     owned, wanted = context.ledger.owned.get(cluster, {}), context.releases.wanted
     moved: dict[ObjectRef, OwnedObject] = {}
     for release in releases:
@@ -108,7 +112,7 @@ def _only_owner(rows: Sequence[OwnedObject]) -> set[ApplicationName]:
 def _objects_by_application(
     context: Context, cluster: ClusterName, besides: Collection[ApplicationName]
 ) -> Iterator[tuple[ApplicationName, tuple[WantedObject, ...]]]:
-    """The objects of each other application in a cluster: by its files, and then by its last deploy."""
+    """Yields the objects in a cluster of each application not in `besides`: first from its manifests, then as last deployed."""
     releases = context.releases
     deployed = {name: one.release for name, one in releases.not_deleted().items()}
     for known in (releases.wanted, deployed):

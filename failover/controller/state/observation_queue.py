@@ -1,7 +1,8 @@
-"""The queue of observations between two turns of the loop. When it is full, the oldest are dropped and counted.
+"""Queues the vantages' probe results (observations) until the controller's main loop evaluates them.
 
-A dropped observation is no data, and no data never means down (I1). Each vantage has a queue of its own, so that none of them
-can push out what another has seen.
+A full queue drops and counts its oldest results. That is safe, because missing data never means down (invariant I1). Each
+vantage has its own queue, so that none can push out another's results. A *boot id* identifies one start of a reporting process;
+with a sequence number, it reveals repeated reports.
 """
 
 from collections import OrderedDict, defaultdict, deque
@@ -50,10 +51,10 @@ class ReportSequence:
 
 
 class Inbox:
-    """Stamps observations with their time of arrival. `heartbeats`: the latest of each cluster.
+    """Collects probe results with their time of arrival, and the time of each cluster's latest heartbeat.
 
-    `on_request`: gets each answer about an application, and why its vantage is suspect. Of these, only the results of its probe
-    also join the queue.
+    `on_request` is called with each result about an application, and with the reason why its vantage distrusts itself, if any.
+    Of these results, only those of the application's own probe also join the queue.
     """
 
     def __init__(
@@ -98,7 +99,7 @@ class Inbox:
         return True
 
     def causes(self, now: Now) -> Iterator[Cause]:
-        """Names that two processes use at once. A vantage's observations are then a mixture, and its vote is worth little."""
+        """Yields a problem for each name that two processes use at once. Such a vantage's mixed results make its vote unreliable."""
         for (kind, name), numbered in self._numbered.items():
             if numbered.twice(now.mono):
                 yield Cause(

@@ -1,6 +1,6 @@
-"""Reads all clusters and zones regularly, and keeps the latest inventory of each.
+"""Reads all clusters and DNS zones regularly, and keeps the latest state. A cluster's nodes and workloads are its *inventory*.
 
-Each has its own task, so that none waits for another. A failed read keeps the last inventory, with its age (I1).
+Each has its own task, so that none waits for another. A failed read keeps the last inventory, with its age (invariant I1).
 """
 
 import asyncio
@@ -56,7 +56,7 @@ def workloads_at(policy: Policy, cluster: ClusterName) -> tuple[WorkloadRef, ...
 
 
 def workloads_signal(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> ProbeResult:
-    """An application's workload signal (W). If a workload is unreadable, gives the cause and no replicas."""
+    """Returns the health of an application's workloads as a probe result, or the error if one of them is unreadable."""
     for ref in refs if seen.unread else ():
         if why := seen.why_unread(ref):
             return read_error_result(LocalFault(f"the state of {ref} is unknown: {why}"))
@@ -74,7 +74,7 @@ class ObjectTrouble:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadSignal:
-    """The latest signal W: the nodes of a cluster, or the workloads of an application there."""
+    """The latest health of a cluster's nodes, or of an application's workloads there, as the API server reports it."""
 
     probe: ProbeKind
     result: ProbeResult
@@ -91,7 +91,7 @@ class ObservedFleet:
         """When this process began its latest complete read of each cluster (monotonic seconds)."""
         self.zones: dict[ZoneName, ZoneState] = {}
         self._folded: dict[ClusterName, tuple[ClusterInventory, ClusterInventory]] = {}
-        """Inventories that were updated with newer workload states, each with its original, which its node counts belong to."""
+        """By cluster: the inventory updated with newer workload states, and the original that its node counts come from."""
         self.inventory_errors: dict[ClusterName, str] = {}
         self._silent_at: dict[ClusterName, float] = {}
         """When the latest read of a cluster ended without any answer (monotonic seconds)."""

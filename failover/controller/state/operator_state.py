@@ -1,5 +1,7 @@
-"""Stores the operator decisions that must outlive a restart, as one small document (`People`): pause, cordons and required
-reviews.
+"""Holds the operators' decisions that must outlive a restart, as one small document in the store.
+
+A *pause* stops automation. A *cordon* keeps new replicas out of a cluster or region, or stops a vantage from voting. A required
+review (`doubt`) blocks all changes because the journal is missing, was restored or contradicts the fleet.
 """
 
 from dataclasses import dataclass, replace
@@ -27,8 +29,11 @@ class Pause:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OperatorState:
-    """Pause and cordons. `doubt`: why a person must review before anything is changed (I28), or "". `patience_from`: failed
-    runs before this time no longer delay automation. `doubt_resolved_at`: the store may lack deploys from before this time.
+    """The current pause, cordons and required review.
+
+    `doubt` says why a person must review the fleet before anything is changed (I28), or is "". `doubt_resolved_at` is the time
+    of the last review; the store may lack earlier deploys. Runs that failed before `patience_from` no longer delay automation.
+    `later(None)` gives the default of a field that older stored documents lack.
     """
 
     pause: Pause | None = None
@@ -50,7 +55,7 @@ class OperatorState:
         return cordoned_vantages(self.cordons)
 
     def to_json(self, stored: str = "") -> str:
-        """The document that takes the place of `stored`."""
+        """Serializes the state, keeping any fields of the `stored` document that this version does not know."""
         return encode_keeping_unknown(OperatorState, stored, self)
 
     @classmethod

@@ -1,4 +1,8 @@
-"""Records the contents that each deploy replaced, so that a later deploy can warn before it reverts one."""
+"""Records what each deploy replaced, so that `failover deploy` can warn before it reverts somebody else's change.
+
+For example, Ann deploys a new image for `shop`, and Bob then deploys from a checkout that still has the old image. A `Release`
+is one version of an application's manifests.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -12,7 +16,7 @@ NAMED_MAX = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PastDeploy:
-    """One deploy. `replaced`: by object, the contents and replicas that it took out of force."""
+    """One earlier deploy. `replaced` maps each changed object to the digests and replica counts that the deploy replaced."""
 
     by: str
     at: datetime
@@ -25,7 +29,7 @@ PastDigests = Mapping[ObjectRef, frozenset[str]]
 def after_deploy(
     before: Release | None, now: Release, past: Sequence[PastDeploy], *, by: str, at: datetime
 ) -> tuple[PastDeploy, ...]:
-    """The past deploys, the latest first, with the one that brings `now`."""
+    """Returns `past` with the deploy from release `before` to release `now` put first, if that deploy replaces anything."""
     old, new = (_contents(before) if before is not None else {}), _contents(now)
     replaced = {
         str(ref): tuple(sorted(gone))

@@ -1,7 +1,8 @@
-"""Collects from the journal what a policy change could affect (the `stakes`).
+"""Collects from the journal what a change of the policy could break.
 
-These are the moves that are running or await failback, and the DNS names that failover manages. `stand_ins` are the clusters
-with replacement replicas.
+These are the DNS names that failover manages, and the moves (such as evacuations and drains) that are running or await
+failback. If `shop` was moved from `east` to `west`, the move's `sources` contain `east`, and its `stand_ins`, the clusters with
+replacement replicas, contain `west`.
 """
 
 from collections.abc import Collection, Iterable, Iterator

@@ -1,4 +1,8 @@
-"""Builds the active probes from the policy, and from the load balancers behind the routing records that `steer` names."""
+"""Builds the list of probes and application checks that the vantages must send.
+
+Most addresses come from the policy. For a DNS name with `steer`, another tool owns one routing record (`member`) per cluster,
+and the probes follow the load balancers that those records point to.
+"""
 
 from collections.abc import Callable, Iterable
 
@@ -13,9 +17,11 @@ from failover.probes.check_definitions import CheckBuilder, CheckScopes
 
 
 class ActiveProbes:
-    """`definitions`: every probe of a cluster that vantages send. `hashes`: of each, by its key.
+    """The current probes and checks.
 
-    `checks` and `by_name`: the requests that check applications, at clusters and through DNS. They follow from `duties`.
+    `definitions` are the probes of the clusters, and `hashes` has the hash of each by its key. `checks` test applications
+    directly at a cluster, and `by_name` through DNS. Both follow from `duties`, which says which clusters should serve each
+    application.
     """
 
     def __init__(self, ports: Ports, read_ca: Callable[[str], str]) -> None:
@@ -31,7 +37,7 @@ class ActiveProbes:
         self.hashes: dict[tuple[str, str, str], str] = {}
 
     def define(self, policy: Policy) -> None:
-        """Raises and changes nothing if a probe names a CA bundle that is gone."""
+        """Rebuilds all probes from the policy. Raises and changes nothing if a probe names a CA bundle that is gone."""
         probes = [
             *(one.data_probe for one in policy.fleet.clusters),
             *(one.data_probe for one in policy.applications),

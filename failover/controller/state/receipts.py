@@ -1,4 +1,7 @@
-"""Receipts of remote commands. Each is journaled in one batch with its change, so every later leader knows of it."""
+"""Remembers the answers to remote users' commands, so that a repeated request can be recognised.
+
+Such a *receipt* is journaled in one batch with the command's change, so every later leader knows of it.
+"""
 
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,8 +1,11 @@
-"""Tracks each application's releases: the objects in its current manifests (`wanted`), and those deployed last (`deployed`).
+"""Tracks which version of each application's manifests is in the policy folder, and which was deployed.
 
-A failover creates the desired (`intended`) version: the last one that rolled out successfully, whatever the folder now
-contains. The store keeps that version's object bodies, except for Secrets. A Secret's body comes from the folder, as long as
-its digest is unchanged.
+A *release* is one such version: a list of Kubernetes objects per cluster, each with the digest of its JSON (`body`). `wanted`
+is the release in the folder, `deployed` the one deployed last, and `intended` the last one that rolled out successfully. A
+failover creates the `intended` release, whatever the folder now contains.
+
+The store keeps that release's bodies, except for Secrets. A Secret's body comes from the folder, as long as its digest is
+unchanged.
 """
 
 import json
@@ -133,13 +136,14 @@ class Releases:
         }
 
     def offer_secrets(self, bodies: Iterable[str]) -> list[str]:
-        """Keeps the bodies that a release names. Returns the others."""
+        """Keeps those of the Secrets sent by a client that belong to a known release, and returns the others."""
         offered = {body_digest(self.key, body): body for body in bodies}
         self._offered |= offered
         self._keep_offered()
         return [body for name, body in offered.items() if name not in self._offered]
 
     def _keep_offered(self) -> None:
+        """Forgets the Secrets sent by clients that no release refers to."""
         if self._offered:
             deployed = [
                 release
@@ -162,7 +166,7 @@ class Releases:
         at: datetime,
         pending: Mapping[ClusterName, str] = NONE_PENDING,
     ) -> Deployed:
-        """Returns the record of a deploy, which must be saved before the first change. `pending`: see `Deployed`.
+        """Returns the record of a deploy, which must be saved before the first change. `pending` becomes `Deployed.owed`.
 
         A version whose rollout did not succeed, or was never fully promoted, does not become the rollback target.
         """
@@ -263,7 +267,7 @@ class Releases:
         return self._bodies.get(name) or self._offered.get(name)
 
     def _release(self, manifests: Manifests) -> Release:
-        """Clusters without an override of their own share one tuple: a fleet may hold a hundred thousand objects."""
+        """Builds a release from manifests. Clusters without an override share one tuple: a fleet may hold 100,000 objects."""
         overridden = {cluster for one in manifests.objects for cluster, _ in one.varied}
         usual = tuple(self._wanted_object(one, one.body) for one in manifests.objects)
         clusters = {
@@ -290,6 +294,7 @@ class Releases:
         )
 
     def _named(self, body: str, *, secret: bool) -> str:
+        """Remembers an object's body and returns its digest."""
         name = body_digest(self.key, body)
         self._bodies[name] = body
         if secret:
@@ -310,7 +315,10 @@ def version_of(clusters: Mapping[ClusterName, tuple[WantedObject, ...]]) -> str:
 
 
 def _with_new_clusters(deployed: Release, wanted: Release | None) -> Release:
-    """The release with the clusters that the policy has got since. Overrides count if their values were deployed already."""
+    """Extends the deployed release to the clusters that were added to the policy since.
+
+    A new cluster gets its overrides only if their values were deployed already, and otherwise what most clusters have.
+    """
     new = [name for name in wanted.clusters if name not in deployed.clusters] if wanted is not None else []
     if wanted is None or not new or not deployed.clusters:
         return deployed
@@ -348,7 +356,7 @@ def _digests(items: Iterable[WantedObject]) -> tuple[str, ...]:
 
 
 def deployed_json(found: Deployed, stored: str = "") -> str:
-    """The document that the store keeps in the place of `stored`."""
+    """Serializes a deploy, keeping any fields of the `stored` document that this version does not know."""
     return encode_keeping_unknown(Deployed, stored, found)
 
 

@@ -1,4 +1,9 @@
-"""Derives from all runs what awaits failback (`moves`), the baseline (`resting`) replicas, and the last written DNS record sets."""
+"""Derives facts from all runs (executed plans, such as evacuations), and caches them for the planner and the safety rules.
+
+The main facts are what awaits failback (`moves`, `displacements`), the DNS record sets written last, and the baseline records.
+A *baseline record* remembers a cluster's normal replica count: after an evacuation scales `west` from 4 to 6, it says 4. Old
+runs are *folded* into these records before they are dropped from memory.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -39,14 +44,12 @@ from failover.planner.target.cluster_replicas import MovesAwaitingFailback, has_
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Folded:
-    """The baseline replica records that result from the oldest runs, most of which have been dropped. `runs`: those still in
-    memory.
-    """
+    """The baseline records that result from the oldest runs. `runs` names those of them that are still in memory."""
 
     records: BaselineRecordMap = field(default_factory=dict)
     runs: frozenset[RunId] = frozenset()
     recovered: tuple[RecoveredBaseline, ...] = ()
-    """The workloads whose records a restored journal has taken from the clusters."""
+    """The workloads whose baseline records were recovered from the clusters after the journal was restored."""
 
     def after(self, oldest: Sequence[Run], kept: Collection[RunId]) -> "Folded":
         """Returns a copy that also includes the runs in `oldest`. `kept`: the runs that stay in memory."""
@@ -137,6 +140,7 @@ class RunHistory:
 
     @cached_property
     def _records(self) -> BaselineRecordMap:
+        """Returns the baseline records after all runs, reusing the result for runs that ended earlier."""
         runs = self._folded.pending(self.runs)
         first, records = self._settled or ((), self._folded.records)
         if len(first) > len(runs) or not all(map(is_, first, runs)):
