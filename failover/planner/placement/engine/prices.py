@@ -1,11 +1,13 @@
-"""Computes shadow prices: how scarce each resource is at each site, given what the whole fleet still has to place.
+"""Computes shadow prices for the placement engine: how scarce each resource is at each site (cluster), given what is still to be
+placed.
 
-A row's share is its weight times e^(-price), so weights decide where nothing is scarce, and scarce sites are left to
-demands that have no alternative. Prices cover all tiers before the first is placed: a high tier may deviate from its
-weights, never from its rules, if a low tier fits nowhere else.
+A row is a pair of a demand (workload) and a site. A row's share is its weight times e^(-price). So weights decide where nothing
+is scarce, and scarce sites are left to demands that have no alternative. Prices cover all tiers before the first is placed: an
+important tier may deviate from its weights, never from its rules, if a less important one fits nowhere else.
 
-Method: multiplicative weights. Raise the price of resources that are asked for above what is free, lower the others.
-A demand whose rows all cost more than its tier is worth counts as unplaced, lowest tiers first.
+The method (multiplicative weights) raises the price of oversubscribed resources and lowers the others. A demand whose rows all
+cost more than its tier is worth counts as unplaced, lowest tiers first. Brackets give array shapes: S sites, R resources, P
+rows, n demands passed in.
 """
 
 import numpy as np
@@ -38,7 +40,9 @@ def resource_mix(prepared: PreparedProblem, free: Ints, demands: Ints) -> Floats
 
 
 def row_prices(mix: Floats, length: Ints, prices: Floats, site: Rows) -> Floats:
-    """The price of each row, limited to what an exponent can hold. `mix` [n, R]: of demands with `length` [n] rows each."""
+    """Returns the price of each row, capped at `EXPONENT_MAX`. `mix` comes from `resource_mix`, and `length` gives each demand's
+    number of rows.
+    """
     binding = np.flatnonzero(prices.any(axis=0)).tolist()
     mixed = [np.repeat(mix[:, index], length) for index in binding]
     return _weighted_prices(mixed, prices[:, binding], site)

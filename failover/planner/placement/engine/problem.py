@@ -1,9 +1,8 @@
-"""Input and output of the placement engine, as frozen values.
+"""Defines the input and output of the placement engine, as frozen values.
 
-    Problem(sites, demands, headroom, moves) -> solve -> Solution (solution.py)
-
-A *site* is a cluster, a *demand* a workload. Quantities are whole numbers in the resource's smallest unit: CPU in
-millicores, memory in bytes, pods in pods. A site has none of a resource that it does not name.
+`solve` takes an `EngineProblem` and returns an `ArraySolution` (solution.py). A *site* is a cluster, a *demand* a workload. To
+*shed* is to remove replicas of a less important workload so that another fits. Quantities are whole numbers in the resource's
+smallest unit: CPU in millicores, memory in bytes, pods in pods. A site has none of a resource that it does not name.
 """
 
 from collections.abc import Mapping
@@ -110,12 +109,14 @@ class DemandRules:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EngineDemand:
-    """One workload.
+    """Describes one workload to place.
 
-    `replicas`: wanted in total. `current`: replicas at sites that still serve; their requests are not part of these
-    sites' `free`. `tier`: 1 is the most important. `request`: of one replica, `pods` included; without one it is not
-    placed. `may_give_up`: replicas may be shed for a higher tier, unless the demand is `whole`. `freed`: resources
-    that a shed replica frees at least, if less than `request`, because its objects differ between clusters; None:
+    `replicas` is the wanted total. `current` gives the replicas at sites that still serve; their requests are already
+    subtracted from those sites' `free`. `tier` 1 is the most important. `request` holds the resources of one replica, `pods`
+    included; a workload without a request is not placed.
+
+    `may_give_up` allows shedding replicas for a more important tier, except from a single writer (`rules.whole`). `freed` is
+    the least that a shed replica frees, which can be below `request` if the workload differs between clusters; None means
     `request`.
     """
 
@@ -172,9 +173,9 @@ class EngineNote:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EngineShed:
-    """Replicas of the lower-tier demand `victim` that are removed at `site` to free capacity for `made_room_for`.
+    """Records that replicas of the lower-tier demand `victim` are removed at `site` to free capacity for `made_room_for`.
 
-    Replicas that fit elsewhere appear in the victim's `Solution.placed`. The rest stop until capacity is free.
+    Replicas that fit elsewhere appear in the victim's `ArraySolution.placed`. The rest stop until capacity is free.
     """
 
     victim: str

@@ -1,6 +1,8 @@
-"""Explains why a demand (workload) got its replica count at a site (cluster), with the deciding rule and a message.
+"""Explains why the placement engine gave a demand (workload) its replica count at a site (cluster), with a rule and a message.
 
-The first matching rule in `RULES` wins: prohibitions, then lack of capacity, then preferences.
+Each (demand, site) pair is a row of the engine's arrays. The first matching rule in `RULES` wins: prohibitions, then lack of
+capacity, then preferences; `weight` applies if no other rule does. Among the rule names, `pieces` means that no single node
+fits another replica, `whole` that the workload may run in only one cluster, and `dearer` that other clusters cost less.
 """
 
 from collections.abc import Sequence
@@ -48,7 +50,7 @@ class DecidingRules:
     """Finds the rule that decided each row of one plan, for all rows at once."""
 
     def __init__(self, state: EngineState, spreads: Spreads, gave: Sequence[int] = ()) -> None:
-        """`gave`: rows that were shed for others."""
+        """`gave` lists the rows that were scaled down to free capacity for other workloads."""
         self._state, self._spreads = state, spreads
         prepared = state.prepared
         self._gave: Bools = np.zeros(len(prepared.site), dtype=bool)
@@ -69,7 +71,7 @@ class DecidingRules:
         return int(self._blocks[block][offset])
 
     def all(self) -> Codes:
-        """[P]: an index of RULES for every row, computed in parts that fit the processor's cache."""
+        """Returns the index in `RULES` for every row, computed in chunks that fit the processor's cache."""
         number = len(self._state.prepared.site)
         found = np.zeros(number, dtype=np.int8)
         for begin in range(0, number, CHUNK_ROWS):

@@ -1,4 +1,9 @@
-"""Moves running replicas towards the ideal placement, for `failover rebalance` only and within its budget."""
+"""Moves running replicas towards the ideal placement, for `failover rebalance` only.
+
+The ideal placement is the one that the placement engine would choose if nothing ran yet. The budget limits how many replicas
+move: if `east` runs 6 and `west` 0, and the ideal is 3 each, a budget of 2 gives 4 and 2. A demand is a workload, and a site is
+a cluster. Single writers (`whole`) never move.
+"""
 
 import numpy as np
 
@@ -7,10 +12,11 @@ from failover.planner.placement.engine.state import EngineState, places_in, segm
 
 
 def move_running(state: EngineState, ideal: EngineState, budget: int, together: Bools) -> None:
-    """Moves at most `budget` running replicas to sites where `ideal` has more, starting with the demands furthest from `ideal`.
+    """Moves at most `budget` running replicas to sites where `ideal` has more: by tier, then the demands furthest from `ideal`
+    first.
 
-    `together` [D]: demands with a strict spread, which move completely or not at all. Each move must fit before any old replica
-    stops (add before remove), so no move depends on another.
+    `together` marks the demands with a strict spread over failure domains, which move completely or not at all. Each move must
+    fit before any old replica stops (add before remove), so no move depends on another.
     """
     prepared = state.prepared
     distance = segment_sums(np.maximum(state.held - ideal.held, 0), prepared.start)
@@ -25,9 +31,7 @@ def move_running(state: EngineState, ideal: EngineState, budget: int, together: 
 def _move_demand(
     state: EngineState, ideal: EngineState, free: Ints, demand: int, budget: int, together: bool
 ) -> int:
-    """Moves one demand's replicas and returns how many. Reduces `free` [S, R], the capacity that is free before any old replica
-    stops.
-    """
+    """Moves one demand's replicas and returns how many. Reduces `free`, each site's capacity before any old replica stops."""
     prepared = state.prepared
     if prepared.whole[demand]:
         return 0
@@ -49,7 +53,7 @@ def _move_demand(
 
 
 def _take_first(amounts: Ints, number: int) -> Ints:
-    """The first `number` of these amounts, in order."""
+    """Takes a total of `number` from these amounts, in order: taking 4 from [3, 2, 5] gives [3, 1, 0]."""
     before = np.cumsum(amounts) - amounts
     found: Ints = np.clip(number - before, 0, amounts)
     return found

@@ -1,8 +1,9 @@
-"""Frees capacity for unplaced replicas by moving other replicas to different sites (ejection chains).
+"""Frees capacity for replicas that the placement engine could not place, by moving other replicas aside (ejection chains).
 
-A chain such as "d to s, e from s to t, f from t to u" is tried up to a given depth. Every moved replica stays placed, so no
-tier loses any. Only replicas placed by this plan move, plus running replicas if the problem allows `moves`. If a tier does not
-fit, several small replicas may replace one large replica of the same tier.
+For example, `web` fits in `east` if `api` moves to `west`, where it fits if `cache` moves to `central`. Such chains are tried
+up to a given depth. Every moved replica stays placed, so no tier loses any. Only replicas placed by this plan move; running
+replicas are moved by `rebalance.py`, if the problem allows `moves`. If a tier does not fit, several small replicas may replace
+one large replica of the same tier. A row is a pair of a demand (workload) and a site (cluster).
 """
 
 from dataclasses import dataclass, field
@@ -36,9 +37,10 @@ class SiteIndex:
 
 @dataclass(slots=True, kw_only=True)
 class Repair:
-    """The search for such moves. `size` [D]: a replica's share of the fleet's free capacity. `attempts`: the searches left.
+    """Searches for chains of moves, and applies them to `state`.
 
-    Counting attempts instead of seconds limits the time and keeps the result deterministic.
+    `size` gives, for each demand, one replica's share of the fleet's free capacity. `done` is the undo log. `attempts` counts
+    the searches left: counting these instead of seconds limits the time and keeps the result deterministic.
     """
 
     state: EngineState
@@ -58,7 +60,9 @@ class Repair:
                     break
 
     def _repairable_demands(self, demands: Ints) -> Ints:
-        """Demands with missing replicas that can be placed one by one: not `whole`, and without a strict spread."""
+        """Returns the demands whose missing replicas can be placed one by one: no single writers, and none with a strict spread
+        over failure domains.
+        """
         fixed = self.state.prepared.whole[demands] | self.spreads.with_hard[demands]
         return demands[(self.state.missing[demands] > 0) & ~fixed]
 

@@ -1,9 +1,9 @@
-"""Frees capacity for a tier that does not fit by shedding replicas of lower tiers (`victims`), lowest first and no more than
-needed.
+"""Sheds (scales down) less important workloads, the `victims`, when a more important tier does not fit.
 
-First the demand is placed as if the victims' capacity were free. Then each overloaded site sheds replicas one at a time: within
-a tier, from the demand furthest above its minimums, and below minimums only if no demand of the tier is above them. Shed
-replicas are placed elsewhere, if possible, when their own tier is placed.
+The lowest tier sheds first, and no more than needed. First the demand (workload) that lacks capacity, the `taker`, is placed as
+if the victims' capacity were free. Then each overloaded site (cluster) sheds replicas one at a time: within a tier, from the
+demand furthest above its minimums, and below minimums only if no demand of the tier is above them. Shed replicas are placed
+elsewhere, if possible, when their own tier is placed. A row is a (demand, site) pair.
 """
 
 from dataclasses import dataclass
@@ -66,7 +66,10 @@ def _scheduled_replicas(state: EngineState, rows: Ints) -> Ints:
 
 
 def _trial_placement(plan: PlacingContext, waiting: Ints, rows: Ints, victims: Ints, pieces: Bools) -> Ints:
-    """Returns the replicas that each row would gain or lose if the victims' capacity were free. Leaves the state unchanged."""
+    """Returns the replicas that each row would gain or lose if the victims' capacity were free. Leaves the state unchanged.
+
+    `pieces` marks the free resources that are too fragmented to use.
+    """
     state, prepared = plan.state, plan.state.prepared
     before = state.mark(waiting)
     state.free[pieces] = 0
@@ -85,7 +88,9 @@ def _trial_placement(plan: PlacingContext, waiting: Ints, rows: Ints, victims: I
 
 
 def _is_fragmented(state: EngineState, rows: Ints) -> Bools:
-    """[S, R]: whether free resources are too fragmented to help: no node fits one more replica, even after shedding."""
+    """Returns, by site and resource, whether the free amount is too fragmented to help: no node fits one more replica, even after
+    shedding.
+    """
     prepared = state.prepared
     at_bound = (state.held[rows] >= prepared.maximum[rows]) & (prepared.aided[rows] > state.held[rows])
     site = prepared.site[rows[at_bound]]
@@ -114,7 +119,7 @@ def _shed_overload(state: EngineState, victims: Ints, takers: Ints, added: Ints)
 
 @dataclass(slots=True)
 class _MinimumMargins:
-    """How far each demand is above and below its minimums ([D], over all sites). Kept up to date while replicas are taken."""
+    """Tracks, while replicas are shed, how far each demand is above and below its minimums, summed over all sites."""
 
     state: EngineState
     above: Ints
@@ -178,8 +183,10 @@ def _shed_from_tier(
     *,
     spare: bool,
 ) -> None:
-    """Take replicas from rows of one tier and site, always from the demand furthest above its minimums (`spare`), or
-    least below them. Changes `free` and `taken`.
+    """Sheds replicas from the rows of one tier at one site, and updates `free` and `taken`.
+
+    With `spare`, only replicas above the minimums are shed, from the demand furthest above them. Otherwise the demand least
+    below its minimums sheds first.
     """
     prepared = state.prepared
     more = _scheduled_replicas(state, rows) - np.maximum(

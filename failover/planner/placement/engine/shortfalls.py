@@ -1,5 +1,7 @@
-"""Reports preferences that a plan could not keep: minimums, standby and spreads, with the demand and the number of
-replicas.
+"""Reports the placement preferences that a plan could not meet, with the workload (demand) and the size of the gap.
+
+Three preferences are checked: minimum replicas per cluster, warm standby replicas in fallback clusters, and spread rules such
+as "at least two regions" or "at most 50 % in one region".
 """
 
 import numpy as np

@@ -19,8 +19,11 @@ from failover.planner.placement.engine.state import EngineState
 
 @dataclass(frozen=True)
 class ArraySolution:
-    """Computes each answer from arrays when it is asked for, so that a plan with millions of pairs writes no unneeded
-    sentences.
+    """Answers questions about a finished placement.
+
+    Each answer is computed from the arrays on request, so that a plan with millions of (demand, site) pairs writes no unneeded
+    sentences. `given` records the replicas that were shed, that is, removed for a more important workload. `checked` holds the
+    notes on invalid input.
     """
 
     prepared: PreparedProblem
@@ -62,7 +65,7 @@ class ArraySolution:
         }
 
     def rules(self) -> Codes:
-        """[P]: for every row the rule that decided (an index of `reasons.RULES`)."""
+        """Returns, for every (demand, site) pair, the rule that decided its replica count, as an index of `reasons.RULES`."""
         return self._deciding_rules.all()
 
     def why(self, demand: str, site: str) -> ReplicaCountReason:

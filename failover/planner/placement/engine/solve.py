@@ -1,4 +1,10 @@
-"""The placement engine's entry point: places replicas tier by tier, then repairs, sheds, repacks and rebalances where that helps."""
+"""The placement engine's entry point: decides how many replicas each demand (workload) gets at each site (cluster).
+
+Tiers are placed in order of importance. Shadow prices, which measure how scarce each site's resources are, steer replicas away
+from sites that other demands need. If replicas do not fit, the engine repairs (moves other new replicas aside), sheds (scales
+down less important tiers) or repacks (fills a few sites anew). Running replicas move only for a rebalance. A row is a (demand,
+site) pair in the engine's arrays.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
@@ -39,11 +45,11 @@ SMALL_LOSS_SHARE = 0.03
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Effort:
-    """How much work one plan may take.
+    """Limits how much work one plan may take.
 
-    `iterations`: rounds of price setting before the first tier; `again`: before each further tier; up to `more` times
-    as many for small problems. `tight`: if a tier misses more than this share, it is placed again with small replicas
-    first. `attempts`: of repair. `repacks`: sites may be repacked.
+    Shadow prices are adjusted for `iterations` rounds before the first tier, and for `again` rounds before each further tier.
+    Small problems get up to `more` times as many rounds. If more than the share `tight` of a tier stays unplaced, the tier is
+    placed again with small replicas first. `attempts` limits the repair searches, and `repacks` allows repacking.
     """
 
     iterations: int
@@ -81,7 +87,7 @@ class Engine:
 
     @cached_property
     def size(self) -> Floats:
-        """[D]: a replica's share of the fleet's free capacity."""
+        """For each demand, one replica's share of the fleet's free capacity."""
         return replica_sizes(self.prepared)
 
     @classmethod
@@ -217,7 +223,7 @@ class Engine:
         return Repack(state=state, spreads=self.spreads, index=self.index, weight=self.weight, size=self.size)
 
     def _weights_ignoring_cost(self) -> Floats:
-        """Returns the row weights [P], with the rules' own weights instead of cost-based ones for demands with strategy `cost`."""
+        """Returns each row's weight, with the rules' own weights instead of cost-based ones for demands with strategy `cost`."""
         by_cost = (self.prepared.strategy == COST)[self.prepared.demand]
         return np.where(by_cost, self.prepared.weight, self.weight)
 
@@ -283,8 +289,9 @@ def solve(problem: EngineProblem) -> ArraySolution:
 
 
 def _place_best(plan: PlacingContext, demands: Ints, size: Floats, tight: float) -> None:
-    """Place by hash; if more than the share `tight` finds no place, also try small replicas first, and keep the
-    better result.
+    """Places one tier's demands in the order of their hashes.
+
+    If more than the share `tight` stays unplaced, also tries small replicas first, and keeps the better result.
     """
     state = plan.state
     wanted = int(state.missing[demands].sum())

@@ -1,8 +1,8 @@
-"""Applies spread limits: at most a percentage of a demand's replicas in one failure domain, or a least number of
-domains.
+"""Applies spread rules in the placement engine, such as "at most 50 % of the replicas in one region" or "at least two regions".
 
-While rows are filled, the percentage is a limit for each domain, computed from the wanted replicas. If fewer are
-placed, a strict limit (`DoNotSchedule`) removes the excess afterwards; a soft one is reported.
+During placement, the percentage is a limit for each failure domain, computed from the wanted replicas. If fewer are placed, a
+strict limit (`hard`, `DoNotSchedule`) removes the excess afterwards; a soft one is only reported. A demand is a workload, a
+site is a cluster, and a row is a (demand, site) pair.
 """
 
 from dataclasses import dataclass
@@ -22,11 +22,11 @@ NO_BOUND = 2**31
 
 @dataclass(frozen=True, slots=True)
 class SpreadTable:
-    """The spread rules at one position in the demands' lists of spreads.
+    """Holds one spread rule per demand: the first table has every demand's first rule, the second table the second, and so on.
 
-    A slot is one domain of one demand. `slot` [P]: the slot of each row, -1 for none. `inside`: the rows that have a slot. By
-    slot: `demand`; `bound`, the replica limit, computed from the desired total; `hard`, whether the limit is strict
-    (DoNotSchedule).
+    A slot is one failure domain of one demand. `slot` gives each row's slot, or -1 for none, and `inside` lists the rows that
+    have one. For each slot, `demand` is its demand, `bound` its replica limit, computed from the desired total, and `hard`
+    whether the limit is strict.
     """
 
     slot: Rows
@@ -36,7 +36,9 @@ class SpreadTable:
     hard: Bools
 
     def held(self, state: EngineState, rows: Ints | None = None) -> Ints:
-        """Replicas in each slot. With `rows`, all rows of some demands, only their slots are correct."""
+        """Returns the replicas in each slot. If `rows` is given, it must hold all rows of some demands, and only their slots are
+        correct.
+        """
         rows = self.inside if rows is None else rows[self.slot[rows] >= 0]
         weights = state.held[rows]
         return np.bincount(self.slot[rows], weights=weights, minlength=len(self.demand)).astype(np.int64)
@@ -44,9 +46,10 @@ class SpreadTable:
 
 @dataclass(frozen=True, slots=True)
 class Spreads:
-    """All spreads, a table for each position in the demands' lists.
+    """Holds all spread rules of a problem.
 
-    By demand [D]: it has any spread, a soft or a hard limit, or a least number of domains (`at_least`).
+    The `with_` arrays say for each demand whether it has any rule, a soft limit, a strict rule, or a minimum number of domains
+    (`at_least`).
     """
 
     tables: tuple[SpreadTable, ...]
@@ -78,7 +81,7 @@ def domain_at(prepared: PreparedProblem, site: int, kind: str) -> str:
 
 
 def domain_indices(prepared: PreparedProblem, kind: str) -> Ints:
-    """[S]: a number for the domain of each site."""
+    """Returns, for each site, a number that identifies its failure domain of this kind."""
     names: dict[str, int] = {}
     return np.array(
         [
