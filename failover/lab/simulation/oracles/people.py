@@ -1,4 +1,9 @@
-"""Oracles of I23 to I26 and I29: operators' commands, failback, and changes of the policy."""
+"""Checks in a simulated fleet that pauses, overrides, dry runs, failbacks and policy changes work as operators expect.
+
+Each class is an oracle: it watches the simulation's events and reports violations of the rule in its `about`. The rules are
+I21, I23 to I26 and I29 of docs/development/invariants.md. In a failback, `home` and the plan's `sources` refer to the clusters
+that get their traffic back. An `intent` is the journal's record of a change that is about to be sent.
+"""
 
 from dataclasses import replace
 
@@ -46,6 +51,7 @@ class PauseWins(Oracle):
         """Automatic runs that a person approved or resumed during the pause."""
 
     def see(self, event: trace.Event) -> None:
+        """Track whether automation is paused, and check commands and journal entries against the pause."""
         said = event.entry.entry if isinstance(event, trace.Journaled) else None
         if isinstance(said, PersonSaid) and said.verb in ("pause", "resume"):
             self.paused = said.verb == "pause"
@@ -93,6 +99,7 @@ class OverridesAreNamed(Oracle):
     )
 
     def see(self, event: trace.Event) -> None:
+        """Check that no overridden guard refuses a command, and that each journaled change has the overrides of its plan."""
         named = event.request.get("overrides") if isinstance(event, trace.CommandAnswered) else None
         if isinstance(event, trace.CommandAnswered) and isinstance(named, list):
             in_vain = set(event.overridable).intersection(named)
@@ -120,7 +127,10 @@ class OverridesAreNamed(Oracle):
 
 
 class DryRunChangesNothing(Oracle):
-    """A run that supersedes another one is planned again once that has stopped, so its plan may differ from the one shown."""
+    """Checks that asking for a plan starts no run, and that a run which is then started has the plan that was shown.
+
+    A run that supersedes another is exempt: it is planned again once the other run has stopped, so its plan may differ.
+    """
 
     invariant, about = (
         "I25",
@@ -139,6 +149,7 @@ class DryRunChangesNothing(Oracle):
         self.throttled_at = float("-inf")
 
     def see(self, event: trace.Event) -> None:
+        """Remember the plan that was last shown to an operator, and check the commands and runs that follow."""
         self._match_requests(event)
         if any(cluster.faults.throttle for cluster in self.world.clusters.values()):
             self.throttled_at = event.at
@@ -177,6 +188,7 @@ class DryRunChangesNothing(Oracle):
             }
 
     def finish(self) -> None:
+        """Report operators' runs that no `start` command asked for."""
         for run, (_, at) in self.unrequested.items():
             self.must(
                 self.world.mono - at < ANSWER_TIMEOUT_S,
@@ -226,6 +238,7 @@ class FailbackWhenStable(Oracle):
     """When a quorum of vantages last reported success whatever they saw. The controller cannot know better (I3)."""
 
     def see(self, event: trace.Event) -> None:
+        """When a failback begins, check that each returning cluster has served for long enough."""
         lying = sum(one.faults.has("always-up") for one in self.world.vantages.values())
         if lying >= self.world.policy.fleet.quorum:
             self.misled_at = event.at
@@ -261,6 +274,8 @@ class FailbackWhenStable(Oracle):
 
 
 class HomeInStages(Oracle):
+    """Checks that a failback returns traffic gradually. A stage is one DNS change that gives returning clusters more traffic."""
+
     invariant, about = (
         "I26",
         (
@@ -277,6 +292,7 @@ class HomeInStages(Oracle):
         """By run, cluster and workload: when the run last set its replicas."""
 
     def see(self, event: trace.Event) -> None:
+        """Remember when runs scale workloads, and check each DNS change of a failback."""
         if not isinstance(event, trace.Applied):
             return
         run = self.runs.of_intent(event.intent)
@@ -324,6 +340,7 @@ class HomeInStages(Oracle):
     def _check_first_addresses(
         self, event: trace.Applied, run: TrackedRun, name: str, added: set[str]
     ) -> None:
+        """Check that the first stage publishes only some of the returning addresses, if there are several."""
         returning = {
             value
             for part in run.plan.applications
@@ -340,6 +357,7 @@ class HomeInStages(Oracle):
             )
 
     def _check_stage(self, event: trace.Applied, run: TrackedRun, name: str, added: set[str]) -> None:
+        """Check that the TTL has passed since the previous stage, and that the clusters at the `added` addresses are ready."""
         published_at_home = self.published_at_home.setdefault((run.id, name), {})
         application = str(event.change.application) if event.change is not None else ""
         last = max(published_at_home.values(), default=float("-inf"))
@@ -386,6 +404,8 @@ class HomeInStages(Oracle):
 
 
 class HomeIsRestored(Oracle):
+    """Checks that a finished failback has put the addresses of the returning clusters back into DNS."""
+
     invariant, about = (
         "I26",
         "a finished failback has restored every DNS address that was removed by the runs it reverts",
@@ -397,6 +417,7 @@ class HomeIsRestored(Oracle):
         """By DNS name and removed address: the run that removed it, and the application."""
 
     def see(self, event: trace.Event) -> None:
+        """Track the addresses that runs remove, and look for missing ones when a failback is done."""
         if isinstance(event, trace.Published):
             for found in event.record_sets:
                 for value in found.values:
@@ -479,6 +500,7 @@ class ConfigurationIsTransactional(Oracle):
     )
 
     def see(self, event: trace.Event) -> None:
+        """At each journal entry, check that the controllers and any new run use a policy that was really applied."""
         if not isinstance(event, trace.Journaled):
             return
         in_force = self.world.in_force
@@ -510,7 +532,7 @@ class ConfigurationIsTransactional(Oracle):
 
 
 class OneRunAnApplication(Oracle):
-    """A manual run or an outage response supersedes the current run, which must stop first."""
+    """Checks that an older run stops changing an application before a manual run or an outage response takes over."""
 
     invariant, about = (
         "I21",
@@ -523,6 +545,7 @@ class OneRunAnApplication(Oracle):
         """By application: the run that was opened last of all that changed it, and when that was."""
 
     def see(self, event: trace.Event) -> None:
+        """Report a journaled change if a newer run has already changed the same application."""
         if isinstance(event, trace.ControllerEvent) and event.what == "restored":
             self.latest.clear()
         if not isinstance(event, trace.Journaled) or not isinstance(event.entry.entry, IntentRecorded):

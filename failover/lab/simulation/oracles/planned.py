@@ -1,7 +1,11 @@
-"""Oracles of I10 to I12, which check plans and their execution.
+"""Checks the plans that a simulated controller makes, and how it carries them out.
 
-A plan's numbers add up, its target clusters have capacity, no replicas are removed while a needed cluster is down, and changes
-obey the rate limits.
+A plan's numbers must add up, its target clusters must have capacity, no replicas may be removed while a needed cluster is down,
+and changes must obey the rate limits (I10 to I12 in docs/development/invariants.md). Each class is an oracle, which watches the
+simulation's events for violations of one rule.
+
+A plan's `sources` are the clusters that it moves traffic away from, or back to in a failback. `part` is the plan for one
+application, whereas `world.parts` are the workloads that `shop` needs together in a cluster.
 """
 
 from bisect import bisect_left, bisect_right, insort
@@ -22,6 +26,8 @@ from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun, found_after_crash
 
 
 class NoEmptyPlan(Oracle):
+    """Checks that a plan accounts for every lost replica, and leaves no DNS name without an address."""
+
     invariant, about = (
         "I11",
         (
@@ -45,6 +51,7 @@ class NoEmptyPlan(Oracle):
         """When each controller last read each cluster's workloads."""
 
     def see(self, event: trace.Event) -> None:
+        """Remember reads and scaling changes, and check each plan that the controller decides on."""
         if isinstance(event, trace.TargetRead):
             if not event.objects:
                 self.read_at[event.holder, event.target] = event.at
@@ -184,6 +191,7 @@ class TargetsHaveRoom(Oracle):
         self.fault_at = float("-inf")
 
     def see(self, event: trace.Event) -> None:
+        """Compare the CPU that a plan adds to each cluster with the CPU that is really free there."""
         if isinstance(event, trace.FaultSwitched):
             self.fault_at = event.at
         run = self.runs.decision(event)
@@ -211,7 +219,10 @@ class TargetsHaveRoom(Oracle):
                 )
 
     def _cpu_m(self, cluster: ClusterName, ref: WorkloadRef, after: int) -> int:
-        """CPU that a workload needs in addition to what it has now. A widened run has started already."""
+        """Return the additional CPU, in millicores, that the workload needs to run `after` replicas.
+
+        This counts from the present replicas, because a run whose plan was extended has added some already.
+        """
         workload = self.world.clusters[cluster].workloads.get(ref)
         if workload is None:
             return 0
@@ -219,6 +230,8 @@ class TargetsHaveRoom(Oracle):
 
 
 class Velocity(Oracle):
+    """Checks the guard setting `changes_per_second` for each controller and cluster."""
+
     invariant, about = "I12", "the number of changes per second in each cluster stays within the limit"
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -247,6 +260,8 @@ class Velocity(Oracle):
 
 
 class ShareOfTheFleet(Oracle):
+    """Checks the guard setting `share_per_step`: with 0.25 and 12 replicas in the fleet, one change may add or remove 3."""
+
     invariant, about = (
         "I12",
         (
@@ -294,7 +309,10 @@ class ShareOfTheFleet(Oracle):
 
 
 class NothingGoesOnDoubt(Oracle):
-    """A planned run counts on the clusters that keep replicas. It removes none elsewhere once one of them has failed."""
+    """Checks that a planned run stops removing replicas once a cluster that it relies on has failed.
+
+    For example, a drain of `east` must keep the replicas in `east` if `west`, which runs their replacements, goes down.
+    """
 
     invariant, about = (
         "I10",
@@ -309,6 +327,7 @@ class NothingGoesOnDoubt(Oracle):
         self.failed_at: dict[str, float] = {}
 
     def see(self, event: trace.Event) -> None:
+        """Remember when clusters fail, and check each scale-down that removes replicas which the plan no longer needs."""
         if isinstance(event, trace.ServingChanged):
             if event.serving:
                 self.failed_at.pop(event.cluster, None)

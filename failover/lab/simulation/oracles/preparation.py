@@ -1,5 +1,8 @@
-"""Oracles of I4 for pre-scaling (`preparation`): before a loss is confirmed, automation only adds replicas, and it removes
-unneeded ones later.
+"""Checks pre-scaling in a simulated fleet: the replicas that automation adds while an outage is only suspected.
+
+While the loss of `east` is unconfirmed, automation may only add replicas and missing objects elsewhere. After a false alarm, it
+must remove those replicas again (I4 in docs/development/invariants.md). The code calls pre-scaling `preparation`. Each class is
+an oracle, which watches the simulation's events for violations.
 """
 
 from collections.abc import Sequence
@@ -26,6 +29,7 @@ class OnSuspicionOnlyAdds(Oracle):
     )
 
     def see(self, event: trace.Event) -> None:
+        """Check both the planned steps of a pre-scaling run and the changes that it really makes."""
         run = self.runs.decision(event)
         if run is not None and run.plan.prepares:
             for step in run.plan.steps:
@@ -84,6 +88,7 @@ class PreparedForNothingGoes(Oracle):
         self.disturbed_at = 0.0
 
     def see(self, event: trace.Event) -> None:
+        """Track which pre-scaling runs have yet to be undone, and when the fleet was last disturbed."""
         if isinstance(
             event, trace.FaultSwitched | trace.ControllerEvent | trace.CommandAnswered | trace.ServingChanged
         ):
@@ -112,6 +117,7 @@ class PreparedForNothingGoes(Oracle):
             }
 
     def finish(self) -> None:
+        """Report pre-scaling that remains although the fleet has been quiet and serving for long enough."""
         calm_s = self.world.mono - self.disturbed_at
         if calm_s < PACE.keeps_prepared_s + self.SLACK_S or not all(
             map(self.world.serves, self.world.clusters)
@@ -126,8 +132,9 @@ class PreparedForNothingGoes(Oracle):
             )
 
     def settled(self, typed: Sequence[str]) -> None:
-        """Check that the commands suggested by `status` undo pre-scaling that a restored journal has lost. Automation does not
-        undo it.
+        """Check pre-scaling runs that the controller forgot because its store was restored from an older backup.
+
+        Automation does not undo those runs, so the commands that `status` suggested and the operator ran (`typed`) must.
         """
         forgotten = self.standing.keys() & self.world.lost_runs
         for (cluster, workload), (name, at) in sorted(self.added.items()):

@@ -1,4 +1,9 @@
-"""Oracles of I41 and I42: a deletion never cascades to unmanaged objects, and exit code 0 means that a command reached its goal."""
+"""Checks the results of commands in a simulated fleet.
+
+A deletion must never cascade to objects that failover does not manage (`foreign` objects), and exit code 0 must mean that a
+command reached its goal. These are I41 and I42 in docs/development/invariants.md. Each class is an oracle, which watches the
+simulation's events for violations.
+"""
 
 from typing import Any
 
@@ -28,6 +33,7 @@ class NothingForeignGoes(Oracle):
     )
 
     def see(self, event: trace.Event) -> None:
+        """When a run deletes an object, check what else disappeared with that object."""
         if not isinstance(event, trace.Applied) or event.kind != "object" or event.after is not None:
             return
         cluster, run = self.world.clusters[ClusterName(event.target)], self.runs.of_intent(event.intent)
@@ -62,6 +68,7 @@ class ZeroMeansReached(Oracle):
         """The UIDs of the objects that a run has created or changed, since the journal was last restored."""
 
     def see(self, event: trace.Event) -> None:
+        """Track the objects that runs write, and check each command that exits with 0."""
         if (found := changed_object(event)) is not None:
             self.ours.add(found[1]["metadata"]["uid"])
         if isinstance(event, trace.ControllerEvent) and event.what == "restored":
@@ -87,6 +94,7 @@ class ZeroMeansReached(Oracle):
                 )
 
     def _check_objects(self, event: trace.CommandSucceeded, what: str) -> None:
+        """Check that deployed objects match their manifests, or that objects to be removed are gone. `what` begins each message."""
         folder, rows = event.command.folder, [row for part in event.plan.applications for row in part.objects]
         silent = {
             row.cluster for row in rows if row.standing in (ObjectSyncStatus.OWED, ObjectSyncStatus.UNKNOWN)

@@ -1,7 +1,8 @@
-"""Oracles of I46: in a DNS name with `steer: true`, failover changes only weights or health checks, and later restores the owner's
-values.
+"""Checks in a simulated fleet that failover respects DNS routing records whose owner is another tool, such as Terraform.
 
-The oracles compare the zone's raw routing records (`members`).
+In a DNS name with `steer: true`, failover may change only weights or health checks, and must later restore the owner's values
+(I46 in docs/development/invariants.md). For example, the weight of `east` goes from 30 to 0 in an outage, and back to 30 at
+failback. Each class is an oracle, which watches the simulation's events and compares the zone's raw records.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -34,6 +35,7 @@ class OnlyTheSteeredField(Oracle):
         self.routed = world.zones[ZONE].current.routed
 
     def see(self, event: trace.Event) -> None:
+        """When a controller changes the zone, compare each routing record with its previous version."""
         steered = self.world.steered
         if steered is None or not isinstance(event, trace.Published):
             return
@@ -67,7 +69,11 @@ def _allowed_versions(
 
 
 class OwnersRecordsReturn(Oracle):
-    """After a failback, checks the returning clusters' routing records. At the end, checks all records and the TXT record."""
+    """Checks that routing records get their owner's values back.
+
+    After a failback, this covers the returning clusters. At the end, it covers all records, and the TXT record in which
+    failover saved the original values must be gone.
+    """
 
     invariant, about = (
         "I46",
@@ -84,6 +90,7 @@ class OwnersRecordsReturn(Oracle):
         self.routed = world.zones[ZONE].current.routed
 
     def see(self, event: trace.Event) -> None:
+        """Remember when the owner edits records, and check each failback that is done."""
         steered = self.world.steered
         if steered is None:
             return
@@ -115,6 +122,7 @@ class OwnersRecordsReturn(Oracle):
         self.must(not wrong, at, f"the failback {run.id} is marked done, but {'; '.join(wrong)}")
 
     def settled(self, typed: Sequence[str]) -> None:
+        """Check that all records are restored after the operator has run the commands `typed`, which `status` suggested."""
         if self.world.steered is not None:
             after = ", ".join(f"`{one}`" for one in typed) or "no command"
             wrong = list(drift_from_owner(self.world))

@@ -1,5 +1,7 @@
-"""The oracle of I9 for shedding: a lower-priority application gives up capacity before a higher-priority one is left with unplaced
-replicas.
+"""Checks shedding in a simulated fleet: scaling down a less important application to free capacity for a more important one.
+
+With `onShortage: shed`, a plan must not leave replicas of `shop` (workload `WEB`) without a cluster while the lower-priority
+application `ledger` (workload `API`) could give up capacity. This is part of I9 in docs/development/invariants.md.
 """
 
 from failover.lab.simulation import trace
@@ -12,6 +14,8 @@ from .base import UNPLANNED, Oracle, Runs, TrackedRun
 
 
 class ShedsForTheEarlier(Oracle):
+    """Watches the simulation's events, and reports plans that fail to shed for an earlier (more important) tier."""
+
     invariant, about = (
         "I9",
         (
@@ -25,8 +29,8 @@ class ShedsForTheEarlier(Oracle):
     before.
     """
     CLOCK_JUMPS = ("clock-forward", "clock-back")
-    """After a clock jump, a start or a thaw, earlier observations no longer count. Each cluster must be seen to serve
-    `rise` times again.
+    """Faults that move the clock. After a clock jump, a start or a freeze of its process, a controller discards earlier
+    observations. Each cluster then needs `timing.rise` successful probes again.
     """
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
@@ -38,6 +42,7 @@ class ShedsForTheEarlier(Oracle):
         """The node count of a cluster without faults. After a node loss, pods are already pending, so shedding frees no capacity."""
 
     def see(self, event: trace.Event) -> None:
+        """Track which clusters the planner may have reason to avoid, and check the plan of each new run."""
         if isinstance(event, trace.ServingChanged):
             self.troubled.add(event.cluster)
         elif isinstance(event, trace.ControllerEvent):
@@ -83,7 +88,7 @@ class ShedsForTheEarlier(Oracle):
         return len(heard) >= self.quorum
 
     def _ledger_is_moving(self, run: TrackedRun) -> bool:
-        """True if another open run moves the lower tier's workload. That run blocks shedding it."""
+        """True if another open run moves the application `ledger`, which cannot be shed meanwhile."""
         return any(
             part.left_out is None and MAIN_WORKLOADS.get(part.application) == API
             for other in self.runs.by_id.values()
@@ -92,6 +97,7 @@ class ShedsForTheEarlier(Oracle):
         )
 
     def _check_plan(self, run: TrackedRun, at: float) -> None:
+        """If the plan leaves replicas of `shop` unplaced, check that `ledger` keeps at most one replica in each usable cluster."""
         shop = self.world.policy.applications[0]
         part = next((item for item in run.plan.applications if item.application == shop.name), None)
         if shop.on_shortage is not OnShortage.SHED or run.plan.run_kind not in UNPLANNED:

@@ -1,4 +1,8 @@
-"""The oracle for fleets with schedules (a `timetable`): policy pushes, scheduled jobs and time windows take effect in time."""
+"""Checks that a simulated controller adopts pushed policies, runs scheduled jobs and applies time windows promptly.
+
+Only fleets with a timetable are checked: their policy has a schedule `report`, and a time window `peak` that opens every hour.
+The class is an oracle, which watches the simulation's events for violations of I29 in docs/development/invariants.md.
+"""
 
 from collections.abc import Iterator
 from datetime import timedelta
@@ -10,7 +14,9 @@ from failover.model.journal import JobFinished, RunOpened
 from .base import DECISION_DELAY_S, Oracle, Runs, found_after_crash
 
 PUSH_S, REPORT_S, WINDOW_S = 5.0, 80.0, 45.0
-"""The longest waits: for a poll of the store; for a minute and its jitter; for a window's plan and its retry."""
+"""The seconds allowed for adopting a pushed policy (a poll of the store), for the next result of the schedule `report` (a minute
+plus jitter), and for applying a time window (a plan and its retry).
+"""
 
 
 class TimetableIsKept(Oracle):
@@ -35,6 +41,7 @@ class TimetableIsKept(Oracle):
         """
 
     def see(self, event: trace.Event) -> None:
+        """Check finished jobs and the runs of time windows, and report tasks that have been pending for too long."""
         if self.world.to_push is None:
             return
         entry = event.entry.entry if isinstance(event, trace.Journaled) else None
@@ -65,6 +72,7 @@ class TimetableIsKept(Oracle):
                 )
 
     def _pending_tasks(self) -> Iterator[tuple[tuple[str, str], float]]:
+        """Yield ((controller, description), allowed seconds) for each task that the leader has yet to do."""
         world, process, disk = self.world, self.world.acting, self.world.disk
         controller = process.controller if process is not None and process.responsive else None
         if process is None or controller is None or not controller.acting or disk.trouble or disk.tearing:

@@ -1,4 +1,9 @@
-"""Oracle of I40: DNS sends clients only to clusters that run every workload (`part`) of a `together` application."""
+"""Checks in a simulated fleet that DNS sends clients only to clusters that run every workload of an application.
+
+This applies to `shop` with `together: true`, whose workloads are `world.parts`. A cluster is "whole" if it runs them all, and
+"published" if its address is in DNS. The class is an oracle, which watches the simulation's events for violations of I40 in
+docs/development/invariants.md.
+"""
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import APEX, ZONE
@@ -32,6 +37,7 @@ class PublishedClustersAreWhole(Oracle):
         return {name for name in map(self.world.cluster_at, values) if name is not None}
 
     def see(self, event: trace.Event) -> None:
+        """Track which clusters are in DNS, and check each change that a run makes to replicas or records."""
         if not self.world.parts:
             return
         if isinstance(event, trace.Published):
@@ -52,6 +58,7 @@ class PublishedClustersAreWhole(Oracle):
                 self._check_added(run, name, event.at)
 
     def _check_added(self, run: TrackedRun, name: ClusterName, at: float) -> None:
+        """Check that a cluster which was just added to DNS has, or very recently had, a ready replica of every workload."""
         cluster = self.world.clusters[name]
         if at - cluster.stale_read_at < DECISION_DELAY_S:
             return  # its API server answers from a stale cache: the controller cannot know better

@@ -1,4 +1,9 @@
-"""Oracles of I45: a page is true when it is sent, and a loss pages once."""
+"""Checks the pages that a simulated controller sends to the person on call.
+
+A page must be true when it is sent, and the loss of a region must page once (I45 in docs/development/invariants.md). Each class
+is an oracle: it watches the simulation's events, and knows the real state of the fleet, which the controller can only infer
+from probes.
+"""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -46,15 +51,16 @@ class PagesAreTrue(Oracle):
     slow.
     """
     INTERMITTENT_S = 660.0
-    """Failures are added up over ten minutes."""
+    """The allowed lag, in seconds, of a page about a flapping region, whose failures are added up over ten minutes."""
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.looked_at, self.judged = NEVER, 0
         self.held_at: dict[tuple[str, str], float] = {}
-        """When each fact was last true."""
+        """When each (fact, subject) from `_facts` was last true."""
 
     def see(self, event: trace.Event) -> None:
+        """At most once a second, record what is true now, and check the pages that have arrived since the last check."""
         if not self.world.policy.notifiers or event.at - self.looked_at < 1.0:
             return
         self.looked_at = event.at
@@ -69,6 +75,7 @@ class PagesAreTrue(Oracle):
         self.judged = len(self.world.receivers.received)
 
     def _facts(self) -> Iterator[tuple[str, str]]:
+        """Yield what is true now and could justify a page, as (fact, subject), for example ("lost", "north")."""
         world = self.world
         for name in world.clusters:
             region, seen = world.region_of(name), list(self._latest_outcomes(name))
@@ -118,6 +125,7 @@ class PagesAreTrue(Oracle):
                     yield outcome
 
     def _is_accurate(self, message: Message, at: float) -> bool:
+        """True if the fact behind the page held shortly before its delivery at `at`, or at any time for a late page."""
         late = (
             message.ended is not None
             or CLEARING_NOTE in message.details
@@ -150,7 +158,10 @@ class PagesAreTrue(Oracle):
 
 
 class OnePageALoss(Oracle):
-    """Counts pages by their key and beginning, since a message may arrive twice. A plain loss is a seed's only fault."""
+    """Checks that each outage of a region pages, and pages only once if it is the simulation's only fault (`PLAIN`).
+
+    Pages are counted by their code, subject and start time, since a message may arrive twice.
+    """
 
     invariant, about = (
         "I45",
@@ -171,6 +182,7 @@ class OnePageALoss(Oracle):
         self.losses: Counter[str] = Counter()
 
     def see(self, event: trace.Event) -> None:
+        """Count the outages of each region. A new outage counts only after the failback from the previous one."""
         if not self.world.policy.notifiers:
             return
         if isinstance(event, trace.FaultSwitched) and event.on:
@@ -203,6 +215,7 @@ class OnePageALoss(Oracle):
         return all(self.world.region_of(name) != region for one in moves for name in one.plan.sources)
 
     def settled(self, typed: Sequence[str]) -> None:
+        """At the end of the simulation, compare the number of pages with the number of outages."""
         world, pages = self.world, set[tuple[str, str, datetime]]()
         if not world.policy.notifiers:
             return

@@ -1,5 +1,7 @@
-"""Decides whether an unfinished run has a valid reason to be unfinished: it waits for a person, or its halt is still
-justified.
+"""Decides whether a run that is still open at the end of a simulation has a valid reason, or is stuck.
+
+The reason is valid if the run waits for a person, or if it halted and something still blocks automation. The decision uses the
+stored journal and the real state of the simulated fleet. A run's `sources` are the clusters that it moves traffic away from.
 """
 
 from collections.abc import Sequence
@@ -27,7 +29,11 @@ HALTS_FOR_PEOPLE = ("doubt", "epoch")
 
 @dataclass(slots=True)
 class JournaledRun:
-    """A run, as the journal shows it. `entries_since_halt`: the journal from its last halt on."""
+    """The state of a run according to the journal.
+
+    `halted` is the code of the refusal that halted the run, or "". `entries_since_halt` is the journal from the run's last halt
+    on.
+    """
 
     plan: Plan
     approved: bool
