@@ -1,4 +1,11 @@
-"""Simulates one seed: starts a fleet, injects random faults, fails back, and returns the findings."""
+"""Plays one random simulation of `failover simulate`: starts a fleet, injects faults, fails back, and returns the findings.
+
+The `seed` determines every random choice, including the kind of fleet (`shape`) and the timed list of faults (`schedule`). A
+`phase` is one round of faults, recovery and failback. A lasting fault stays active through the failback.
+
+Findings come from oracles, which check every event against a safety rule, and from `judge`, which rates the `Witness`'s record
+of what clients and operators experienced.
+"""
 
 import asyncio
 import gc
@@ -97,9 +104,10 @@ class ScheduledFault:
 
 @dataclass(slots=True)
 class Result:
-    """The result of one seed: violations, worst first, the log's digest, and counts of everything that was exercised.
+    """The result of one seed: violations, worst first, the hash of the log (`digest`), and counts of everything that was
+    exercised.
 
-    `timeline`: what clients met and people saw, as lines to merge into the log.
+    `lines` is the log. `timeline` describes what clients and operators experienced, in lines to merge into the log.
     """
 
     seed: int
@@ -173,9 +181,9 @@ def _finalize_schedule(
 
 
 def _faults_of_areas(seed: int, phase: int, fault_phase_s: float) -> Iterator[ScheduledFault]:
-    """Draw what happens to manifests, edits, steered names and pushes.
+    """Draw the additional faults that concern manifests, edits, routing records (`members`) and policy pushes.
 
-    Each area has random numbers of its own, so that all other faults stay the same.
+    Each of these areas has its own random generator, so that all other faults stay the same.
     """
     shape, first = shape_of(seed), FAULTS_MAX + 1
 
@@ -183,6 +191,7 @@ def _faults_of_areas(seed: int, phase: int, fault_phase_s: float) -> Iterator[Sc
         return random.Random(f"{area}/{seed}/{phase}")  # noqa: S311 - reproducible, not secret
 
     def drawn(dice: random.Random, number: int, name: str, share: float = 0.85) -> ScheduledFault:
+        """Schedule the named fault at a random time within the first `share` of the fault phase."""
         at = dice.uniform(25.0, 25.0 + fault_phase_s * share)
         return ScheduledFault(
             number=number, fault=name, at=at, seconds=dice.uniform(3.0, FAULTS[name].longest_s)
@@ -259,6 +268,7 @@ async def _play_world(
     only: Sequence[str],
     until: Collection[str],
 ) -> None:
+    """Build the simulated fleet, play its phases, run the final checks, and fill in `result`."""
     world = SimulatedWorld(result.seed, shape)
     runs = Runs()
     oracles = [kind(world, runs) for kind in (DATABASE_ORACLES if shape.database else ORACLES)]
@@ -434,6 +444,7 @@ async def _play_faults(
 
 
 async def _start_fault(world: SimulatedWorld, planned: ScheduledFault) -> Undo | None:
+    """Start a fault with its own random numbers. Return the function that ends it, if there is one."""
     fault: Fault = FAULTS[planned.fault]
     state = world.random.getstate()
     world.random.seed(
@@ -480,6 +491,7 @@ class CoverageCounts:
         """By run and step: "RUN KIND/STEP KIND"."""
 
     def see(self, event: trace.Event) -> None:
+        """Count the refusal, new run or finished step that the event reports."""
         if isinstance(event, trace.CommandAnswered):
             self._result.refusals.update(set(event.refused))
         if not isinstance(event, trace.Journaled):
@@ -498,6 +510,7 @@ class CoverageCounts:
             ] += 1
 
     def finish(self, world: SimulatedWorld) -> None:
+        """Count the verdict changes and guard refusals in the simulation's log."""
         for line in world.lines:
             words = line.split(" ")
             if "verdict.changed" in words:

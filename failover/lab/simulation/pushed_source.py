@@ -1,5 +1,7 @@
-"""A policy source that simulates pushed policies without YAML: a bundle holds only the generation of a policy that the simulation
-knows.
+"""Lets a simulated controller load policies that were pushed to its store, without parsing YAML.
+
+A real push stores a `Bundle` of policy files. A simulated bundle holds only the policy's version ID (`generation`), under which
+the simulation keeps the finished `Policy` in `world.in_force`.
 """
 
 from failover.controller.policies.stored_policy import StoredPolicySource

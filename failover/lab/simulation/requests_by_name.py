@@ -1,4 +1,8 @@
-"""A simulated vantage's application checks, sent either to one cluster or to a DNS name resolved by the simulated name servers."""
+"""Simulates the requests with which a vantage checks an application as a client would.
+
+A request goes either directly to one cluster, or "by name": the vantage resolves the application's DNS name at the simulated
+name servers, and asks the cluster that the answer points to.
+"""
 
 from dataclasses import replace
 
@@ -23,7 +27,7 @@ class SimClient:
         self._resolver = InMemoryResolver(world.zones.values(), world.full_policy.fleet.clusters, dice)
 
     def ask(self, definition: ProbeDefinition) -> ProbeResult:
-        """The result that the vantage reports, after `latency_ms`."""
+        """Simulate one request, and return the result that the vantage reports. The caller lets the result's `latency_ms` pass."""
         if definition.by_name is None:
             return self._request(definition, definition.subject.cluster)
         aim = self._resolver.aim(definition, self._world.mono)
@@ -33,6 +37,7 @@ class SimClient:
         return aim.completed(self._request(definition, cluster))
 
     def _request(self, definition: ProbeDefinition, cluster: ClusterName) -> ProbeResult:
+        """Simulate a request to this cluster. It fails if a fault affects it, or if the application has no ready replica there."""
         world, application = self._world, definition.subject.application
         outcome, latency_s = Outcome.OK, LATENCY_S
         if cluster:

@@ -1,4 +1,8 @@
-"""Saves a seed and its fault schedule as JSON (a `story`), and replays it. A saved seed stays the same when new faults are added."""
+"""Saves a random simulation as JSON, so that a defect which it found can be replayed.
+
+The file (a `story`) holds the random seed, the kind of fleet, and the timed list of faults (`schedule`). The seed alone would
+draw different faults once new kinds of fault are added to the simulator.
+"""
 
 import json
 from collections.abc import Sequence
@@ -31,7 +35,9 @@ class SavedSeed:
     about: str = ""
 
     def play(self, *, tell: bool = False) -> Result:
-        """Replay the seed. The log is the same as long as controller and simulation are unchanged."""
+        """Replay the seed; with `tell`, the result includes the log. The log is the same as long as controller and simulation are
+        unchanged.
+        """
         return play(self.seed, self.schedule, shape=SHAPES[self.shape], tell=tell)
 
 

@@ -1,4 +1,8 @@
-"""Plays a scenario file in the simulated world: starts its faults, sends its commands, checks its expectations."""
+"""Plays a scenario file in a simulated fleet: starts its faults, sends its commands, and checks its expectations.
+
+A scenario (`Script`) is a hand-written outage, such as "kill a region at second 10, and expect it out of DNS at second 60". The
+oracles, which check every simulated event against the safety rules, run too. Failed client requests are measured each second.
+"""
 
 import asyncio
 import gc
@@ -59,6 +63,7 @@ class TargetedRandom(random.Random):
         return [name for name in self._names if name not in self.offered]
 
     def _named_in(self, choices: Sequence[Any]) -> list[Any]:
+        """Return the choices that the scenario names, and record their names in `offered`."""
         by_name = {str(getattr(item, "name", item)): item for item in choices}
         found = [name for name in self._names if name in by_name]
         self.offered.update(found)
@@ -147,6 +152,7 @@ def apply_settings(policy: Policy, settings: ScenarioSettings) -> Policy:
 
 
 async def _play(script: Script, found: SimulatedScenarioResult, on_check: CheckHook | None) -> None:
+    """Start the scenario's fleet, play the timeline, run the final checks, and write the results into `found`."""
     world = SimulatedWorld(script.seed, FLEETS[script.policy.fleet])
     for cluster in world.clusters.values():
         cluster.ready_s = script.policy.ready_s

@@ -1,4 +1,8 @@
-"""Simulates an operator who relies only on `failover status`, and runs its suggested commands until none are left."""
+"""Simulates an operator who relies only on `failover status`, and runs its suggested commands until none are left.
+
+A simulation does this after all faults have ended, to test that the suggestions alone bring the fleet back to normal ("settle"
+it).
+"""
 
 from collections.abc import Callable
 from itertools import pairwise

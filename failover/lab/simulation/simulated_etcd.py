@@ -1,4 +1,8 @@
-"""Simulates etcd's quorum, and the notes that controllers leave for each other, for the store of the installed fleet."""
+"""Simulates etcd for a fleet whose controllers are installed in its clusters, each beside one etcd member.
+
+Two things are modeled: a controller can use the store only while its member belongs to a majority, and each controller
+publishes a text (its `note`) for the other controllers to read.
+"""
 
 import asyncio
 
@@ -10,9 +14,10 @@ from .true_state import TrueState
 
 
 class SimReplica:
-    """The `Replica` port of one controller process. A member of etcd runs beside each controller.
+    """One controller process's connection to the simulated etcd. Implements the `Replica` interface.
 
-    `notes`: the latest one of each controller; all processes share them.
+    `notes` holds the latest note of each controller, and is shared by all processes. `trouble` says why etcd cannot be used, or
+    is empty.
     """
 
     def __init__(self, world: TrueState, process: SimProcess, notes: dict[str, str]) -> None:
@@ -31,6 +36,7 @@ class SimReplica:
         self._left = why
 
     async def exchange(self, name: str, note: str) -> dict[str, str]:
+        """Publish the note of controller `name`, and return the others' notes. Raises StoreUnavailable if etcd cannot be used."""
         if late_s := self._world.vantage_of(self._process).faults.top("late", 0.0):
             await self._process.clock.sleep(late_s)
         if self.trouble:

@@ -1,6 +1,8 @@
 """A simulated controller's interfaces (`ports`) to clusters, DNS zones, the store and probes.
 
-They extend the in-memory fakes with faults, process freezes and trace events.
+They extend the in-memory fakes with injected faults, and report reads and changes as `trace` events for the simulation to
+check. `wait_while_frozen` marks where a controller process can be suspended, as by SIGSTOP, so that it later continues with
+stale data. A process that is `cut_off` has no network. A `Permit` authorizes one journaled change.
 """
 
 import contextlib
@@ -48,13 +50,14 @@ class UnansweredWrite(NamedTuple):
 
 
 class SimClusterPort(InMemoryCluster):
-    """A cluster's API server as one controller process reaches it."""
+    """One controller process's client for a simulated cluster's API server."""
 
     def __init__(self, world: TrueState, target: SimCluster, process: SimProcess) -> None:
         super().__init__(target)
         self._sim, self._target, self._process = world, target, process
 
     def states(self, workloads: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
+        """Return the workloads' states, or outdated ones while the API server answers from a stale cache."""
         old = self._target.api.top("stale", {})
         states = super().states(workloads)
         if not old:
@@ -114,6 +117,7 @@ class SimClusterPort(InMemoryCluster):
         return await super().contents_of(refs, only)
 
     async def _read_objects(self, states: tuple[ObjectState, ...]) -> tuple[ObjectState, ...]:
+        """Report that objects were read, and return `states` once the process is not frozen."""
         self._sim.note(
             trace.TargetRead(at=self._sim.mono, holder=self._process.holder, target=self.name, objects=True)
         )
@@ -182,6 +186,7 @@ class SimClusterPort(InMemoryCluster):
         await self._reach()
 
     async def _reach(self) -> None:
+        """Wait for a request's latency, then raise the error that the active faults cause, if any."""
         faults = self._target.api
         await self._world.clock.sleep(self._latency_s + faults.top("slow", 0.0))
         if self._drops_requests or self._sim.is_dead(self._target.name) or faults.has("silent"):
@@ -232,6 +237,7 @@ class SimClusterPort(InMemoryCluster):
         return UnansweredWrite(faults.top("fails", ""), 0.0)
 
     def _apply(self, permit: Permit, change: ScaleChange, workload: InMemoryWorkload) -> None:
+        """Scale the workload, and report the change as a trace event."""
         minimum = change.field is ScaleField.AUTOSCALER_MIN
         seen = workload.autoscaler.min_replicas if minimum and workload.autoscaler else workload.wanted
         super()._apply(permit, change, workload)
@@ -255,6 +261,7 @@ class SimClusterPort(InMemoryCluster):
     def _execute(
         self, permit: Permit, method: str, path: str, body: Any, content_type: str
     ) -> dict[str, Any]:
+        """Execute a write request for an object, and report the change as a trace event even if the answer is lost."""
         if content_type == MERGE and "suspend" in body.get("spec", {}):
             return self._set_suspend(permit, path, body)
         if content_type == MERGE:  # the second half of a forced apply: who owns its fields
@@ -264,6 +271,7 @@ class SimClusterPort(InMemoryCluster):
 
         def note() -> None:
             # For the oracles an object is deleted with the request, though a finalizer may hold it for a while.
+            """Report the object's new state, and all objects that the request deleted."""
             after = objects.find(key) if method != "DELETE" else None
             deleted = tuple(item for one, item in stored.items() if objects.find(one) is None)
             self._note_object(permit, path, before, after, deleted)
@@ -322,7 +330,7 @@ class SimClusterPort(InMemoryCluster):
 
 
 class SimZonePort(InMemoryZone):
-    """A DNS zone as one controller process reaches it."""
+    """One controller process's client for a simulated DNS zone."""
 
     def __init__(self, world: TrueState, target: SimZone, process: SimProcess) -> None:
         super().__init__(target)
@@ -366,6 +374,7 @@ class SimZonePort(InMemoryZone):
         return [] if self._process.cut_off else super()._answering()
 
     async def _reach(self, *, sent_changes: bool) -> None:
+        """Simulate contacting the DNS provider, which fails while the process has no network."""
         if self._process.cut_off:
             if sent_changes:
                 # The connection of the read before is still open, so the change may have arrived.
@@ -383,6 +392,7 @@ class SimStorePort(InMemoryStore):
         self._sim, self._process = world, process
 
     def _check_open(self) -> None:
+        """Check that the store is open, and switch to a copy that gets no updates while etcd has no quorum."""
         super()._check_open()
         if not self._sim.etcd_trouble(self._process.vantage):
             self._disk = self._sim.disk
@@ -423,7 +433,9 @@ class SimStorePort(InMemoryStore):
 
 
 class SimProber:
-    """Sends the probes of the controller's own vantage. `actual`: the true outcome of each probe that ended last."""
+    """Sends the probes of the controller's own vantage. `actual` holds each probe's latest true outcome, which a faulty vantage
+    may misreport.
+    """
 
     def __init__(self, world: TrueState, process: SimProcess) -> None:
         self._world = world

@@ -45,7 +45,7 @@ def failing_receivers(seed: int, clock: Clock) -> Receivers:
 
 
 class SimSender:
-    """The receivers as one controller process reaches them. A process that freezes sends its request when it wakes."""
+    """Sends one controller process's notifications to the simulated receivers. A frozen process sends its request when it wakes."""
 
     def __init__(self, receivers: Receivers, process: SimProcess) -> None:
         self._receivers, self._process = receivers, process

@@ -1,4 +1,9 @@
-"""Simulated clusters and DNS zones: the in-memory fakes, extended with the history that oracles need."""
+"""Simulated clusters and DNS zones, the `targets` that a controller changes.
+
+They extend the in-memory fakes with a history of who changed what, for the simulation's checks of the safety rules (`oracles`).
+A steered DNS name (`steer: true`) consists of routing records whose owner is another tool; failover changes only their weights
+or health checks.
+"""
 
 from collections import defaultdict, deque
 from collections.abc import Mapping
@@ -92,7 +97,7 @@ class SimCluster(ClusterWorld):
         self.disturbed_at = self.clock.now().mono
 
     def remember(self, ref: WorkloadRef) -> None:
-        """Add the present numbers to the history. Call this before a change."""
+        """Add the workload's present desired and ready replica counts to `history`. Call this before a change."""
         workload = self.settle(ref)
         self.history[ref].append((self.clock.now().mono, workload.wanted, workload.ready))
 
@@ -157,7 +162,7 @@ class SimZone(ZoneWorld):
         self._writer = ""
 
     def is_healthy(self, record: RoutingRecord) -> bool:
-        """The provider's checks follow the true state of the clusters."""
+        """True if the DNS provider's health check of the record passes: its cluster really serves, and no fault fails the check."""
         steered = self._sim.steered
         assert steered is not None
         cluster = steered.cluster_of(record)
@@ -176,6 +181,9 @@ class SimZone(ZoneWorld):
         return {**version.record_sets, found.key: found}
 
     def apply(self, change: ZoneChange) -> str:
+        """Apply a change, and report it as a trace event. Return what differs from the change's preconditions; "" if it was
+        accepted.
+        """
         permit, process = self.in_flight.get(id(change), (None, None))
         holder = process.holder if process else ""
         before = self.answers(self.current)
@@ -219,6 +227,7 @@ class SimZone(ZoneWorld):
         return replace(like, weights=tuple(raw.get(one, like.weight_of(one)) for one in like.values))
 
     def _answers_of(self, item: RecordChange, before: Mapping[RecordKey, RecordSet]) -> RecordChange:
+        """Express a record change as the addresses that clients got before and get now."""
         key = (item.after.name, RecordType.A.value)
         return (
             RecordChange(before=before[key], after=self.answers(self.current)[key])
