@@ -1,9 +1,10 @@
-"""Runs the shipped controller and freezes it between its last permit check and its DNS changes.
+"""Tests DNS fencing in the lab: runs the real controller, and freezes it just before it sends its DNS changes.
 
-Only the fence in each zone can then refuse the stale changes: no lease or permit is checked after that moment.
+The freeze follows the last check of the `Permit`, the leader's time-limited authorization for a change. If another leader takes
+over meanwhile, only the fence (the marker of the current leader) in each zone can refuse the stale changes.
 
-`python -m failover.lab.sleeper FILE run …` stops the process (SIGSTOP) when one change of every zone is about to be
-sent, and creates FILE. After SIGCONT the changes are sent, and FILE gets a line with the outcome of each.
+`python -m failover.lab.sleeper FILE run ...` stops the process (SIGSTOP) when one change of every zone is about to be sent, and
+creates FILE. After SIGCONT the changes are sent, and FILE gets a line with the outcome of each.
 """
 
 import asyncio
@@ -69,6 +70,7 @@ class PauseBeforeChange:
         self._writer = store._writing  # the store's only writing thread
 
     def _finish_writing(self) -> None:
+        """Wait until the store's writing thread is idle, and block that thread until the process continues."""
         if self._writer is None:
             return
         idle = threading.Event()
@@ -88,6 +90,7 @@ class PauseBeforeChange:
             self._threaded.add(name)
 
         async def changing(permit: Permit, wanted: ZoneChange) -> None:
+            """Send the zone's change with a permit that pauses after its check, and record the outcome."""
             self._loop = asyncio.get_running_loop()
             if not threaded and self._threaded:
                 await self._threads_waiting.wait()

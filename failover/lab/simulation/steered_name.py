@@ -1,8 +1,10 @@
-"""A simulated fleet's DNS name with `steer: true`: the routing records (`members`) that their owner wrote, and where the records
-send clients.
+"""Generates a simulated fleet's DNS name with `steer: true`, and computes where its records send clients.
 
-This module reads raw records, never the controller's record sets, so that oracles cannot share a bug in the controller's
-parsing.
+Such a name has routing records (weighted, latency or failover) for its clusters. Their owner is another tool, such as
+Terraform, and failover changes only weights or health checks. Parameters named `held` are the records now in the zone.
+
+This module reads raw records, never the controller's record sets, so that the simulation's checks cannot share a bug in the
+controller's parsing.
 """
 
 from dataclasses import dataclass, field, replace
@@ -30,8 +32,9 @@ WEIGHTS: dict[str, tuple[Weight, ...]] = {
 
 @dataclass(slots=True, kw_only=True)
 class SteeredName:
-    """A steered DNS name. `records`: the owner's desired records. `clusters`: by set identifier. `weights`: the owner's possible
-    weights.
+    """A DNS name with `steer: true`, and the `records` that its owner wants it to have.
+
+    `clusters` maps each record's set identifier to its cluster. `weights` are the values from which the owner chooses.
     """
 
     application: str

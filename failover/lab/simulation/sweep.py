@@ -1,4 +1,8 @@
-"""Simulates many seeds on all cores (a `sweep`), adds up their coverage, and reduces a failing schedule to the faults that matter."""
+"""Runs many random simulations on all cores (a `sweep`), and adds up what they exercised.
+
+Each simulation follows from a `seed`, and injects a timed list of faults (`schedule`) while checkers (`oracles`) watch for
+violations of the safety rules. `shrink` reduces a failing schedule to the faults that matter.
+"""
 
 import hashlib
 import os
@@ -58,7 +62,7 @@ class Sweep:
         return any(SHAPES[name].database and not SHAPES[name].drilled for name in self.fleets)
 
     def by_class(self) -> dict[Harm, list[int]]:
-        """The failed seeds. Each counts once, in the class of its worst finding."""
+        """Group the failed seeds by the kind of harm. Each seed counts once, under its worst finding."""
         return {harm: [one.seed for one in self.failed if one.violations[0].harm is harm] for harm in Harm}
 
     def never_met(self) -> list[str]:
@@ -69,7 +73,10 @@ class Sweep:
         return kinds + [f"oracle {one.label()}" for one in oracles if not self.checks[one.label()]]
 
     def below_the_mark(self) -> list[str]:
-        """Everything that was exercised too rarely. Sweeps of fewer than 1,000 seeds are checked only for their comparisons."""
+        """List everything that was exercised less often than the `coverage` module requires.
+
+        A sweep of fewer than 1,000 seeds is checked only for how many comparisons its oracles made.
+        """
         if self.has_databases:
             return list(coverage.database_coverage_gaps(self.seeds, self.refusals, self.steps, self.checks))
         seldom = list(coverage.comparison_gaps(self.seeds, self.checks))
@@ -90,7 +97,10 @@ def sweep(
     processes: int | None = None,
     progress: OnProgress | None = None,
 ) -> Sweep:
-    """Play all seeds. The result does not depend on the number of processes."""
+    """Simulate all seeds, each for at least `least_s` simulated seconds. `only` limits the faults to those named.
+
+    The result does not depend on the number of processes.
+    """
     began, found = time.monotonic(), Sweep()
     workers = processes or os.cpu_count() or 1
     tasks = [(seed, tuple(only), least_s) for seed in seeds]
@@ -105,6 +115,7 @@ def sweep(
 
 
 def _gather(found: Sweep, results: Iterable[Result], total: int, progress: OnProgress | None) -> None:
+    """Add each result to `found`, and report the progress."""
     for result in results:
         found.add(result)
         if progress is not None:

@@ -1,7 +1,8 @@
-"""Makes simulated controllers evaluate their conditions at the moments that decide whether a page is needless or late.
+"""Makes simulated controllers evaluate their conditions (the findings behind alerts) when the timing of a page depends on it.
 
-A shipped controller evaluates every 2 s. To save CPU, a simulated one does so every 15 s. That alone would make each page last
-for 15 s, and a page that waits for a minute up to 15 s late.
+A real controller evaluates every 2 s. To save CPU, a simulated one does so every 15 s. Without extra evaluations, each page
+would last at least 15 s, and a page that is due after a minute would be up to 15 s late. The simulation would then wrongly
+report pages as needless or late.
 """
 
 from failover.controller.pace import Pace

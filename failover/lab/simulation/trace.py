@@ -1,4 +1,7 @@
-"""Events of a simulation, which oracles receive in order. `at` is monotonic time in seconds."""
+"""The events that a simulation emits, such as a journal entry, an accepted change or the start of a fault.
+
+The checkers of the safety rules (`oracles`) receive these events in order. `at` is monotonic time in seconds.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -51,14 +54,14 @@ class Journaled(Event):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Applied(Event):
-    """A cluster or a zone accepted a change.
+    """A cluster or a zone (`target`) accepted a change.
 
-    * `expected`, `seen`: the old value by the change's precondition, and the actual old value.
-    * `seen`, `after` of kind `object`: the whole object, None where there was none. `workload`: its path.
-    * `leased_until`: end of the sender's lease for this epoch, less the safety margin.
-    * `durable`: whether the change's intent was on disk.
+    * `intent`: the ID under which the change was journaled. `durable`: whether that entry was on disk.
+    * `expected`: the old value that the change required. `seen`: the actual old value. `after`: the new value.
+    * For the kind `object`, `seen` and `after` are whole objects (None if absent), and `workload` is the object's API path.
+    * `leased_until`: the end of the sender's lease for this epoch, less the safety margin.
     * `answers`: for each record set of a zone's `change`, the addresses that clients got before and get now.
-    * `deleted`: all objects that a deletion took: also those in a namespace, and those that lost their last owner.
+    * `deleted`: all objects that a deletion removed, including a namespace's contents and objects that lost their last owner.
     """
 
     target: str
@@ -78,7 +81,9 @@ class Applied(Event):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TargetRead(Event):
-    """A controller read the state of a cluster or zone. `objects`: manifests were compared; that tells nothing of replicas."""
+    """A controller read the state of a cluster or zone. If `objects` is true, it read Kubernetes objects, for example to compare
+    them with manifests, and learned nothing about replicas.
+    """
 
     target: str
     objects: bool = False

@@ -1,4 +1,9 @@
-"""The true state of a simulated fleet: faults change it, and oracles compare the controller's actions with it."""
+"""The true state of a simulated fleet, which the controller can only infer from probes and API requests.
+
+Injected faults change this state, and the checkers of the safety rules (`oracles`) compare the controller's actions with it.
+The fleet runs the applications `shop` (main workload `WEB`) and `ledger` (`API`), and a single writer, `BOOKS`. In a gray
+failure, a cluster fails for only some of its clients.
+"""
 
 import asyncio
 import json
@@ -56,7 +61,11 @@ SLOW_START_S = 60.0
 
 
 class TrueState:
-    """Clusters, zones, network paths, store and policy of one simulated fleet, with the faults that are active."""
+    """The clusters, zones, store and policy of one simulated fleet. `shape` selects the kind of fleet.
+
+    `paths` holds the active faults of network paths, and `dead` the clusters whose machines are down. `mono` is the simulated
+    time in seconds. `dice_of_checks` is a separate random generator for application checks.
+    """
 
     def __init__(self, seed: int, shape: Shape = WHOLE) -> None:
         self.random, self.dice_of_checks = random.Random(seed), random.Random(f"checks/{seed}")  # noqa: S311
@@ -124,7 +133,9 @@ class TrueState:
         self.heartbeats_received: dict[tuple[str, str], deque[float]] = defaultdict(lambda: deque(maxlen=4))
         """By controller and cluster: times of the latest heartbeats received."""
         self.lost_runs: set[str] = set()
-        """Runs that a restored backup does not contain, or not with all their changes. No controller knows what they moved."""
+        """Runs that are missing, wholly or partly, since the store was restored from a backup. No controller knows what they
+        moved.
+        """
         self.thawed_at = float("-inf")
         """When a frozen controller process last continued."""
         self.folder = ManifestFolder(clusters=tuple(self.clusters), seed=seed) if shape.deploys else None
@@ -442,6 +453,7 @@ class TrueState:
     # -- probes --------------------------------------------------------------------------------------------------------
 
     def _outcome(self, cluster: str, application: str, signal: Signal) -> Outcome:
+        """Return the true outcome of a request to the cluster, without random errors or the faults of any one vantage."""
         if self.dead.has(cluster):
             return Outcome(self.dead.top(cluster, Outcome.REFUSED))
         outcome = self._outcome_of_path(cluster, application, signal)

@@ -1,4 +1,8 @@
-"""Reads a list of seeds and saved seeds (`stories`) with known, unfixed findings, such as `tests/simulation/corpus/unfixed.txt`."""
+"""Reads a list of known, unfixed simulation findings, so that they can be told apart from new ones.
+
+Each line names a simulation, the safety rule (`invariant`) that it violates, and the cause: `17 I43 no page for ...`. A
+simulation is named by its random seed or by its saved seed. See `tests/simulation/corpus/unfixed.txt`.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -13,12 +17,14 @@ class UnfixedError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class UnfixedFindings:
-    """`known`: (seed or story, invariant). A line of the file has these two words, and then the cause."""
+    """The parsed list. `known` holds pairs of a seed (or the name of a saved seed) and the ID of an invariant that it violates."""
 
     known: frozenset[tuple[str, str]] = frozenset()
 
     def new(self, played: int | str, violations: Iterable[Violation]) -> list[Violation]:
-        """The violations that the list does not name. Data-at-risk violations are always returned, even if listed."""
+        """Return the violations of the simulation `played` that are not listed. Those that put data at risk are returned even if
+        listed.
+        """
         return [
             one
             for one in violations

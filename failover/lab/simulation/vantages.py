@@ -1,7 +1,8 @@
 """Simulated vantages outside the controller: they pull their probe list, probe, and report to every controller.
 
-They keep the shipped prober's schedule: an interval with jitter, and no overlap within a series. Observations that
-arrive together share a report. To save CPU, one timer drives all vantages in steps of `STEP_S`.
+A `series` is one probe that is repeated, and an observation is one result. As in the real prober, a series has an interval with
+jitter, and its probes never overlap. Observations that arrive together share a report. To save CPU, one timer drives all
+vantages in steps of `STEP_S`.
 """
 
 import heapq
@@ -89,7 +90,10 @@ class Network(Protocol):
 
 
 class Probing:
-    """The probe series of a vantage, from one start to the next. `ask`: sends a check or a request by name."""
+    """Runs one vantage's probes until the vantage stops or restarts.
+
+    `ask` simulates an application check, which goes to one cluster or to the application's DNS name.
+    """
 
     def __init__(
         self, world: Network, state: VantageState, ask: Callable[[ProbeDefinition], ProbeResult]

@@ -1,4 +1,9 @@
-"""Runs controllers, vantages and operators' commands in a simulated fleet."""
+"""Runs the real controller code, simulated vantages and operators' commands in a simulated fleet, in virtual time.
+
+In an "installed" fleet, the controllers run inside the clusters, share etcd, and are the vantages themselves; `homes` maps each
+such vantage to its cluster. In other fleets, `homes` is empty and the controllers run outside. `holder` is a controller
+process's name. Events go to the `oracles`, which check the safety rules.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -87,6 +92,7 @@ class SimulatedWorld(TrueState):
         self._step()
 
     def _step(self) -> None:
+        """Let every vantage send its due probes and reports, and repeat after `STEP_S`."""
         now = self.mono
         if self.parts:  # pods come and go without a fault
             self.refresh_serving()
@@ -130,8 +136,8 @@ class SimulatedWorld(TrueState):
         return region is not None and all(self.dead.has(name) for name in region)
 
     def send_heartbeats(self) -> None:
-        """Send the heartbeats of all clusters that are up and configured to push them (H), also while probes from
-        outside fail.
+        """Send a heartbeat from each cluster that is up and configured to send them, even while probes from outside fail. Repeats
+        at every probe interval.
         """
         self._heartbeat_number += 1
         for entry in self.policy.fleet.clusters:
@@ -191,6 +197,7 @@ class SimulatedWorld(TrueState):
         self.background_tasks.append(asyncio.ensure_future(replace_them()))
 
     def _start(self, vantage: str) -> None:
+        """Start a controller process at this vantage, connected to the simulated clusters, zones and store."""
         number = len(self.processes) + 1
         process = SimProcess(
             holder=f"controller-{number}",
@@ -245,6 +252,7 @@ class SimulatedWorld(TrueState):
         taken: set[str] = set()
 
         def heard(observation: Observation) -> None:
+            """Pass the observation on, with the time and the true outcome of its probe."""
             if observation.vantage == process.vantage:
                 truth = (self.mono, prober.actual[(*observation.subject.key, observation.signal.value)])
                 if self.homes:
