@@ -1,6 +1,8 @@
 """Keeps each CronJob with `jobs: once` active in one cluster that serves its application, and moves it with the application.
 
-A CronJob is `due` in a cluster where it is not suspended. Its `home` is the cluster that should run it.
+For example, a drain of `east` suspends the CronJob there, waits for its running Job, and resumes it in `west`. A CronJob is
+`due` in a cluster where it is not suspended. Its `home` is the cluster that should run it. A `part` holds one application's
+plan steps, and a `Release` the objects of one version of its manifests.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -94,8 +96,9 @@ def _serving(
 
 
 def _state(fleet: FleetView, cluster: ClusterName, ref: ObjectRef) -> CronJobState | None:
-    """Returns the CronJob's last known state, or None. A deploy also learns from the ledger which clusters never received the
-    CronJob.
+    """Return the CronJob's last known state in the cluster, or None.
+
+    In a deploy, it counts as absent if it was not read and failover has no record of applying it there.
     """
     seen = fleet.inventories.get(cluster)
     state = seen.cron_job(ref) if seen is not None else None
@@ -173,6 +176,7 @@ def _is_cluster_lost(fleet: FleetView, release: Release, cluster: ClusterName) -
 
 
 def _writers_steady(application: Application, steps: Sequence[Step]) -> tuple[StepId, ...]:
+    """Return the steps that wait for the new primary of the database that the application must run `beside`."""
     waits = (
         one for one in steps if isinstance(one, WaitDatabaseStep) and one.until is AwaitedMemberState.STEADY
     )

@@ -1,6 +1,8 @@
-"""Checks, from a listing of a cluster's objects, whether a deletion would cascade to other people's objects or to data.
+"""Checks whether deleting objects that failover manages would also delete other people's objects, or data.
 
-Owner references are matched by UID, never by name.
+Kubernetes deletes a namespace or CRD with its contents, and any object once all its owners are gone. A `Listing` holds a
+cluster's objects and their owner references, which are matched by UID, never by name. `going` holds the UIDs that failover is
+about to delete, and `with_data` allows data to be deleted too.
 """
 
 from collections import defaultdict
@@ -11,7 +13,7 @@ from failover.model.text import join_abbreviated
 
 
 def dependents(listing: Listing, roots: Collection[str]) -> set[str]:
-    """The UIDs of the objects that the garbage collector deletes once `roots` are gone: each of their owners goes."""
+    """Return the UIDs of the objects that the garbage collector deletes after `roots`, because they would have no owner left."""
     children = defaultdict(list)
     for uid, owners in listing.owners.items():
         for owner in owners:
@@ -50,7 +52,7 @@ def why_it_stays(listing: Listing, going: Collection[str], *, with_data: bool) -
 
 
 def owners_of_data(listing: Listing, going: Collection[str]) -> Iterator[tuple[str, ContainedObject]]:
-    """Pairs of one of `going` and a volume claim that would be deleted with it."""
+    """Yield each PersistentVolumeClaim that the deletion would cascade to, as (UID of its owner in `going`, claim)."""
     lost = dependents(listing, {*going, *listing.gone})
     for claim in listing.objects:
         if not claim.holds_data or claim.uid not in lost:

@@ -1,7 +1,10 @@
 """Plans a deploy: applies an application's objects to each of its clusters, and divides the replicas among the clusters.
 
 A deploy adds replicas before removing any (I10), and moves replicas between clusters only if their count changed. An
-unreachable cluster delays no other cluster: its objects stay pending (`owed`).
+unreachable cluster delays no other cluster: its objects stay pending (`OWED`).
+
+A `Release` holds the objects of the version to deploy, and `readings` those found in each cluster. `holds` says which clusters
+are skipped, and why. Clusters are updated in groups called waves; each must prove healthy (soak) before the next begins.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -84,6 +87,7 @@ def plan_deploy(
 
 
 def _refusal(fleet: FleetView, application: Application, with_release: Collection[str]) -> Refusal | None:
+    """Refuse a deploy without manifests, or one that would roll back a version deployed after the store's restored backup."""
     name, request = application.name, fleet.request
     if name not in with_release:
         sentence = f"{name} has no manifests that can be deployed: see `failover validate`"
@@ -384,6 +388,7 @@ def _ordered_cluster_steps(
 
 
 def _row(fleet: FleetView, item: ReplicaDivision, cluster: ClusterName) -> Placement:
+    """Return the plan's row with a workload's replicas in one cluster, before and after the deploy."""
     state = fleet.real_state(cluster, item.workload.ref)
     before, after = item.before[cluster], item.after[cluster]
     word = (

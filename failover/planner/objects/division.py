@@ -1,4 +1,11 @@
-"""Divides a deploy's replicas among clusters, adding or removing only the change in count. `resting` replicas are the baseline."""
+"""Decides how many replicas of each workload every cluster runs after a deploy.
+
+The manifest's `replicas` is normally the total for all clusters, and only the change is placed: going from 9 to 12 adds 3
+replicas and leaves the 9 where they are. The result for one workload is a `ReplicaDivision`.
+
+The baseline (`resting`) is a cluster's count in normal operation. A single writer is a workload that must run in only one
+cluster. `open_to` lists the clusters whose count may change now.
+"""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -39,9 +46,10 @@ Candidates = dict[ClusterName, tuple[PlacementRule, WorkloadState]]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaDivision:
-    """How many replicas of a workload each cluster gets. `before`, `after`: by cluster.
+    """The replicas of one workload in each cluster, `before` and `after` a deploy.
 
-    `written`: the number in the manifest; None where an autoscaler owns it. `each`: it holds for every serving cluster.
+    `written`: the count in the manifest; None if an autoscaler sets it. `each`: that count applies to every serving cluster,
+    instead of being a total.
     """
 
     workload: Workload
@@ -149,7 +157,7 @@ def divide(
 def _keep_held_clusters(
     fleet: FleetView, item: ReplicaDivision, held: Collection[ClusterName]
 ) -> ReplicaDivision:
-    """The division in which these clusters keep their replicas. A workload that they lack stays absent."""
+    """Return the division with no change in the `held` clusters, which the deploy skips. A workload that they lack stays absent."""
     if not held:
         return item
     absent = {name for name in held if fleet.is_to_be_created(name, item.workload.ref)}
@@ -161,7 +169,7 @@ def _keep_held_clusters(
 def _with_webhook_replicas(
     fleet: FleetView, deployed: tuple[Application, Release], item: ReplicaDivision
 ) -> ReplicaDivision:
-    """The division with a replica of a webhook's server in each cluster that has no share of it."""
+    """If the workload serves a Kubernetes webhook, give it one replica in each cluster that would otherwise have none."""
     if not is_webhook_workload(item.workload) or item.written == 0:
         return item
     before, after, standby = dict(item.before), dict(item.after), set[ClusterName]()
@@ -224,7 +232,11 @@ def _restarts_in(
 def _active_clusters(
     fleet: FleetView, application: Application, workload: Workload, held: Collection[ClusterName]
 ) -> set[ClusterName]:
-    """The clusters up to the first group that can serve, and those with a minimum or a standby."""
+    """Return the clusters in which a new autoscaled workload starts.
+
+    These are the placement groups up to the first that can serve, clusters with a minimum, and one more cluster if `standby` is
+    set.
+    """
     rules = [rule for rule in workload.placement if rule.max_replicas != 0]
     weighted = sorted(
         (one for one in rules if one.weight), key=lambda one: (one.group, -one.weight, one.cluster)
@@ -247,7 +259,11 @@ def _active_clusters(
 def _current_division(
     fleet: FleetView, application: Application, workload: Workload, written: int | None, group: Group | None
 ) -> ReplicaDivision:
-    """The workload before anything is placed. Clusters that lack the writer of its group stop it, unless clients go there."""
+    """Return the division before any new replica is placed.
+
+    A workload that must run with a single writer (`group`) drops to 0 in clusters without that writer, unless DNS sends clients
+    there.
+    """
     before = {
         rule.cluster: state.wanted
         for rule in workload.placement
@@ -357,7 +373,7 @@ def _below_baseline(
 
 
 def _writer_runs_in(fleet: FleetView, application: Application, workload: Workload) -> list[ClusterName]:
-    """Clusters that want a single writer. One that the application has left counts unless the writer has left it too."""
+    """Return the clusters where a single writer is scaled above 0. Evacuated or drained ones count only if there is no other."""
     running = [rule.cluster for rule in workload.placement if wanted(fleet, rule.cluster, workload.ref)]
     return [name for name in running if (name, application.name) not in fleet.snapshot.away] or running
 
@@ -429,7 +445,10 @@ def _final_division(
 def _down_to_their_shares(
     item: ReplicaDivision, open_to: Sequence[ClusterName], baseline: Mapping[ClusterName, int], *, least: int
 ) -> ReplicaDivision | None:
-    """Returns the division if unchangeable clusters hold surplus replicas. Other clusters keep their shares for their clients."""
+    """Handle surplus replicas in clusters that cannot be changed now; return None if there is no such surplus.
+
+    The other clusters scale down only to their own shares, which their clients need, so the total stays too high for now.
+    """
     if not item.written or sum(item.after.values()) <= item.written:
         return None
     shares = baseline or divide_replicas(item.written, item.workload, item.before, {})
@@ -444,7 +463,9 @@ def _down_to_their_shares(
 def _minimums_for_traffic(
     fleet: FleetView, application: Application, item: ReplicaDivision
 ) -> dict[ClusterName, int]:
-    """During a move, the replicas that each cluster needs at least for its share of the clients. A surplus goes elsewhere first."""
+    """During an evacuation or drain, return the replicas that each cluster needs for its clients. A scale-down removes others
+    first.
+    """
     if sum(item.after.values()) <= (item.written or 0) or all(
         rule.cluster in item.after for rule in item.workload.placement
     ):

@@ -1,4 +1,8 @@
-"""Finds the drained clusters that an application was not moved from, because it had no replicas there at that time."""
+"""Keeps a deploy from placing replicas in a drained cluster, even if the drain did not involve the application.
+
+For example, `east` is drained, and then `shop` is deployed for the first time. No record says that `shop` left `east`, but it
+should not start there.
+"""
 
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
@@ -7,9 +11,9 @@ from failover.planner.fleet_view import FleetView
 
 
 def empty_drained_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
-    """Returns those drained clusters, which a deploy keeps empty unless the application has no other cluster.
+    """Return the drained clusters that a deploy keeps empty, although the application was never moved from them.
 
-    A drain of only some applications does not count.
+    Return none if a workload has no other cluster. A drain of only some applications does not count.
     """
 
     def runs(one: Application, cluster: ClusterName) -> bool:

@@ -1,6 +1,8 @@
-"""Pauses KEDA's ScaledJobs and scale-to-zero ScaledObjects in standby and drained clusters, and resumes them where the application serves.
+"""Pauses KEDA's ScaledJobs and scale-to-zero ScaledObjects in standby and drained clusters, and resumes them where the application
+serves.
 
-Their 0 replicas may only mean that there is no load, so the number of replicas cannot carry the pause.
+These event consumers start pods when events arrive, so scaling them to 0 does not stop them, and 0 replicas may only mean that
+there is no load. They share the step and state types of CronJobs. A `part` holds one application's plan steps.
 """
 
 from collections.abc import Iterator, Sequence
@@ -39,8 +41,9 @@ def consumer_refs(release: Release) -> list[ObjectRef]:
 
 
 def consumer_moves(fleet: FleetView, application: Application, part: ApplicationSteps) -> list[ConsumerMove]:
-    """The ScaledJobs and ScaledObjects to resume or pause after `part`. It ends no pause that a person has set, and pauses nothing
-    unless a serving cluster has the object.
+    """Return the ScaledJobs and ScaledObjects to resume or pause, given the changes in `part`.
+
+    A pause that a person has set is kept. Nothing is paused unless a serving cluster has the object.
     """
     release = fleet.releases.get(application.name)
     if release is None or not (refs := consumer_refs(release)):
@@ -97,8 +100,10 @@ def _active_and_busy(
 def with_consumer_move(
     part: ApplicationSteps, move: ConsumerMove, steady: tuple[StepId, ...]
 ) -> ApplicationSteps:
-    """Adds the resume and pause steps to `part`. Resumes come early and delay none of its steps. Pauses follow once clients have
-    left.
+    """Add the resume and pause steps to `part`.
+
+    Resumes come early and delay none of its steps; they wait for `steady`, the steps that await a new database primary. Pauses
+    follow once clients have left.
     """
 
     def step(cluster: ClusterName, word: str, needs: Sequence[StepId]) -> CronJobStep:
@@ -134,7 +139,10 @@ def _setup_steps(steps: Sequence[Step], cluster: ClusterName) -> Iterator[Step]:
 
 
 def _steps_before_pause(steps: Sequence[Step], cluster: ClusterName) -> list[Step]:
-    """The steps that take a cluster's replicas away. Without any, all steps: an idle workload must wake up while clients still come."""
+    """Return the steps that a pause waits for: the cluster's scale-downs or, without any, the application's other steps.
+
+    An idle workload must be able to start while clients still come.
+    """
     own = (one for one in steps if isinstance(one, ScaleStep) and one.cluster == cluster)
     released: list[Step] = [one for one in own if one.phase is Phase.RELEASE]
     return released or [one for one in steps if not isinstance(one, ProveGoneStep | CronJobStep)]

@@ -1,4 +1,8 @@
-"""Decides which clusters a deploy skips ("holds back"), and why. A cluster gets all objects of a version or none."""
+"""Decides which clusters a deploy skips ("holds back"), and why. A cluster gets all objects of a version or none.
+
+For example, if the API server of `west` rejects one object, `west` is skipped, and so are the clusters after it in the rollout.
+A `Release` holds the version's objects, a `reading` those found in a cluster, and a row's `standing` says how the two compare.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -116,7 +120,7 @@ def held_back(
 
 
 def _refusal(application: Application, cluster: ClusterName, causes: Sequence[Refusal]) -> Refusal:
-    """The first cause, as the refusal of the whole version."""
+    """Return the refusal to deploy the version to this cluster, quoting the first cause and counting the others."""
     more = f" (and {len(causes) - 1} more)" if len(causes) > 1 else ""
     return replace(
         causes[0],

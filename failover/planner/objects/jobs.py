@@ -23,8 +23,9 @@ from failover.planner.objects.object_steps import ObjectWork, object_step, wait_
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnceJobs:
-    """The one cluster of each Job that runs once in the fleet. `assumed`: Jobs that a person says have succeeded.
-    `refusal`: why the deploy waits for a person.
+    """Says in which cluster each Job runs that must run only once in the fleet, such as a database migration.
+
+    `assumed`: Jobs that a person says have succeeded. `refusal`: why the deploy waits for a person.
     """
 
     clusters: dict[ObjectRef, ClusterName] = field(default_factory=dict)
@@ -104,9 +105,10 @@ def _unknown_outcome_refusal(application: ApplicationName, ref: ObjectRef, clust
 
 
 def without_writer_jobs(wanted: Sequence[WantedObject], reading: ClusterObjects) -> tuple[WantedObject, ...]:
-    """The objects of a cluster that holds the application at 0 because its single writer runs elsewhere.
+    """Drop the per-cluster Jobs for a cluster where the application has 0 replicas because its single writer runs elsewhere.
 
-    A Job could not reach the writer there. Only a hook that comes before the first install needs none.
+    A single writer is a workload, such as a database, that runs in only one cluster, so a Job here could not reach it. A hook
+    that runs before the first install is kept, because it needs no writer.
     """
     installed = {row.ref for row in reading.owned}
     return tuple(
