@@ -1,4 +1,9 @@
-"""Faults of controllers: killed, frozen, several at once, clock jumps, and failures of the disk or state store."""
+"""Simulated faults of controllers: killed, frozen, several at once, clock jumps, and failures of the disk or state store.
+
+A "frozen" process is suspended, as by SIGSTOP, until it is "thawed". A controller writes each change to its journal as an
+"intent" before sending it; some faults strike exactly between those two steps. A fault that lasts returns the function that
+ends it (`Undo`).
+"""
 
 import asyncio
 from collections.abc import Callable, Coroutine
@@ -59,8 +64,9 @@ def freeze_at(
     moment: Callable[[trace.Event], bool],
     then: Callable[[SimProcess], Coroutine[Any, Any, None]],
 ) -> tuple[list[SimProcess], Undo]:
-    """Freeze the next controller that causes a matching event, at that event, then call `then`. Returns the frozen
-    controller (empty until then), and the function that ends the watch.
+    """Freeze the next controller that causes an event matching `moment`, at that event, and pass it to `then`.
+
+    Returns a list to which the frozen controller will be added, and the function that stops watching for the event.
     """
     stopped: list[SimProcess] = []
 
@@ -86,6 +92,7 @@ def kill_at(world: SimulatedWorld, moment: Callable[[trace.Event], bool]) -> Und
 
 
 def freeze(world: SimulatedWorld) -> Undo | None:
+    """Suspend the leader, and return the function that resumes it. Returns None if no leader is running."""
     process = world.acting
     if process is None or not process.clock.running.is_set():
         return None

@@ -1,7 +1,8 @@
-"""Database faults observed in real databases, and operator actions. Only seeds with a database use them.
+"""Simulated database faults, modeled on real databases, and operator actions. Only simulations with a database use them.
 
-A `loss` forces the writer to move; `trouble` is any other fault. A `move` is a switchover or failover, and a `copy` is a
-standby database.
+The database has one "member" in each of several clusters: the "writer" is the primary, and a "copy" is a standby. A "move" is a
+switchover or failover. `@loss` registers a fault that forces a move, such as killing the writer's region, and `@trouble`
+registers any other fault.
 """
 
 import asyncio
@@ -58,6 +59,7 @@ def writers_region(world: SimulatedWorld) -> list[ClusterName]:
 
 
 def set_member_fault(world: SimulatedWorld, cluster: ClusterName, switch: str, value: object = True) -> Undo:
+    """Turn on the fault named `switch`, such as "crashed", for the database member in this cluster."""
     database = database_of(world)
     world.log(f"fault injected into the database member in {cluster}: {switch}")
     undo = database.trouble.put((cluster, switch), value)
@@ -191,7 +193,10 @@ def copy_promoted_by_hand(world: SimulatedWorld) -> None:
 
 
 def match_nth_move_event(number: int) -> Callable[[trace.Event], bool]:
-    """Matches the journal entry or change with this number, counted from the first intent to change a role."""
+    """Return an event predicate that turns true at event `number` of a switchover or failover.
+
+    Journal entries and applied changes count, from 0 at the entry that announces the first role change.
+    """
     runs: set[str] = set()
     points: list[trace.Event] = []
 

@@ -1,4 +1,8 @@
-"""Deliberate operator changes at random times: editing placements and DNS names, scaling by hand, syncing, and pressing Ctrl-C."""
+"""Simulates deliberate changes by operators at random times: policy edits, scaling by hand, `failover sync`, and Ctrl-C.
+
+The simulation injects them like faults, although nothing breaks. `world.unnamed` and `world.unplaced` list the (application,
+cluster) pairs that an edit has removed from a DNS name or from a placement.
+"""
 
 import asyncio
 

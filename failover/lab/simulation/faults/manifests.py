@@ -1,6 +1,8 @@
-"""Faults in which operators, other tools and admission webhooks interfere with a deployed application's objects.
+"""Simulated faults in which operators, other tools and admission webhooks interfere with the objects that `failover deploy`
+manages.
 
-Only fleets with manifests use these faults. They have a separate schedule, so they do not affect the other fleets.
+The "folder" holds the Kubernetes manifests of the application `shop`. Only simulated fleets with manifests use these faults.
+They are scheduled separately, so they do not change which faults the other fleets get.
 """
 
 import asyncio
@@ -68,7 +70,7 @@ def deploy_later(world: SimulatedWorld, *overrides: str) -> Undo:
 
 
 def clusters_with(world: SimulatedWorld, ref: ObjectRef) -> list[SimCluster]:
-    """The clusters that run, have this object and let others change it."""
+    """List the running clusters that have this object and do not refuse changes to it. Raises NoEffect if there are none."""
     folder_of(world)
     found = [
         cluster

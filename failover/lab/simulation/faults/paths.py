@@ -1,4 +1,8 @@
-"""Network faults. A path leads from a vantage to a cluster (probes), or from a vantage to the controllers (reports)."""
+"""Simulated network faults that disturb monitoring while the clusters keep serving clients.
+
+A "path" leads from a vantage to a cluster and carries probes, or from a vantage to the controllers and carries reports of the
+probe results. An "installed" controller runs inside a cluster and is itself a vantage.
+"""
 
 import asyncio
 

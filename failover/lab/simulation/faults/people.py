@@ -1,4 +1,7 @@
-"""Commands that operators send at any moment: pause, abort, drain, evacuate, approve and others."""
+"""Simulates operators who send commands at arbitrary moments: pause, abort, drain, evacuate, approve and others.
+
+Each command is registered as a fault, so that the simulation mixes it at random with real failures.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -68,7 +71,7 @@ async def abort(world: SimulatedWorld) -> Undo | None:
 def command_next_run(
     world: SimulatedWorld, verb: str, after_s: float, meant: Callable[[RunOpened], bool]
 ) -> Undo:
-    """Send a command for the next run that matches, `after_s` seconds after it was opened."""
+    """Send the command `verb` for the next run that satisfies the predicate `meant`, `after_s` seconds after that run opens."""
     met: list[str] = []
 
     def answer(run: str) -> None:

@@ -1,4 +1,4 @@
-"""Changes of the policy files: valid edits, broken files, and files that lack a cluster."""
+"""Simulated changes of the policy files while controllers run: valid edits, broken files, and files that lack a cluster."""
 
 import asyncio
 import tempfile
@@ -76,10 +76,11 @@ async def remove_clusters(world: SimulatedWorld, names: Sequence[ClusterName]) -
 
 
 async def distribute_policy(world: SimulatedWorld) -> None:
-    """Apply `full_policy`, without the clusters in `left_out`, to every running controller as a new generation.
+    """Give every running controller a new version of the policy: `world.full_policy` without the clusters that faults have
+    removed.
 
     Like the real daemon, a controller uses the new policy even while its store is down. In fleets whose policies are pushed,
-    `keep_pushing` delivers the policy.
+    `keep_pushing` delivers the policy instead.
     """
     world.policies += 1
     named = {entry.name for entry in world.full_policy.fleet.clusters} - set(world.left_out)
@@ -102,7 +103,10 @@ async def distribute_policy(world: SimulatedWorld) -> None:
 
 
 async def push_file(world: SimulatedWorld, text: str) -> Undo:
-    """Save a policy file with this text. Every controller gets the result of the shipped loader. Undo repairs the file."""
+    """Simulate saving a policy file with this text. Every controller gets the policy or the errors that the real loader finds.
+
+    The returned function repairs the file.
+    """
     problems, policy = _load_policy_text(text)
     if policy is not None:
         await apply_policy(world.processes, policy)
@@ -149,6 +153,7 @@ def with_clusters(policy: Policy, names: Collection[ClusterName]) -> Policy:
 def _restrict_to_clusters(
     application: Application, placed: Collection[ClusterName], named: Collection[ClusterName]
 ) -> Application:
+    """Limit an application's placement to the clusters in `placed`, and its DNS names to those in `named`."""
     return replace(
         application,
         workloads=tuple(

@@ -1,4 +1,8 @@
-"""The table of faults, the decorator that adds to it, and helpers that combine undo functions."""
+"""The table of all faults that the simulation can inject, and the decorator `@fault` that adds to it.
+
+A fault is a function that breaks something in the simulated fleet, and may return an `Undo` function that repairs it. A "seed"
+is one random simulation, which "draws" (randomly picks) its faults from this table.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -42,7 +46,7 @@ def drawn_faults() -> list[str]:
 
 
 def faults_of(area: str) -> list[str]:
-    """Names of the faults of an area that has a schedule of its own, sorted."""
+    """Return the sorted names of the faults in one area, such as "manifests". Used for areas that are scheduled separately."""
     return sorted(name for name, item in FAULTS.items() if item.area == area)
 
 

@@ -1,6 +1,9 @@
-"""Faults of a DNS name with `steer: true`, whose routing records (`members`) another tool owns.
+"""Simulated faults of a DNS name with `steer: true`, whose routing records belong to another tool, the "owner" (such as
+Terraform).
 
-The owner edits weights or reapplies the records, or the provider falls back to disabled records.
+`failover` moves traffic by adjusting those records, for example by setting the weight of `east` to 0, and a failback restores
+the weight in stages. Here the owner edits weights or reapplies its records meanwhile, or the DNS provider serves disabled
+records. The fault area "members" means routing records.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""Faults that only scenarios use. Seeds never draw them: adding one would change every seed."""
+"""Simulated faults that only scripted scenarios use, by naming them.
+
+They have a table of their own, because adding a fault to the random choice would change the simulation that every random seed
+produces. A "journaled intent" is a change that the controller has recorded and is about to send.
+"""
 
 import asyncio
 from collections.abc import Callable

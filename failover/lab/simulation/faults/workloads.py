@@ -1,4 +1,4 @@
-"""Faults of workloads and nodes: pods that do not start, missing capacity, and other tools that change replicas."""
+"""Simulated faults of workloads and nodes: pods that do not start, missing capacity, and other tools that change replicas."""
 
 import asyncio
 from collections.abc import Collection
