@@ -1,6 +1,8 @@
-"""Finds object bodies by digest. If a Secret's file has changed or is gone, the Secret is read from a cluster that has it.
+"""Finds the contents (`body`) of a Kubernetes object to deploy, given their digest. Secrets need special care.
 
-Such a Secret is used at once, and never written to a document, journal or log.
+The store never holds a Secret's values, and `failover policy push` leaves them out (`withheld`). They come from the manifest
+files, from the user's `failover deploy`, or else from a cluster that has that version of the Secret. A Secret read from a
+cluster is used at once, and never written to a document, journal or log.
 """
 
 import asyncio
@@ -58,7 +60,11 @@ async def with_bodies(
 async def require_secrets(
     context: Context, wanted: PlanRequest, offered: Sequence[str], *, only_shown: bool
 ) -> None:
-    """Takes the values of pushed Secrets from a client. Raises UsageError if they are not the pushed ones, or a deploy lacks one."""
+    """Accepts the Secrets that a client has sent (`offered`) for a pushed policy.
+
+    Raises UsageError if a person's deploy sends other values than were pushed, or lacks a Secret. With `only_shown`, the plan
+    is only displayed, so Secrets may be missing.
+    """
     releases = context.releases
     others = releases.offer_secrets(offered)
     if wanted.run_kind is not RunKind.DEPLOY or not wanted.by_person or wanted.previous:

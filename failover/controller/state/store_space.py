@@ -1,4 +1,7 @@
-"""Holds the usage of the controllers' volumes and of etcd's quota. Refuses deploys, pushes and drills from 95 % on."""
+"""Tracks how full the controllers' disk volumes and etcd's quota are.
+
+From 95 % on, deploys, policy pushes and drills are refused, so that an evacuation can still be journaled.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -10,7 +13,11 @@ from failover.model.store_space import Fullness, Space, quota_space
 
 @dataclass(slots=True, kw_only=True)
 class StoreSpace:
-    """`own`: this controller's volume; None until it is measured. `others`: those of the living controllers, by name."""
+    """The latest measurements of used space.
+
+    `own` is this controller's volume, or None until it is measured. `others` has the volumes of the other live controllers, by
+    name. `members` are the etcd members.
+    """
 
     own: Space | None = None
     others: Mapping[str, Space] = field(default_factory=dict)

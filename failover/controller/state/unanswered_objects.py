@@ -1,7 +1,8 @@
-"""Finds out whether an object was created, when the run ended without an answer from the cluster (I19).
+"""Finds out whether a Kubernetes object was created, when a run ended without an answer from the cluster (invariant I19).
 
-The journal has the intent. If the live object carries that intent's application and digest, it enters the ledger of managed
-objects, so that `prune` and `delete` remove it like any other.
+The journal has the *intent*: the entry written before the request was sent. If the live object carries that intent's
+application and content digest, it enters the *ledger*, the list of objects that `failover` manages. `failover prune` and
+`failover delete` then remove it like any other.
 """
 
 import asyncio
@@ -58,7 +59,10 @@ async def _read_back(context: Context, cluster: ClusterName) -> None:
 
 
 def has_landed(change: ObjectChange, state: ObjectState, identity: str) -> bool:
-    """Whether the object stems from this change. A cluster that was rebuilt under its name holds only copies of our objects."""
+    """Whether the live object was made by this change.
+
+    `identity` is the cluster's UID. A cluster that was rebuilt under the same name holds only copies, which do not count.
+    """
     return (
         state.exists
         and change.cluster_uid in ("", identity)

@@ -1,6 +1,8 @@
-"""Finds the clusters whose objects differ from the desired version, by the digests on the live objects.
+"""Finds the clusters that run another version of an application than the desired one, for example after a missed deploy.
 
-For an object that was not read since failover last applied it, the ledger's digest is used.
+Each deployed object carries a digest of its contents, which is compared with the digest in the desired `Release` (a version of
+the manifests). The *ledger* has one row for each object that failover has applied. For an object that was not read since then,
+the ledger's digest is used.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -53,7 +55,11 @@ def other_versions(
     besides: Collection[ApplicationName],
     complete_from: datetime | None,
 ) -> OtherVersions:
-    """`besides`: applications that are being deployed just now. `complete_from`: the store may lack deploys from before this time."""
+    """Returns the objects that differ from the desired version, by cluster and application.
+
+    Skips the applications in `besides`, which are being deployed just now. The store may lack deploys from before
+    `complete_from`, so a cluster may also run a newer version than the store knows.
+    """
     found = {}
     for release in releases.in_force():
         name, last = release.application, releases.deployed[release.application].release
@@ -85,7 +91,7 @@ def other_versions(
 def _unrecorded_version(
     rows: list[OwnedObject], cluster: ClusterName, releases: Releases, ledger: ObjectLedger
 ) -> OtherVersion | None:
-    """Among `rows`, as they were read, the objects of a version that this store has neither applied nor deployed."""
+    """Returns the live objects among `rows` that have a version of which this store has no record, or None."""
     if not rows:
         return None
     deployed, wanted = releases.deployed[rows[0].application], releases.wanted.get(rows[0].application)
@@ -108,7 +114,10 @@ def _unrecorded_version(
 def unpromoted(
     policy: Policy, inventories: Mapping[ClusterName, ClusterInventory]
 ) -> dict[ApplicationName, frozenset[ClusterName]]:
-    """Computes `Releases.unpromoted`. Ignores Rollouts without replicas, whose progress says nothing about the version."""
+    """Returns the applications with an Argo Rollout that is not fully promoted, each with the clusters that lack a Rollout.
+
+    Ignores Rollouts without replicas, whose progress says nothing about the version.
+    """
     found = {}
     for application in policy.applications:
         states = [

@@ -1,6 +1,8 @@
-"""Lists the workloads of the protected namespaces now and then, to find those that no application lists.
+"""Finds workloads that run next to protected ones, but are missing from the policy (`unlisted`).
 
-No plan depends on these lists, so they are read apart from the inventories, and a list that fails raises no warning.
+For example, a new Deployment `worker` in the namespace of `shop` would not be moved in an outage. To notice it, the namespaces
+of protected workloads are listed now and then. No plan depends on these lists, so they are read apart from the inventories, and
+a list that fails raises no warning.
 """
 
 import asyncio
@@ -28,7 +30,7 @@ Groups = dict[ListKey, list[WorkloadRef]]
 
 
 class WorkloadLists:
-    """The latest list of each kind that the policy names in a namespace. `reads`: whether a cluster can be read now."""
+    """Holds the latest workload names by cluster, kind and namespace. `reads` tells whether a cluster can be read now."""
 
     def __init__(self, ports: Ports, reads: Callable[[ClusterName], bool]) -> None:
         self._ports, self._reads = ports, reads
@@ -90,7 +92,7 @@ class WorkloadLists:
                 self._keep(key, None)
 
     def _keep(self, key: ListKey, names: frozenset[str] | None) -> None:
-        """`names`: None if they are unknown."""
+        """Stores the workload names of one list, or forgets them if `names` is None (unknown)."""
         if self._names.get(key) != names:
             self._unlisted = None
         if names is None:

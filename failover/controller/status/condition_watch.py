@@ -1,5 +1,7 @@
-"""Emits an event when a condition begins, changes severity or ends, and emits the fleet's metric values (`figures`) when they
-change.
+"""Watches the status for changes, and turns them into telemetry events.
+
+A *condition* is one finding, such as "region `us-east-1` is down". An event is emitted when a condition begins, changes
+severity or ends, and the event says whether to page. The fleet's metric values (`figures`) are emitted when they change.
 """
 
 from collections.abc import Callable, Iterator, Sequence

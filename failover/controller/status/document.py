@@ -46,7 +46,11 @@ RECENT_RUNS = 20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Moves:
-    """The runs and what they moved, derived once for all clusters and applications."""
+    """What runs have moved, derived once for all rows of the status.
+
+    `away` has the (cluster, application) pairs that were evacuated or drained, and `displaced` the moves that await failback.
+    `overwritten` lists replica changes that somebody else undid. `prepared` has the replicas added before a loss was confirmed.
+    """
 
     runs: Sequence[Run]
     away: frozenset[tuple[ClusterName, ApplicationName]]
@@ -68,7 +72,11 @@ def build_status(
     notifiers: Iterable[rows.NotifierRow],
     outlook: rows.Details | None,
 ) -> rows.Status:
-    """The whole document. Every list is sorted, and nothing in it is secret."""
+    """Builds the whole document. Every list is sorted, and nothing in it is secret.
+
+    Among its keys, `doubt` says why the journal needs a person's review, `owed` lists changes that unreachable clusters missed,
+    `torn` reports a cluster that runs only part of an application, and `intended` is the desired state.
+    """
     now, policy, judgement, observed = context.now(), context.policy, context.judgement, context.observed
     people, history, pending = context.operator_state, context.history, find_pending_changes(context)
     runs, windows, held = history.runs, dict(context.windows()), context.blocked_reasons()
@@ -162,7 +170,10 @@ def _leader_row(context: Context) -> rows.Leader:
 
 
 def _refusal_rows(refusals: Mapping[str, Iterable[Refusal]]) -> list[rows.RefusalRow]:
-    """`about`: what automation wanted to act on: `REGION`, `REGION/NAMES` of applications or clusters, or `zone/ZONE`."""
+    """Returns a row for each refusal by a safety rule.
+
+    Its `about` is what automation wanted to act on: `REGION`, `REGION/NAMES` of applications or clusters, or `zone/ZONE`.
+    """
     return [to_plain(item) | {"about": about} for about, found in refusals.items() for item in found]
 
 
@@ -218,6 +229,7 @@ def _cluster_row(
 
 
 def _signals(verdict: Verdict | None, now: Now) -> list[dict[str, Any]]:
+    """Returns the vantages' votes on a cluster's endpoint and on its API server."""
     if verdict is None:
         return []
     return [
@@ -248,7 +260,7 @@ def _wall(now: Now, mono: float | None) -> datetime | None:
 
 
 def _signal_row(observed: ObservedFleet, subject: Subject, now: Now) -> dict[str, Any] | None:
-    """Returns the latest state of nodes or workloads (signal W). No verdict depends on it."""
+    """Returns the latest state of nodes or workloads, as the API server reports it. No verdict depends on it."""
     signal = observed.workload_signals.get(subject)
     if signal is None:
         return None

@@ -1,5 +1,7 @@
-"""Builds the status rows for the desired (`intended`) state, for drift (`differences`) and its age, and for moves awaiting
-failback.
+"""Builds the parts of `failover status` that compare the fleet with its desired state.
+
+They show each application's desired state, the regions and clusters that await failback (`moves`), and drift with its age.
+Drift (`differences`) is a deviation from the desired state, for example a DNS record that somebody deleted.
 """
 
 from collections.abc import Collection, Mapping
@@ -76,6 +78,7 @@ class DriftRows:
         return changed is not None and (context.now().wall - changed).total_seconds() < limit_s
 
     def _compare(self) -> Compared:
+        """Returns each application's desired state and drift. The result of a slow comparison is reused for a while."""
         context, began = self._context, self._context.now().mono
         about = (
             context.policy.generation,
@@ -107,7 +110,7 @@ class DriftRows:
         return self._found
 
     def _note_usual_replicas(self) -> None:
-        """Updates the usual replicas, in the leader only: no other controller knows which replicas runs have moved."""
+        """Updates the normal replica counts by which overload is detected. Only the leader knows which replicas runs have moved."""
         context, now = self._context, self._context.now()
         if context.leadership.acting(now):
             found = self._found.items()

@@ -1,4 +1,8 @@
-"""Builds the `drills` section of the status from the policy and the journal. `promises` are the `rto` and `rpo` objectives."""
+"""Builds the `drills` section of `failover status`: scheduled, running and recent drills, and the times they measured.
+
+`promises` are the policy's objectives for recovery time (`rto`) and lost writes (`rpo`). A drill is `played` if it was carried
+out rather than missed or refused, and `stranded` if it ended without a complete failback.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -20,7 +24,7 @@ from failover.status import drill_rows as rows
 RECENT, RECENT_MAX = timedelta(hours=1), 20
 """How long after a drill's end a leader can still notify people of it, and for how many drills."""
 ObjectiveSeconds = dict[tuple[str, str], float | None]
-"""By (`rto`, application) and (`rpo`, database)."""
+"""The objectives in seconds, keyed by ("rto", application) or ("rpo", database)."""
 
 
 def drills_row(context: Context) -> rows.Drills | None:

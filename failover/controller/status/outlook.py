@@ -14,7 +14,7 @@ PAUSE_FACTOR, PAUSE_FACTOR_AFTER_CHANGE = 100.0, 20.0
 
 
 class Outlook:
-    """A result holds only as long as verdicts, runs, controllers and policy are those that it was computed for."""
+    """Holds the latest outlook, which is valid until the health verdicts, runs, controllers or policy change."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -26,6 +26,7 @@ class Outlook:
         return self._row if self._row is not None and self._about == self._situation() else None
 
     def _situation(self) -> object:
+        """Returns a fingerprint of what the outlook depends on."""
         context = self._context
         verdicts = [(one.subject, one.kind) for one in context.judgement.verdicts]
         runs = [(run.id, run.state) for run in context.runs.values()][-3:]

@@ -19,7 +19,7 @@ ROWS_MAX = 200
 
 
 def placement_of(application: Application, runs: Sequence[Run], window: str) -> dict[str, Any]:
-    """The rules in force now, and the reason that the latest run gave for the place of each replica."""
+    """Returns the application's placement rules during the time window `window`, and the runs' reasons for its replica counts."""
     held = in_window(application, window)
     why = _reason_rows(application, runs)
     return {

@@ -1,4 +1,8 @@
-"""Counts pre-scaled (`prepared`) replicas for `status`: how many were added, for which domain, and how many are ready."""
+"""Counts pre-scaled (`prepared`, or spare) replicas for `status`: how many were added, and how many are ready.
+
+Pods take time to start, so while the loss of `east` is still unconfirmed, the controller already adds replicas in `west`. They
+are reported under the failing region or cluster (the `domain`).
+"""
 
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.run_history import RunHistory
