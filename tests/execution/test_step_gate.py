@@ -252,7 +252,7 @@ def test_automations_abort_after_a_record_change_is_not_carried_out_a_persons_is
     assert stopping is not None
     (close,) = at(stopping, 5).actions
     assert close.state is RunState.ABORTED  # type: ignore[union-attr]
-    assert "kept, including the DNS" in close.sentence  # type: ignore[union-attr]
+    assert "kept, including DNS" in close.sentence  # type: ignore[union-attr]
 
 
 def test_steps_of_a_busy_worker_come_later() -> None:

@@ -80,10 +80,10 @@ class PendingObjects(AutomationJob[tuple[PendingClusterChanges, ...]]):
         if request.renews:
             reason = (
                 f"version {release.version}, which {deployed.by} deployed, is now the "
-                f"desired version: applying it to cluster {clusters} too"
+                f"desired version: applying it to {clusters} too"
             )
         else:
-            reason = f"cluster {clusters} could not be reached when {deployed.by} deployed version {release.version}"
+            reason = f"{clusters} could not be read when {deployed.by} deployed version {release.version}"
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
     async def _plan_removal(self, pending: tuple[PendingClusterChanges, ...]) -> Proposal | None:
@@ -106,7 +106,7 @@ class PendingObjects(AutomationJob[tuple[PendingClusterChanges, ...]]):
         if deletion.application not in dict(snapshot.busy):
             await self._record_kept_objects(deletion, plan)
         clusters = ", ".join(pending_change.cluster for pending_change in pending)
-        reason = f"cluster {clusters} could not be reached when {deletion.by} requested the {plan.title}"
+        reason = f"{clusters} could not be read when {deletion.by} requested the {plan.title}"
         return Proposal(plan=plan, snapshot=snapshot, reason=reason, cited=(reason,))
 
     async def _record_kept_objects(self, deletion: Deletion, plan: Plan) -> None:

@@ -236,7 +236,7 @@ def _last_deploy_notes(
             else "ANOTHER version, which this deploy replaces"
         )
         yield (
-            f"the clusters run {runs}. The store has no record of that version, because it was "
+            f"the clusters run {runs}. The store has no record of that version, probably because the store was "
             "restored from a backup taken before the version was deployed"
         )
         return

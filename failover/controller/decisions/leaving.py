@@ -31,7 +31,7 @@ def leave(context: Context, request: api.Leaving) -> api.Data:
     runs = [] if request.gone else [*_workload_blockers(fleet, cluster)]
     if (runs or request.cascade) and not context.observed.reads(cluster):
         runs = [
-            "the cluster is unreachable; if it is permanently gone, add `--gone` to remove it from the fleet"
+            "the cluster cannot be read now; if it is permanently gone, add `--gone` to remove it from the fleet"
         ]
     return {
         "needed": [*_dns_blockers(fleet, cluster), *runs],

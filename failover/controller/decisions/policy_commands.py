@@ -202,7 +202,7 @@ class PolicyCommands:
         stored = await self._teams.latest()
         if unknown := [name for name in request.undoes if name not in stored]:
             raise UsageError(
-                f"--undo-team-push has nothing to undo: no team has pushed application {join_abbreviated(unknown)}"
+                f"--undo-team-push has nothing to undo: no team has pushed {join_abbreviated(unknown)}"
             )
         kept = tuple(
             entry.push for name, entry in stored.items() if entry.push and name not in request.undoes

@@ -61,7 +61,7 @@ async def stop_planned_runs(
         return False
     what = plan.title
     fails = "no longer serves traffic" if confirmed else "fails again and again"
-    reason = f"cluster {', '.join(plan.sources)} {fails}, so the {what} takes priority over this run"
+    reason = f"{', '.join(plan.sources)} {fails}, so the {what} takes priority over this run"
     abort = AbortRequested(actor=AUTOMATION, reason=reason, gives_way_to=what, lost=lost)
     await context.append([(run.id, abort) for run in stopped])
     for run in stopped:

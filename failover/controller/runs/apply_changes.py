@@ -239,11 +239,11 @@ async def _record_effects(
             run,
             refuse(
                 "epoch",
-                f"the change was rejected, because a newer leader has locked this controller out: {fenced}",
+                f"the change was rejected, because a fence (leader marker) has locked this controller out: {fenced}",
             ),
         )
         context.require_operator_review(
-            "another controller has made changes as a newer leader, and has locked this controller out: "
+            "another controller may have made changes: a fence (leader marker) has locked this controller out: "
             f"{fenced}; check the other controller, then run `failover resume`",
             run=run.id,
         )

@@ -44,7 +44,7 @@ class DryRuns:
         if tried is not None:
             refusal = self._tries.pop(key).result()
             if refusal is None:
-                return StepDone(step=step.id, note="all objects passed the dry run")
+                return StepDone(step=step.id, note="the dry run refused no object")
             waited = (self._context.now().wall - wait_began(run, step)).total_seconds()
             if waited > _retry_window_s(step, refusal):
                 return StepFailed(step=step.id, refusal=refusal)

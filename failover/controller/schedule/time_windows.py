@@ -146,7 +146,7 @@ class Windows:
     async def _start(self, application: Application, window: str) -> str:
         """Open the run; returns "" if nothing has to move."""
         require_idle(self._context)
-        reason = f"window {window}" if window else "the time window is no longer in the policy"
+        reason = f"window {window}" if window else "the time window has ended or left the policy"
         request = api.Starting(kind="rebalance", applications=[application.name], reason=reason, hash="")
         caller = Caller(actor=f"{SCHEDULE_PREFIX}{schedule_of(application.name, window)}")
         answer = await self._command(api.START, request, caller)

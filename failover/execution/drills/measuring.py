@@ -40,7 +40,7 @@ def recovery_of(application: Application, samples: Iterable[NameSample], move: M
     if waiting := sorted({vantage for (vantage, _), at in arrivals.items() if at is None}):
         return replace(
             unknown,
-            note=f"no request from vantage {join_abbreviated(waiting)} has succeeded at a cluster other than the drained ones",
+            note=f"no request from {join_abbreviated(waiting)} has succeeded at a cluster other than the drained ones",
         )
     seconds = round(max(at for at in arrivals.values() if at is not None) - move.began_mono, 1)
     if all(map(_resolves_to_cluster, heard.values())):

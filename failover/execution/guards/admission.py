@@ -237,7 +237,7 @@ def _application_refusals(
     for row in part.sheds:
         if row.owner in busy:
             sentence = (
-                f"this plan would scale down application {row.owner} to free capacity, but run "
+                f"this plan would scale application {row.owner} to free or return capacity, but run "
                 f"{busy[row.owner]} is still under way for that application"
             )
             yield refuse("busy", sentence, busy[row.owner], application=name)

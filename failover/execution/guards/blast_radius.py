@@ -119,8 +119,8 @@ def overload_refusals(plan: Plan, situation: GuardContext) -> dict[ApplicationNa
     return {
         application: refuse(
             "overloaded",
-            f"cluster {', '.join(plan.sources)} stays in DNS, because it may be overloaded rather than lost: it took "
-            f"over the traffic of {', '.join(lost)}, and its control plane is not known to be down",
+            f"{', '.join(plan.sources)} stays in DNS, because it may be overloaded rather than lost: it took "
+            f"over traffic from {', '.join(lost)}, and its control plane is not known to be down",
             *lost,
             application=application,
         )

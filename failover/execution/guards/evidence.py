@@ -157,7 +157,7 @@ def quorum_refusals(name: str, verdict: Verdict, plan: Plan, situation: GuardCon
             yield refuse(
                 "quorum",
                 f"{name}: the outage is not confirmed, because the cluster is still reachable "
-                f"from outside its region, by vantage {', '.join(dissent)}",
+                f"from outside its region, by {', '.join(dissent)}",
                 *(f"up={vote}" for vote in dissent),
             )
 
@@ -188,7 +188,7 @@ def _others_alive_refusals(
     if doubtful:
         sentence = (
             f"the plan relies on {', '.join(doubtful)}, which may be down as well: no "
-            "probe has succeeded there since the outage began"
+            "outside probe of its endpoints has succeeded since the outage began"
         )
         yield refuse("others-alive", sentence, *doubtful)
 

@@ -197,7 +197,7 @@ def _leadership_refusals(epoch: Epoch, situation: GuardContext) -> Iterator[Refu
     if situation.epoch is None or epoch != situation.epoch:
         yield refuse(
             "epoch",
-            f"leadership has changed since this change was prepared: the leader epoch was {epoch}, and is now {situation.epoch}",
+            f"leadership has changed since this change was prepared: the leader epoch was {epoch}, and is now {situation.epoch or 'unknown'}",
         )
     if not situation.journal_ok:
         yield refuse("journal", "the journal cannot be written")

@@ -244,7 +244,7 @@ def _value_refusals(
             names = ", ".join(entry.name for entry in owners)
             yield refuse(
                 "dead-endpoint",
-                f"cannot add {value} to the record set {what}: that address belongs to cluster {names}, which no longer serves",
+                f"cannot add {value} to the record set {what}: that address belongs to {names}, which no longer serves",
             )
     leaving = [entry for value in before - after for entry in _clusters_with_endpoint(value, kind, situation)]
     staying = [entry for value in after for entry in _clusters_with_endpoint(value, kind, situation)]

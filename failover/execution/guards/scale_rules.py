@@ -60,7 +60,7 @@ def control_plane_refusals(cluster: str, run: Run, situation: GuardContext) -> I
         if not (cluster in run.plan.sources and kind is VerdictKind.DATA_PLANE_DOWN):
             yield refuse(
                 "control-plane",
-                f"cluster {cluster} is {kind}: automation makes no changes in a cluster in this state",
+                f"cluster {cluster} is {kind}: this automatic run makes no changes in a cluster in this state",
             )
     elif kind in (VerdictKind.DOWN, VerdictKind.CONTROL_PLANE_DOWN):
         yield refuse("control-plane", f"cluster {cluster} is {kind}: its control plane does not answer")
