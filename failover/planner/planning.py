@@ -1,4 +1,9 @@
-"""Entry of the planner: makes the plan of an evacuation, steering, drain, failback, rebalancing or zone repair."""
+"""The planner's entry point: turns a snapshot of the fleet, the policy and a request into a plan, without changing anything.
+
+`plan` dispatches by the kind of run, such as an evacuation, drain, failback, deploy or DNS zone repair. A plan has one part for
+each application: its steps, or the reason why it is left out. The sources are the clusters that the run moves away from or, in
+a failback, returns to. A `Displacement` is an earlier run whose move has not been failed back.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -211,7 +216,7 @@ def _place_for_clients(
 
 
 def _plan_return_parts(fleet: FleetView, applications: Iterable[Application]) -> list[ApplicationSteps]:
-    """The parts of a failback or a `sync`, in steps that respect `sharePerStep`."""
+    """Plans each application's part of a failback or a `sync`, in steps that respect `sharePerStep`."""
     return [_finalize_part(fleet, part) for part in plan_failbacks(fleet, applications)]
 
 
@@ -416,6 +421,7 @@ def _assemble(
     parts: list[ApplicationSteps],
     refusals: tuple[Refusal, ...],
 ) -> Plan:
+    """Joins the applications' parts into one `Plan`, and adds the verdicts, assumptions and reasons."""
     request = fleet.request
     parts = [with_connection_drain(fleet, part) for part in parts]
     parts = parts if refusals or request.run_kind.removes_objects else with_cron_jobs(fleet, parts)
@@ -468,6 +474,7 @@ def _left_out_reasons(parts: list[ApplicationSteps]) -> tuple[str, ...]:
 def _reasons(
     fleet: FleetView, parts: list[ApplicationSteps], refusals: tuple[Refusal, ...]
 ) -> tuple[str, ...]:
+    """Returns the sentences that summarize the plan for people."""
     request = fleet.request
     word = "assumed to be" if request.assume_down else "is"
     sources = ", ".join(f"{cluster} {word} {fleet.kind(cluster)}" for cluster in sorted(fleet.sources))

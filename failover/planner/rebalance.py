@@ -1,6 +1,9 @@
 """Plans a rebalance, which moves a limited number of running replicas to a better placement, on request or when a time window
 changes.
 
+A group is a set of workloads that must run in the same clusters (`together`). The planner first starts groups in preferred
+clusters that lack them; these moves are the `opening`. The placement engine then moves single replicas.
+
 New replicas are ready before old ones stop (I10). A cluster that loses all of an application's replicas is first removed from
 DNS, and is emptied after the old TTL.
 """
@@ -77,7 +80,7 @@ def plan_rebalance(
     targets: Eligibility,
     moves: int,
 ) -> list[ApplicationSteps]:
-    """One part for each application: the replicas that move, at most `moves` in all, or why it is left out."""
+    """Returns a plan and steps for each application, or the reason why it is left out. At most `moves` replicas move in total."""
     refusals = {
         one.name: refusal
         for one in applications
@@ -128,9 +131,10 @@ def _all_changes(
     targets: Eligibility,
     moves: int,
 ) -> dict[ApplicationName, tuple[Shift, ...]]:
-    """Returns each application's replica changes: those of `opening`, then the engine's moves.
+    """Returns each application's replica changes.
 
-    Workloads that belong together stay together, and each cluster keeps a replica that answers its probe.
+    The moves in `opening` are applied first, and the placement engine may use what is left of `moves`. Workloads that belong
+    together stay together, and each cluster keeps a replica that answers its probe.
     """
     group_of = {ref: group for group in groups for ref in group.least}
     opened = opening.applied_to(fleet)
@@ -250,7 +254,9 @@ def _group_changes(
 
 
 def _refuse_unready_clusters(fleet: FleetView, application: Application) -> Refusal | None:
-    """Refuses if a cluster of the placement cannot be inspected, or was emptied by a move that the journal has lost."""
+    """Refuses the rebalance if one of the application's clusters cannot be read, or was emptied by a run that is missing from the
+    journal.
+    """
     if emptied := join_abbreviated(emptied_by_lost_move(fleet, application)):
         forgotten = Refusal(
             code="not-serving",
@@ -468,6 +474,7 @@ def _plan_dns_changes(
 def _steps(
     fleet: FleetView, application: Application, changes: tuple[Shift, ...], traffic: Traffic
 ) -> tuple[Step, ...]:
+    """Returns the steps: add replicas, wait until they are ready, change DNS, wait for the old TTL, then remove the surplus."""
     build = Builder(application=application.name)
     grow = build.grow(
         change.resize(f"takes {change.more} of the workload's replicas to rebalance the clusters")

@@ -1,4 +1,9 @@
-"""Tracks free node capacity (`room`) while a plan is made, so that two workloads never count on the same capacity."""
+"""Tracks free node capacity while a plan is made, so that two workloads never count on the same capacity.
+
+The planner asks `places` how many more replicas fit in a cluster, and reserves them with `take`. Both work node by node, and
+respect scheduling rules and quotas. `assumed` capacity belongs to nodes that a cluster would create on demand (`assumedFree` in
+the policy).
+"""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -1,4 +1,10 @@
-"""Turns the engine's answer for one workload into placement rows with reasons, additions and ready capacity."""
+"""Turns the placement engine's answer for one workload into a `Move`: which clusters get more replicas, why, and how many will be
+ready.
+
+A `case` is the workload's placement request, and the sources are the clusters that the plan moves it out of. Spare replicas
+already run elsewhere and can replace lost ones, for example after pre-scaling. Stuck replicas cannot start where they are. The
+floor is the percentage of the needed replicas that must be ready.
+"""
 
 import re
 from collections.abc import Collection
@@ -39,10 +45,13 @@ class Addition:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Move:
-    """The placement of one workload: its loss, the clusters that replace it, and every cluster's replicas afterwards.
+    """Describes the placement of one workload: its lost replicas, the clusters that replace them, and every cluster's count
+    afterwards.
 
-    `credited`: ready replicas in each remaining cluster, added ones included: the capacity that the floor is checked
-    against (I9). `stuck_released`: replicas that runs had added, and that cannot start.
+    `single` marks a single writer. `credited` gives the ready replicas in each remaining cluster, including added ones; the
+    floor is checked against these (I9). `stuck_released` lists replicas that earlier runs added and this plan removes, because
+    they cannot start. `least` is the workload's minimum in every serving cluster. `bound` means that it must share a cluster
+    with a single writer of its application.
     """
 
     workload: Workload
@@ -58,7 +67,7 @@ class Move:
     stood_in: int = 0
     """Lost replicas beyond `loss` that spare replicas already replace, in clusters that are not scaled up."""
     capacity_lost: int = 0
-    """`least`, `bound` and `capacity_lost` mean the same as in `PlacementRequest`."""
+    """Copied from `PlacementRequest.capacity_lost`."""
     served: Service | None = None
     """How well the replicas serve clients after the DNS changes; None if no DNS record changes."""
 
@@ -131,7 +140,7 @@ def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, ta
 
 
 def _without_stuck(rows: tuple[Placement, ...], released: tuple[StuckRelease, ...]) -> tuple[Placement, ...]:
-    """The rows, without the replicas that are released because they cannot start."""
+    """Returns the placement rows, less the replicas that are removed because they cannot start."""
     if not released:
         return rows
     found = {item.cluster: item for item in released}
@@ -146,8 +155,10 @@ def _without_stuck(rows: tuple[Placement, ...], released: tuple[StuckRelease, ..
 def _with_spares(
     fleet: FleetView, case: PlacementRequest, move: Move, given_up: Collection[ClusterName]
 ) -> Move:
-    """Returns the move as if it added the spare replicas that already replace those of the source clusters. These may not be ready
-    yet.
+    """Returns the move with existing spare replicas counted among its additions, because they replace those of the source
+    clusters.
+
+    The spare replicas may not be ready yet. `given_up` lists the clusters in which the workload is scaled down for others.
     """
     ref, lost = case.workload.ref, _replicas_in_sources(fleet, case)
     more, credited = {one.cluster: one for one in move.additions}, dict(move.credited)

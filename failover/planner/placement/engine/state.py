@@ -1,4 +1,8 @@
-"""Holds the replicas placed so far and the free resources, and checks every placement against them."""
+"""Holds the placement engine's working state: the replicas placed so far, and the resources that are still free.
+
+Every phase of the engine changes this state. A demand is a workload, a site is a cluster, and a row is one (demand, site) pair,
+such as `web` in `east`. All three are indices into the arrays of `PreparedProblem`.
+"""
 
 from dataclasses import dataclass
 
@@ -20,10 +24,11 @@ class EngineSavepoint:
 
 @dataclass(slots=True, kw_only=True)
 class EngineState:
-    """The placement under construction, owned by one plan.
+    """Holds the placement under construction, and belongs to one plan.
 
-    `held` [P]: replicas by row. `kept` [P]: those of them that ran before and may not move. `missing` [D]: wanted and
-    not placed. `free` [S, R]: free resources. `takes` [S]: sites that take replicas. `most` [P]: maximum by row.
+    For each row, `held` counts its replicas, `kept` those that ran before and may not move, and `most` is its maximum. For each
+    demand, `missing` counts the replicas still to place. For each site, `free` gives the free resources, and `takes` whether it
+    accepts new replicas.
     """
 
     prepared: PreparedProblem
@@ -124,9 +129,10 @@ class EngineState:
         np.add.at(self.free, prepared.site[rows], prepared.request[prepared.demand[rows]] * numbers[:, None])
 
     def accept(self, rows: Ints, numbers: Ints, order: Floats | None = None) -> Ints:
-        """Place as many of `numbers` as fit, site by site, in the order of the rows or by the sort key `order`.
+        """Places as many of the replica counts `numbers` as fit, site by site, in the order of the rows or by the sort key
+        `order`.
 
-        Returns the replicas placed at each row. A `whole` demand gets all or nothing.
+        Returns the replicas placed at each row. A demand that must stay at one site (`whole`) gets all or nothing.
         """
         prepared = self.prepared
         site = prepared.site.take(rows)
@@ -156,7 +162,10 @@ class EngineState:
 
 
 def places_in(free: Ints, request: Ints) -> Ints:
-    """Replicas of `request` [n, R] that fit into `free` [n, R], row by row. Resources that are not requested do not limit."""
+    """Returns, row by row, how many replicas of size `request` fit into `free`.
+
+    Both arrays have one column per resource. A resource that is not requested sets no limit.
+    """
     result = np.full(len(request), np.iinfo(np.int64).max // 4, dtype=np.int64)
     for index in range(request.shape[1]):
         asked = request[:, index]

@@ -1,4 +1,8 @@
-"""Computes which replicas would stay unplaced after the loss of each failure domain. All losses share one set of prepared arrays."""
+"""Checks whether the fleet has the capacity to survive the loss of each failure domain, such as a region.
+
+For each domain, the placement engine removes its sites (clusters) and places their replicas elsewhere. The result says which
+demands (workloads) would be left short. All losses share one set of prepared arrays.
+"""
 
 from collections.abc import Iterable
 
@@ -46,7 +50,7 @@ def lose_domain(engine: Engine, domain: SiteGroup, *, losses: bool = False) -> S
 
 
 def _by_key(prepared: PreparedProblem, replicas: Ints) -> tuple[tuple[str, int], ...]:
-    """Demands with a number above 0, by key."""
+    """Returns sorted (demand key, count) pairs for the demands whose entry in `replicas` is not 0."""
     return tuple(
         sorted((prepared.demands[at].key, int(replicas[at])) for at in np.flatnonzero(replicas).tolist())
     )

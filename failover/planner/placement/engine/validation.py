@@ -1,4 +1,8 @@
-"""Reports invalid parts of a problem: unknown capacity, absurd prices, demands without requests or sites."""
+"""Reports invalid input to the placement engine, as notes that accompany the solution.
+
+A site (cluster) may have unknown capacity, or an impossible price or utilisation. A demand (workload) may lack resource
+requests or clusters, appear twice, or have minimums above its total.
+"""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -63,7 +67,9 @@ def _check_site(site: EngineSite) -> Iterator[EngineNote]:
 def _check_demand(
     demand: EngineDemand, asks_nothing: bool, names: int, minimums: int
 ) -> Iterator[EngineNote]:
-    """`names`: how many existing clusters its rules name. `minimums`: the sum of the minimums in its rules."""
+    """Yields the notes on one invalid demand. `names` counts the existing clusters in its rules, and `minimums` is the sum of
+    their minimums.
+    """
     if asks_nothing:
         yield EngineNote(
             code="no-request",
