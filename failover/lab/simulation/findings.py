@@ -1,4 +1,9 @@
-"""Invariant violations that the simulation's judge and oracles find, and the three severity classes (`Harm`) that a sweep reports."""
+"""Defines what a simulation reports: violations of invariants, each in one of three severity classes (`Harm`).
+
+Invariants are the product's numbered guarantees, such as I44. Two kinds of checker find violations. An "oracle" watches the
+simulation's events for one invariant; its label is that number and its class name, such as "I10 OneWriter". The "judge" looks
+only at what clients and operators experienced, such as failed requests and pages.
+"""
 
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,9 @@
-"""Defines the simulated fleets and their policies: two applications and one zone on up to five clusters in three
-regions.
+"""Defines the simulated fleets and their policies, and chooses a fleet for each "seed", the number that determines a random
+simulation.
 
-A third of the seeds play three controllers that are the only vantages. The others have one controller's vantage, and two or four more.
+Every fleet runs the applications `shop` and `ledger` with one DNS zone, on up to five clusters, usually in three regions. A
+`Shape` describes its size and features. A third of the seeds have three controllers that are also the only vantages. In the
+others, the controller is one of three or five vantages.
 """
 
 from dataclasses import dataclass, replace
@@ -53,7 +55,9 @@ CLUSTER_LOCATIONS = (
     ("beta", "east", "east-a", "east-a1"),
     ("gamma", "centre", "centre-a", "centre-a1"),
 )
-"""Provider, region, datacenter and cluster. Seeds play the first five; only scenarios have five regions."""
+"""Rows of (provider, region, datacenter, cluster). Random simulations use the first five; only scripted scenarios have five
+regions.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -125,7 +129,9 @@ class Shape:
 
 
 AUTOSCALED, SLOW_PODS, WEIGHTED = TRAITS = ("autoscaled", "slow-pods", "weighted")
-"""Autoscalers size `ledger` under a changing demand; pods take a minute; the first cluster has twice the weight of the others."""
+"""Optional variations of a fleet, in this order: autoscalers size `ledger` under a changing load; pods take a minute to start; the
+first cluster has twice the weight of the others.
+"""
 TRAIT_SHARE = 0.08
 """The fraction of seeds that have each trait."""
 MORE_DEPLOYS_SHARE = 0.15
@@ -133,7 +139,9 @@ MORE_DEPLOYS_SHARE = 0.15
 INSTALLED_SHARE = 1 / 3
 """The fraction of seeds that use the installed fleet."""
 PLAIN_SEEDS = 100
-"""Seeds up to this number get none of the variations above, because the mutant tests name the seeds that catch each mutant."""
+"""Seeds up to this number get none of the variations above, because tests rely on particular ones to catch deliberate bugs
+(mutants).
+"""
 AUTOSCALER = Autoscaler(name="api", min_replicas=2, max_replicas=5, resource_version="1")
 
 WHOLE = Shape(
@@ -185,7 +193,7 @@ WITH_DATABASE = tuple(
 )
 SHAPES |= {one.name: one for quiet in WITH_DATABASE for one in (quiet, quiet.with_notifiers())}
 DRILL_SEEDS = range(8_000_001, 9_000_000)
-"""These seeds play drills under the faults of ordinary seeds. A tenth of them has a database, and its faults."""
+"""These seeds run drills under the ordinary faults. A tenth of them also have a database, with database faults."""
 SHAPES |= {one.name: one for one in map(Shape.with_drills, list(SHAPES.values()))}
 PAGER, CHAT = "pager", "chat"
 NOTIFIERS = (
@@ -256,6 +264,7 @@ def _maybe_add_notifiers(seed: int, shape: Shape) -> Shape:
 
 
 def _plain_shape(seed: int) -> Shape:
+    """Choose a seed's fleet size and limits, and at most one of: manifests, notifiers, or several workloads for `shop`."""
     size = Random(f"fleet/{seed}").choices((WHOLE, FEW_VANTAGES, SMALL), (1, 1, 1))[0]  # noqa: S311 - reproducible, not secret
     if seed > PLAIN_SEEDS and Random(f"vantages/{seed}").random() < INSTALLED_SHARE:  # noqa: S311 - reproducible, not secret
         size = INSTALLED
@@ -373,7 +382,7 @@ def _shop_workloads(shape: Shape) -> tuple[Workload, ...]:
 
 
 def add_timetable(policy: Policy, random: Random) -> Policy:
-    """Add a report every minute, one more job, and a window that gives one cluster more of `ledger`."""
+    """Add a report every minute, one more scheduled job, and a time window that doubles one cluster's weight for `ledger`."""
     job = random.choice((JobKind.DEEP_PROBE, JobKind.SURVIVABILITY, JobKind.REBALANCE))
     schedules = (
         Schedule(name=ScheduleName("report"), cron="* * * * *", jitter_s=10.0, job=JobKind.REPORT),

@@ -1,7 +1,8 @@
-"""Checks liveness: some time after the faults, there is a leader, no run hangs, and automation has handled every lasting outage.
+"""Checks that the simulated controllers do not get stuck ("liveness").
 
-Some faults may still be active. The simulation's actual state decides which actions are possible, and `status` must explain any
-that were not taken. Failed requests and paging are checked by the judge instead.
+Some time after the faults, there must be a leader, no run may hang, and automation must have handled every lasting outage. Some
+faults may still be active. The simulation's actual state decides which actions are possible, and `status` must explain any that
+were not taken. Failed requests and paging are checked by the package `judge` instead.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -52,7 +53,7 @@ def _defects(world: SimulatedWorld) -> Iterator[str]:
 
 
 def _without_leader(world: SimulatedWorld) -> Iterator[str]:
-    """One controller must lead if any can. Otherwise those that still answer must say why none does."""
+    """Report a missing leader if some controller could lead, or if no running controller's `status` explains why none can."""
     if any(world.mono - one.started_at < QUIET_PHASE_S for one in world.processes):
         return  # a lasting fault keeps restarting controllers, and the last lease may not have expired
     running = _running_controllers(world)
@@ -120,7 +121,7 @@ def _votes_are_hindered(world: SimulatedWorld) -> bool:
 
 
 def _has_free_capacity(world: SimulatedWorld, name: ClusterName) -> bool:
-    """True if the cluster can run another replica. Only the clusters of a `short` fleet ever fill up."""
+    """True if the cluster can run another replica. Clusters fill up only in fleets built to lack capacity (`Shape.short`)."""
     cluster = world.clusters[name]
     large = sum(one.wanted for one in cluster.workloads.values() if one.requests == LARGE)
     return BATCH not in cluster.workloads or large < LARGE_PER_NODE * cluster.nodes
@@ -136,7 +137,7 @@ def _dead_addresses(world: SimulatedWorld, application: str, lost: Collection[Cl
 def _missing_replicas(
     world: SimulatedWorld, status: Status, application: str, lost: Collection[ClusterName]
 ) -> Iterator[str]:
-    """The remaining clusters run fewer replicas than the whole fleet should, although there is capacity for more."""
+    """Report an application whose lost replicas were not replaced, although there is capacity and `status` gives no reason."""
     ref, remaining = MAIN_WORKLOADS[application], [name for name in world.clusters if name not in lost]
     ready = sum(world.ready(name, ref) for name in remaining)
     unmanaged = sum(

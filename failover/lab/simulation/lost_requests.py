@@ -86,9 +86,10 @@ def answered_shares(world: TrueState, application: str) -> RequestShares:
 def lost_share(
     world: TrueState, application: str, shares: RequestShares, ready: Mapping[ClusterName, int], demand: int
 ) -> float:
-    """The share of an application's requests that fail, if clients spread like this over so many ready replicas.
+    """Return the share of an application's requests that fail.
 
-    `demand`: the replicas that all clients together need.
+    `shares` gives each cluster's share of the clients, and `ready` its ready replicas. `demand` is the number of replicas that
+    all clients together need.
     """
     lost = 0.0
     for cluster, share in shares.items():

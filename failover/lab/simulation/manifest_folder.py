@@ -1,4 +1,7 @@
-"""The manifests of the application `shop` in a simulated fleet, as people change them from version to version."""
+"""An in-memory folder with the Kubernetes manifests of the simulated application `shop`.
+
+Faults act as people who publish a new version or remove a file. The simulated controllers read the folder and deploy from it.
+"""
 
 from base64 import b64encode
 from dataclasses import dataclass, field
@@ -19,7 +22,7 @@ TOKEN = ObjectRef(group="", kind="Secret", namespace="shop", name="token")
 WEB_SERVICE = ObjectRef(group="", kind="Service", namespace="shop", name="web")
 WEB_DEPLOYMENT = object_of(WEB)
 INVOICES = ObjectRef(group="batch", kind="CronJob", namespace="shop", name="invoices")
-"""A CronJob that must be active (`due`) in only one cluster."""
+"""A CronJob that must be active in only one cluster, which its annotation `DUE_ONCE` requests."""
 ANNEX = ObjectRef(group="", kind="Namespace", namespace="", name="annex")
 NOTES = ObjectRef(group="", kind="ConfigMap", namespace="annex", name="notes")
 """A second namespace and its one object, which the folder holds only for a while."""
@@ -47,7 +50,7 @@ class ManifestFolder:
     missing: frozenset[ObjectRef] = frozenset({ANNEX, NOTES})
     ever_missing: set[ObjectRef] = field(default_factory=set)
     missed_by: dict[str, frozenset[ObjectRef]] = field(default_factory=dict)
-    """By controller: files that were gone when it read the folder last."""
+    """For each controller, the objects whose files were missing when it last read the folder."""
 
     @property
     def stamp(self) -> tuple[int, frozenset[ObjectRef]]:

@@ -1,5 +1,6 @@
-"""The judge checks a simulation from outside: which requests failed, which replicas ran, which pages fired and what `status` said.
+"""This package, the "judge", checks a simulated fleet from outside, as its clients and operators experience it.
 
-`witness` records the fleet each second, and `rules` turns that record into findings. `record` and `rules` import nothing from
-the controller, and no message, plan or refusal of the controller excuses a finding.
+It looks at which requests failed, which replicas ran, which pages fired and what `status` said. The module `witness` records
+the fleet each second, and `rules` turns that record into findings. `record` and `rules` import nothing from the controller, and
+no message, plan or refusal of the controller excuses a finding.
 """

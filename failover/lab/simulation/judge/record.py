@@ -1,4 +1,8 @@
-"""The data recorded about one simulation. The judge derives its findings from this record alone."""
+"""The data recorded about one simulation: a snapshot for each second, the controller's changes, the faults, and the final state.
+
+`witness.py` fills in the record. The "judge" (`rules.py`) then decides from this record alone whether clients were harmed, data
+was at risk, or operators were misled.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -73,9 +77,10 @@ class Second(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JudgedChange:
-    """A change by the controller, with the share of requests that would fail just before and just after it.
+    """A change by the controller, with the share of requests that would fail just `before` and just `after` it.
 
-    `accepted`: the policy orders this shedding, or a person overrode the capacity floor.
+    `accepted` means that the harm is permitted: the policy scales this application down for a more important one, or a person
+    overrode the capacity floor.
     """
 
     at: float
@@ -113,13 +118,17 @@ class JudgedFleet:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BeforeAndAfter:
-    """The fleet before the first fault, and after all faults have ended and a person has typed what `status` offers.
+    """The fleet before the first fault (`first`), and after the faults ended and an operator ran the commands that `status`
+    suggests (`last`).
 
-    * `set_by_others`: (workload, cluster, number) of each change by a person or another tool.
-    * `divided_anew`: workloads whose first division is no longer the intended one. Only their total is compared.
-    * `unlisted`: (application, cluster) that people have taken out of a DNS name.
+    The two should match, apart from the exceptions recorded here.
+
+    * `set_by_others`: (workload, cluster, replica count) of each scaling by a person or another tool.
+    * `divided_anew`: workloads whose replicas may rightly be spread differently now, for example after a rebalance. Only their
+    total is compared.
+    * `unlisted`: (application, cluster) pairs that people have taken out of a DNS name.
     * `together`: workloads of which a cluster must run all or none.
-    * `lost_writes`: how many acknowledged writes the database's writer lacks.
+    * `lost_writes`: how many acknowledged writes the database's primary lacks.
     """
 
     first: JudgedFleet

@@ -1,4 +1,9 @@
-"""The judge's rules. Each reads a `JudgeRecord` and yields findings. docs/development/simulation.md lists them."""
+"""Rules that decide, after a simulation, whether clients were harmed, data was at risk, or operators were misled.
+
+Together they are called the "judge". Each rule reads a `JudgeRecord`, the second-by-second record of the fleet, and yields
+findings, for example "requests failed for 90 s and nobody was paged". A finding names the numbered invariant that it violates,
+such as I43. docs/development/simulation.md lists the rules.
+"""
 
 from bisect import bisect_left
 from collections import Counter
@@ -76,7 +81,7 @@ def _describe(seconds: Sequence[Second], application: str) -> str:
 def _stretches_past_detection(
     record: JudgeRecord, flags: Iterable[bool]
 ) -> Iterator[tuple[Harm, list[Second]]]:
-    """The stretches that last longer than detection takes."""
+    """Yield (severity, snapshots) for each period in which `flags` stays true for longer than `DETECTION_S`."""
     for stretch in _stretches(flags):
         if len(stretch) > DETECTION_S:
             barely = len(stretch) <= DETECTION_S + SECONDS_LATE_S and stretch.stop < len(record.seconds)
@@ -84,7 +89,7 @@ def _stretches_past_detection(
 
 
 def unpaged(record: JudgeRecord) -> Iterator[Violation]:
-    """Clients fail, or the database has two writers, and nothing pages."""
+    """Report periods in which clients fail, or the database has two primaries, and nobody is paged."""
     quiet = [(one, not paged) for one, paged in zip(record.seconds, _paged(record.seconds), strict=True)]
     for application in record.ttl_s:
         for harm, seconds in _stretches_past_detection(
@@ -104,7 +109,7 @@ def unpaged(record: JudgeRecord) -> Iterator[Violation]:
 
 
 def untrue_ok(record: JudgeRecord) -> Iterator[Violation]:
-    """`status` says OK while clients fail."""
+    """Report periods in which `status` says OK while clients fail."""
     for application in record.ttl_s:
         untrue = (one.word == "OK" and _fails(one, application) for one in record.seconds)
         for harm, seconds in _stretches_past_detection(record, untrue):
@@ -112,7 +117,7 @@ def untrue_ok(record: JudgeRecord) -> Iterator[Violation]:
 
 
 def harmful_change(record: JudgeRecord) -> Iterator[Violation]:
-    """A change of the controller makes more requests fail, and that lasts. Each run is reported once."""
+    """Report changes by the controller that make more requests fail for at least `HARM_S`. Each run is reported once."""
     times, reported = [one.at for one in record.seconds], set()
     for change in record.changes:
         if change.after - change.before < FAILING_SHARE or change.accepted or change.run in reported:
@@ -130,7 +135,7 @@ def harmful_change(record: JudgeRecord) -> Iterator[Violation]:
 
 
 def needless_page(record: JudgeRecord) -> Iterator[Violation]:
-    """A page ends by itself, although no client failed and nothing was broken."""
+    """Report pages that ended by themselves, and during which no client failed and nothing was broken."""
     seconds = record.seconds
     for page in sorted({page for one in seconds for page in one.pages}):
         for stretch in _stretches(page in one.pages for one in seconds):
@@ -140,6 +145,7 @@ def needless_page(record: JudgeRecord) -> Iterator[Violation]:
 
 
 def _had_cause(record: JudgeRecord, stretch: range) -> bool:
+    """Whether a page during these seconds was justified: by a fault, by failed requests, or by a person's command that ended it."""
     began, ended = record.seconds[stretch.start].at, record.seconds[stretch.stop - 1].at
     lately = record.seconds[max(0, stretch.start - SCRAPE_S) : stretch.stop]
     return (
@@ -154,7 +160,7 @@ def _had_cause(record: JudgeRecord, stretch: range) -> bool:
 
 
 def second_writer(record: JudgeRecord) -> Iterator[Violation]:
-    """Two members of the database take writes, and neither the policy nor a person has accepted that."""
+    """Report two database members that accept writes at once, unless the policy or a person has accepted that risk."""
     for one in record.seconds:
         if len(one.writers) > 1 and one.at < record.second_writer_accepted_at:
             sentence = (
@@ -166,7 +172,9 @@ def second_writer(record: JudgeRecord) -> Iterator[Violation]:
 
 
 def wrong_ending(record: JudgeRecord) -> Iterator[Violation]:
-    """The fleet has settled, and a page is open, a client fails, a write is missing, or something differs from the start."""
+    """Report what is still wrong after the fleet has settled: open pages, failing clients, lost writes, or differences from the
+    start.
+    """
     if record.ending is None:
         return
     ending, last = record.ending, record.seconds[-1]

@@ -1,5 +1,7 @@
-"""Reads, for the judge, where simulated clients are sent and whether they are served there. Read-only, so a seed's log is
-unaffected.
+"""Reads from the simulated fleet's actual state where DNS sends clients, and whether they are served there.
+
+`witness.py` records these values for the "judge", the rules that check a simulation from the clients' point of view. Nothing
+here changes the fleet, so observing a simulation does not alter its log.
 """
 
 from collections import Counter
@@ -36,7 +38,10 @@ def served_versions(world: TrueState) -> list[Version]:
 
 
 def shares_of(world: TrueState, application: str, versions: Sequence[Version]) -> dict[str, float]:
-    """Where name servers with these versions of the zone send an application's clients. The provider's health checks count."""
+    """Return each cluster's share of an application's clients, averaged over name servers that hold these versions of the zone.
+
+    The DNS provider's own health checks are taken into account.
+    """
     zone, key = world.zones[ZONE], (f"{application}.{APEX}", "A")
     if not versions:
         return {NO_ADDRESS: 1.0}
@@ -49,10 +54,10 @@ def shares_of(world: TrueState, application: str, versions: Sequence[Version]) -
 
 
 def demand_of(world: TrueState, application: str) -> float:
-    """The replicas needed to serve all clients: the fleet's initial count, regardless of how many run now.
+    """Return how many replicas are needed to serve all clients: the fleet's initial count, regardless of how many run now.
 
-    The owner's weights of a steered DNS name may send a cluster more traffic than its baseline replicas can handle. The demand
-    is then lowered until that cluster copes.
+    If another tool sets the DNS weights (`steer: true`), it may send a cluster more traffic than its baseline replicas can
+    handle. The demand is then lowered until that cluster copes.
     """
     ref, steered = MAIN_WORKLOADS[application], world.steered
     first: dict[str, int] = {name: world.initial_replicas(name, ref) for name in world.clusters}

@@ -1,7 +1,8 @@
-"""Records a running simulation each second, for the judge.
+"""Records a running simulation each second: failed requests, pages, faults, and the effect of each change by the controller.
 
-From the controller, the `Witness` reads only what people see: the first word of `failover status`, and the conditions that
-page.
+The rules in `rules.py`, called the "judge", later search this record for harm to clients and for missing or needless pages.
+From the controller, the `Witness` reads only what people see: the first word of `failover status`, such as OK, and the
+conditions that page.
 """
 
 import asyncio
@@ -42,7 +43,9 @@ MISTAKES = ("policy-blank", "policy-file-broken")
 EVALUATION_WAIT_S = 17.0
 """Longer than a simulated controller takes to evaluate its conditions again."""
 RETRY_S, PATIENCE_S = 40.0, 400.0
-"""A receiver that has refused a message is offered it again after five minutes."""
+"""How often the final state is rechecked, and how long an open page may take to close. A refused notification is resent after five
+minutes.
+"""
 
 
 def _adds_replicas(event: trace.Applied) -> bool:
@@ -57,7 +60,10 @@ def _runs_pods(item: object) -> bool:
 
 
 class Witness:
-    """Call `begin` once the fleet is healthy, pass it every event, and call `wait_for_the_end` after the last fault."""
+    """Fills in `record` while a simulation runs.
+
+    Call `begin` once the fleet is healthy, `see` with every event, and `wait_for_the_end` after the last fault.
+    """
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         self._world, self._runs = world, runs
@@ -133,6 +139,7 @@ class Witness:
         return word, frozenset(pages)
 
     def see(self, event: trace.Event) -> None:
+        """Record one simulation event, if it is a new zone version, a controller's change, a fault or an operator's command."""
         if isinstance(event, trace.Published):
             self._zone_versions.append(self._world.zones[ZONE].current)
         elif isinstance(event, trace.Applied) and event.kind in ("scale", "records", "object"):
@@ -165,7 +172,7 @@ class Witness:
             self._rebalanced |= event.request.get("kind") == "rebalance"
 
     def _note_change(self, event: trace.Applied) -> None:
-        """Compare the failures with and without this one change, as if resolvers followed at once."""
+        """Record a controller's change if more requests fail with it than without it, assuming that DNS caches follow at once."""
         world, run = self._world, self._runs.of_intent(event.intent)
         if event.kind == "object" and not any(map(_runs_pods, (event.seen, *event.deleted))):
             return  # a creation, or a ConfigMap, removes no replica: others have, since the last note
@@ -213,7 +220,10 @@ class Witness:
         )
 
     async def wait_for_the_end(self) -> None:
-        """Wait for one more evaluation of the conditions. While something is wrong, a person types what `status` offers."""
+        """Let the fleet settle, and record its final state.
+
+        While something is wrong, a simulated operator runs the commands that `status` suggests, up to a time limit.
+        """
         world, began = self._world, self._world.mono
         await world.clock.sleep(EVALUATION_WAIT_S)
         while True:
@@ -226,6 +236,7 @@ class Witness:
             await world.clock.sleep(RETRY_S)
 
     def _set_by_others(self) -> frozenset[tuple[str, str, int]]:
+        """Return (workload, cluster, replica count) for each scaling by anyone other than `failover` and the autoscalers."""
         return frozenset(
             (ref.name, str(name), number)
             for name, cluster in self._world.clusters.items()
@@ -234,6 +245,7 @@ class Witness:
         )
 
     def _ending(self) -> BeforeAndAfter:
+        """Pair the fleet's initial and current state, and note which differences between them are legitimate."""
         world, first, last = self._world, self._first, truth.fleet_of(self._world)
         assert first is not None
         set_by_others = self._set_by_others()

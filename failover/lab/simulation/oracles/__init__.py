@@ -1,7 +1,8 @@
-"""Oracles: each class checks one invariant on every event, against the simulation's actual state.
+"""The simulation's checkers, called "oracles". Each checks one numbered invariant, a guarantee of the product, on every event.
 
-To add an oracle, subclass `Oracle`, name its invariant, and put it into the tuple at the end of its module. Also add a mutant,
-a deliberate bug that the oracle catches (`tests/simulation/mutants`), to show that the oracle works.
+Oracles compare against the simulated fleet's actual state. To add one, subclass `Oracle`, name its invariant, and put it into
+the tuple at the end of its module. Also add a mutant, a deliberate bug that the oracle catches (`tests/simulation/mutants`), to
+show that the oracle works.
 """
 
 from failover.lab.simulation.findings import Violation
@@ -65,6 +66,6 @@ DATABASE_ORACLES: tuple[type[Oracle], ...] = (
     PagesAreTrue,
     DrillsEndAtHome,
 )
-"""The oracles for seeds with a database. The other oracles assume that every cluster may have replicas and traffic."""
+"""The oracles for simulations with a database. The other oracles assume that every cluster may have replicas and traffic."""
 
 __all__ = ["DATABASE_ORACLES", "ORACLES", "Oracle", "Violation"]
