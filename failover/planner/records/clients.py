@@ -1,6 +1,8 @@
 """Works out from an application's DNS records which clusters its clients reach, and in what proportion.
 
-`resting` replicas, weights and shares are the baseline: their values in normal operation.
+For example, weights of 3 for `east` and 1 for `west` give shares of 3/4 and 1/4. The planner uses the shares to check that each
+cluster has enough replicas. Baseline replicas, weights and shares are those of normal operation. `held` is a record set as read
+from its zone, and `held.resting` remembers the baseline weights of the values that failover has changed.
 """
 
 from collections import defaultdict

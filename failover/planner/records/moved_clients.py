@@ -33,9 +33,9 @@ class MovedClients:
     def sent_to(
         self, failing: Collection[ClusterName], unserved: Collection[ClusterName]
     ) -> list[ClusterName]:
-        """The `failing` clusters that gain clients of a DNS name which then has more failing clients than before.
+        """Returns the `failing` clusters that gain clients, counting only DNS names whose share of failing clients grows.
 
-        `unserved`: clusters whose clients fail already. Moving those clients harms nobody, wherever they go.
+        `unserved` lists the clusters whose clients fail already. Moving those clients harms nobody, wherever they go.
         """
         found: set[ClusterName] = set()
         for name in self.names:
@@ -47,7 +47,10 @@ class MovedClients:
 
 
 def moved_clients(changes: Iterable[RecordChange], values: Values) -> MovedClients:
-    """`values`: the record values of each cluster. A DNS name that had no answer before has no clients to move."""
+    """Computes how these record changes shift clients between clusters. `values` gives each cluster's record values.
+
+    A DNS name that had no answer before has no clients to move.
+    """
     names = []
     for change in changes:
         if change.before is not None and change.before.answered:

@@ -67,7 +67,7 @@ class Ramp:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _RecordRamp:
-    """The ramp of one DNS name: its record set at each stage."""
+    """Holds the ramp of one DNS name: its current record set (`held`) and its record set at each stage. Variables call it `way`."""
 
     name: DNSName
     held: RecordSet | None
@@ -78,9 +78,11 @@ class _RecordRamp:
 def plan_ramp(
     fleet: FleetView, application: Application, duties: Duties, may_leave: Collection[ClusterName] | None
 ) -> Ramp:
-    """Plans the stages that bring the application's DNS names to their desired values. `may_leave`: see `desired_values`.
+    """Plans the stages that bring the application's DNS names to their desired values.
 
-    If one DNS name cannot be changed, a failback is refused. Other plans change the rest and report that name.
+    `duties` says which clusters should get clients, and `may_leave` limits which may be removed from DNS (see
+    `desired_values`). If one DNS name cannot be changed, a failback is refused. Other plans change the rest and report that
+    name.
     """
     if may_leave is not None and application.beside is not None:
         may_leave = {
@@ -246,6 +248,7 @@ def _record_set_at_stage(
 
 
 def _switching_notes(fleet: FleetView, application: Application, way: _RecordRamp) -> list[str]:
+    """Returns notes on how the routing records of one DNS name fail back, for example in one step or without a health check."""
     held, notes = way.held, list[str]()
     if held is None or not fleet.sources:
         return notes
@@ -334,10 +337,10 @@ def _nearest_address_count(percent: int, home: int, others: int) -> int:
 
 
 def _stage_weight(percent: int, home: int, others: int) -> int:
-    """Returns the weight that gives `home` returning values `percent` of their full share, beside `others` values of weight
-    `FULL_WEIGHT`.
+    """Returns the weight at which the returning values get `percent` of their full share.
 
-    Solves `w * home / (w * home + WHOLE * others) = percent / 100 * home / (home + others)` for w.
+    `home` counts the returning values, and `others` the remaining ones, which have `FULL_WEIGHT`. Solves `w * home / (w * home
+    + FULL_WEIGHT * others) = percent / 100 * home / (home + others)` for w.
     """
     weight = Fraction(FULL_WEIGHT * percent * others, 100 * (home + others) - percent * home)
     return max(1, round(weight))

@@ -1,8 +1,9 @@
-"""Moves traffic by changing record weights, for DNS names whose owner chose the weights: steered names, and names with uneven
-weights.
+"""Plans traffic moves by changing record weights, for DNS names whose owner chose the weights.
 
-A value is switched "off" with weight 0, and its `resting` (baseline) weight is remembered. A standby record is `activated_standbys` when
-failover gives it weight.
+These are names with uneven weights, and steered names, whose records another tool such as Terraform owns. To move clients out
+of `east`, failover sets its weight to 0 and remembers the baseline weight in the record set's `resting` field, for the
+failback. A standby record normally gets no clients, and is activated when failover gives it weight. `held` is the current
+record set, and the sources are the clusters being left.
 """
 
 import math

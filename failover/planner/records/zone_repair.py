@@ -1,7 +1,9 @@
-"""Plans the repair of a DNS zone, and the adoption of existing DNS records.
+"""Plans `failover dns repair`, which restores a zone's desired records, and `failover dns adopt`, which starts managing existing
+ones.
 
-A repair gives each DNS name its desired values. A cluster in an unknown state stays published if the last run wrote it at any
-provider, or if another provider publishes it. Automation repairs only DNS names that differ from those records.
+A repair starts from the record that the last run wrote at any DNS provider, or else from the copy at another provider. A
+cluster whose state is unknown stays published if that record contains it. Automation repairs only DNS names that differ from
+that record. `held` is the record set that the zone has now.
 """
 
 from collections.abc import Sequence
@@ -139,6 +141,7 @@ def _why_not_adopted(fleet: FleetView, application: Application, name: DNSName) 
 def _repairs(
     fleet: FleetView, application: Application, names: Sequence[DNSName]
 ) -> tuple[tuple[RecordChange, ...], list[str]]:
+    """Returns the record changes that repair these DNS names, and a note for each name that cannot be repaired."""
     changes, notes = [], []
     for name in names:
         held, wanted = current_set(fleet, name), _last_written(fleet, application, name)
@@ -188,9 +191,10 @@ def _may_switch_off(
     after: RecordSet,
     duties: Duties,
 ) -> bool:
-    """Whether the clusters that stay have the floor ready (I9), and each has enough replicas for the clients that it gains.
+    """Whether automation may switch records off, changing the record set from `held` to `after`.
 
-    Clients that fail anyway wait for the floor only under `hold`.
+    The clusters that stay must have the application's `floor` of replicas ready (I9), and each must have enough replicas for
+    the clients that it gains. Clients that fail anyway wait for the floor only with `onShortage: hold`.
     """
     own = cluster_values(fleet, held)
     staying = {cluster for value in after.answered for cluster in own.get(value, ())}

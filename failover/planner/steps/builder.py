@@ -1,6 +1,8 @@
-"""Builds steps for every planner: grow, move a single writer, change DNS, wait for the old TTL, release.
+"""Builds the steps of which all plans consist: add replicas, move a single writer, change DNS, wait for the old TTL, remove
+replicas.
 
-A planner chooses the order of its steps. A step's id says what it does, so that two plans name the same effect by the same id.
+Each planner orders its steps through `needs`, the ids of the steps that must finish first. A step's id says what it does, so
+that two plans name the same effect by the same id. A single writer is a workload that must never run in two places.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

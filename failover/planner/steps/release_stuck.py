@@ -1,4 +1,8 @@
-"""Removes ("releases") added replicas that cannot start, once replicas in other clusters do their work."""
+"""Finds the replacement replicas that a plan should remove ("release") because they cannot start.
+
+For example, an evacuation added two replicas in `west`, where they stay Pending. Once `central` runs two more instead, `west`
+is scaled back. A `case` is one workload's placement request.
+"""
 
 from dataclasses import dataclass
 
@@ -28,10 +32,11 @@ class StuckRelease:
 
 
 def stuck_to_release(fleet: FleetView, case: PlacementRequest, capacity: int) -> tuple[StuckRelease, ...]:
-    """The stuck replicas that are not needed once `capacity` replicas are ready.
+    """Returns the scale-downs of stuck replicas that are not needed once `capacity` replicas are ready.
 
-    Only replicas that runs added are released; those that the application's owner asked for stay. So do replicas of an autoscaler,
-    which a failback returns, and in each cluster as many as are still missing: they may start yet.
+    Only replicas that runs added are removed, never those that the application's owner asked for. Autoscaled workloads are left
+    to the failback. If the workload is still short of replicas, each cluster keeps that many stuck ones, because they may yet
+    start.
     """
     if not fleet.unplanned or case.single or not case.stuck:
         return ()

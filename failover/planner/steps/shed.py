@@ -1,4 +1,8 @@
-"""Recomputes the replica counts of shed steps after some applications that needed the capacity were left out of the plan."""
+"""Recomputes the replica counts of shed steps after some applications were left out of the plan.
+
+A shed step scales down a less important workload to free capacity. For example, `reports` goes from 10 to 7 replicas for
+`shop`, then from 7 to 5 for `search`. If `shop` is left out, the remaining step must go from 10 to 8.
+"""
 
 from collections.abc import Iterable
 from dataclasses import replace
