@@ -1,4 +1,8 @@
-"""Describes a lab (clusters, vantages, applications, ports), and writes its policy files."""
+"""Describes a lab, and writes the policy files for it.
+
+A lab is a small fleet on one machine, used for demos and tests: real controllers work with simulated clusters and name servers
+on loopback addresses. `Lab` lists its clusters, vantages, applications and ports.
+"""
 
 import secrets
 from dataclasses import dataclass, field
@@ -140,7 +144,7 @@ class Lab:
 
     @property
     def domains(self) -> tuple[str, ...]:
-        """Names of all domains without their kind, the widest first."""
+        """The names of all failure domains, from providers down to clusters, without a prefix such as `region/`."""
         levels = ("provider", "region", "datacenter", "name")
         return tuple(dict.fromkeys(getattr(one, level) for level in levels for one in self.clusters))
 
@@ -155,7 +159,7 @@ class Lab:
         return f"{cluster.name}.{BALANCERS if self.steer else ZONE}"
 
     def in_domain(self, name: str) -> tuple[LabCluster, ...]:
-        """Clusters of a domain, which is given without its kind."""
+        """Return the clusters of the provider, region, datacenter or cluster with this name, for example `north`."""
         return tuple(
             one for one in self.clusters if name in (one.name, one.datacenter, one.region, one.provider)
         )
@@ -210,6 +214,7 @@ def _document(kind: str, name: str, spec: dict[str, Any]) -> dict[str, Any]:
 
 
 def _fleet(lab: Lab, digests: dict[str, str], ca_file: Path, kubeconfig: Path) -> dict[str, Any]:
+    """Build the spec of the Fleet document. `digests` holds the hash of each vantage's token."""
     providers: dict[str, dict[str, dict[str, list[dict[str, Any]]]]] = {}
     for one in lab.clusters:
         regions = providers.setdefault(one.provider, {})
@@ -340,6 +345,7 @@ def member_host(cluster: str) -> str:
 
 
 def _database(lab: Lab) -> dict[str, Any]:
+    """Build the spec of the Database document."""
     members = [
         {"cluster": one, "namespace": DATABASE, "name": member_name(one), "host": member_host(one)}
         for one in lab.members
@@ -349,6 +355,7 @@ def _database(lab: Lab) -> dict[str, Any]:
 
 
 def _application(lab: Lab, one: LabApplication) -> dict[str, Any]:
+    """Build the spec of an Application document."""
     placement = [{"cluster": cluster.name, "weight": 1, "min": 1} for cluster in lab.clusters]
     if lab.is_beside(one):
         placement = [

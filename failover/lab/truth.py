@@ -1,4 +1,8 @@
-"""Checks the true state of a lab by asking its name servers and API servers, not the controller."""
+"""Checks the true state of a lab (a test fleet on this machine) by asking its name servers and API servers, not the controller.
+
+Each `check_` function returns one sentence per problem, or an empty list if all is as expected. `server` is the index of a name
+server. A fence is a TXT record that holds the current leader's number (`epoch`), so that a former leader's changes are refused.
+"""
 
 import contextlib
 import json
@@ -95,7 +99,9 @@ def expected_workloads(lab: LabProcesses) -> dict[str, int]:
 
 @dataclass(slots=True)
 class AnswerWatch:
-    """Queries the name servers all the time, in a thread, and records answers that must never occur (I13)."""
+    """Queries the name servers continuously in a thread, and records answers that are empty or contain an address of no cluster
+    (invariant I13).
+    """
 
     lab: LabProcesses
     violations: list[str] = field(default_factory=list)
@@ -139,7 +145,7 @@ class AnswerWatch:
 
 
 def check_removed_from_dns(lab: LabProcesses, domain: str) -> list[str]:
-    """Problems if a name server does not answer, or still returns an address of the domain."""
+    """Check that every name server answers, and returns no address of this failure domain."""
     gone = {one.address for one in lab.lab.in_domain(domain)}
     wrong = []
     for app in lab.lab.applications:
@@ -154,7 +160,7 @@ def check_removed_from_dns(lab: LabProcesses, domain: str) -> list[str]:
 
 
 def check_moved(lab: LabProcesses, moved: list[str]) -> list[str]:
-    """Problems if traffic and replicas have not moved away from exactly these clusters."""
+    """Check that traffic and replicas have moved away from exactly these clusters."""
     wrong: list[str] = []
     serving = sorted(one.address for one in lab.lab.clusters if one.name not in moved)
     for app in lab.lab.applications:
@@ -189,7 +195,10 @@ def check_moved(lab: LabProcesses, moved: list[str]) -> list[str]:
 
 
 def check_placed(lab: LabProcesses, placed: dict[str, dict[str, int]]) -> list[str]:
-    """Problems if the applications do not have these ready replicas by cluster. `rest`: all other clusters that answer."""
+    """Check each application's ready replicas by cluster, for example {"shop": {"west-1": 6, "rest": 6}}.
+
+    `rest` is the total of all other clusters that answer.
+    """
     wrong = []
     for name, rows in placed.items():
         found = {
@@ -206,10 +215,10 @@ def check_placed(lab: LabProcesses, placed: dict[str, dict[str, int]]) -> list[s
 
 
 def check_fenced_off(lab: LabProcesses) -> list[str]:
-    """Problems if not every provider refused the stale changes of a controller that was frozen.
+    """Check that every DNS provider refused the stale changes of a former leader whose process was frozen.
 
-    Each provider's log must show that it refused a change with an older epoch than its fence. And the controller must
-    have got the error FencedOff: not another conflict, and no refusal by its own lease.
+    Each provider's log must show that it refused a change with an older epoch than its fence. The controller must also have got
+    the error FencedOff, rather than another conflict or a refusal by its own lease.
     """
     wrong = []
     refused = refusals_in((lab.folder / "names.log").read_text(errors="replace"))
@@ -230,7 +239,7 @@ def check_fenced_off(lab: LabProcesses) -> list[str]:
 
 
 def check_owner_records(lab: LabProcesses) -> list[str]:
-    """Problems if the record sets that an owner wrote are not exactly as written."""
+    """Check that the DNS records which another tool owns are exactly as that tool wrote them."""
     wrong: list[str] = []
     names = {f"{app.name}.{ZONE}." for app in lab.lab.applications}
     names |= {prefix + name.rstrip(".") for name in names for prefix in ("", "_failover-kept.")}

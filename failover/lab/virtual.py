@@ -1,5 +1,7 @@
-"""An asyncio event loop with virtual time: instead of waiting, it jumps to the next timer. The same seed produces the
-same log.
+"""An asyncio event loop and a clock with virtual time, for simulations.
+
+Instead of waiting, the loop jumps to the next timer, so `sleep(3600)` takes no real time. Callbacks run in a fixed order, so a
+simulation with the same random seed always produces the same log.
 """
 
 import asyncio
@@ -89,7 +91,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
         return self.call_at(self.mono + delay, callback, *args, context=context)
 
     def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> "asyncio.Future[T]":
-        """Runs the function on the loop: a thread would end at a moment that no seed decides."""
+        """Run the function on the loop itself, because a thread would finish at an unpredictable moment."""
 
         async def call() -> T:
             return func(*args)
@@ -123,7 +125,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
 
 
 class VirtualClock:
-    """The Clock port on the loop that first reads it. Change `wall_offset` to make the wall clock jump."""
+    """A `Clock` that follows the event loop from which it is first read. Change `wall_offset` to make the wall clock jump."""
 
     def __init__(self, start: datetime = START) -> None:
         self._start = start

@@ -1,4 +1,8 @@
-"""Defines the controller's user API: each route with its types and required role. `docs/openapi.json` is generated from it.
+"""Defines the HTTP API through which users and the CLI talk to a controller. `docs/openapi.json` is generated from it.
+
+The classes are the requests. The `Route` table at the end says what each route does, and gives its request class, its response
+type (from `api_answers.py`) and the role that it requires. For example, `Surviving` is the request of the route
+`survivability`, and `Trial` that of `notify-test`.
 
 A request with an unknown field is refused. Responses may gain fields.
 """

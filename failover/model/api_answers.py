@@ -1,4 +1,10 @@
-"""The response types of the routes in `api.py`. A later release may add fields."""
+"""The JSON responses of the controller's HTTP API. A later version of failover may add fields.
+
+`api.py` assigns a type to each route, and a docstring here explains only the fields that are not obvious. `Hello` identifies
+the controller and the user. `Standing` gives the leader's lease and the end of the journal. `Held` answers `pause`, `resume`,
+`ack`, `cordon` and `uncordon`. `RunMoved` and `DrillMoved` give the state of a run or drill after a command. `PolicyStakes`
+lists what a policy change may affect. A `bundle` is a set of policy files.
+"""
 
 from typing import Any, NotRequired, TypedDict
 

@@ -15,7 +15,10 @@ class AssumptionKind(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Assumption:
-    """One fact that the plan assumes: `what` (a cluster, `cluster workload`, `zone name type`) is `value`."""
+    """One fact that a plan assumes: the subject `what` has the value `value`.
+
+    Depending on `about`, the subject is written as a cluster's name, as `cluster workload`, or as `zone name type`.
+    """
 
     about: AssumptionKind
     what: str

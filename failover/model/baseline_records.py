@@ -1,6 +1,10 @@
 """Records of baseline replicas, called `resting` in the code: the replicas that a cluster runs in normal operation.
 
-A plan records the baseline before it scales anything, so that a failback can restore it.
+A plan records the baseline before it scales anything, so that a failback can restore it. For example, when `web` in `west`
+grows from 4 to 6 during an outage of `east`, the baseline stays 4 and `set_to` becomes 6.
+
+A placement is the policy's rule for dividing replicas among clusters. `later(x)` declares a field with the default x, which is
+left out of the stored JSON while it has that value.
 """
 
 from collections.abc import Mapping
@@ -54,7 +58,10 @@ class FormerLimits:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BaselineRecord:
-    """The baseline replicas that a plan recorded last, and what failover has written there. `owner_of` compares it with an inventory."""
+    """The latest baseline of one workload in one cluster (`resting`), and the counts that failover has written there.
+
+    `owner_of` compares this record with the cluster's current state to tell who set the replicas.
+    """
 
     resting: BaselineReplicas
     run: RunId
@@ -69,7 +76,7 @@ class BaselineRecord:
     awaits_answer: bool = False
     """The last write has no answer, and no plan has been made since."""
     recovered: bool = False
-    """A restored journal has taken the record from a cluster's copy."""
+    """The record was rebuilt from the backup that clusters keep in a ConfigMap, after the journal was restored."""
 
     @property
     def standing(self) -> int:
@@ -80,7 +87,7 @@ class BaselineRecord:
 
     @property
     def expected_minimum(self) -> int | None:
-        """The autoscaler's minimum by the last write that is known to have landed; None unless failover has raised it."""
+        """The autoscaler's minimum after the last write that is known to have succeeded; None unless failover has raised it."""
         if self.limits is None:
             return None
         write = self.minimum_write

@@ -1,4 +1,9 @@
-"""Defines and parses the backup of the baseline replica counts that each cluster keeps in its fence ConfigMap."""
+"""Defines and parses the backup (`copy`) of baseline replica counts that each cluster keeps in failover's fence ConfigMap.
+
+The baseline is the count in normal operation. If `web` in `west` was scaled from 4 to 6 and the controller's journal is then
+lost, the backup still tells a failback to return to 4. `later(x)` declares a field with the default x, which is left out of the
+JSON while it has that value.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -16,7 +21,14 @@ COPY_BYTES_MAX = 128 * 1024
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterBaseline:
-    """One workload in one cluster. `set_to`: the replicas that failover left there. The other fields are those of `BaselineReplicas`."""
+    """The baseline (`replicas`) of one workload in one cluster, and the count that failover left there (`set_to`).
+
+    * `placement`: the digest of the placement rules under which the baseline holds.
+    * `waived`: replacement replicas that a person overrode by setting another count.
+    * `derived`: the baseline was computed from a total, not observed.
+    * `unread`: the workload has not been seen there yet. `missing`: it did not exist there.
+    * `limits`: the autoscaler's limits before failover raised them.
+    """
 
     replicas: int
     set_to: int
@@ -31,7 +43,9 @@ class ClusterBaseline:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadBaselines:
-    """One workload in all its clusters, so that the baseline of a lost cluster survives in the others. `run` recorded them."""
+    """One workload's baselines in all its clusters, so that a lost cluster's baseline survives in the others. `run` is the run
+    that recorded them.
+    """
 
     application: ApplicationName
     workload: WorkloadRef
@@ -41,10 +55,11 @@ class WorkloadBaselines:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BaselineCopy:
-    """The workloads of one cluster that were not at their baseline at `written_at`.
+    """The backup in one cluster. It lists the workloads that were not at their baseline at `written_at`.
 
-    `head`, `mark`: the number and mark of the writer's last journal entry. A journal without that entry was restored or replaced.
-    `left_out`: how many workloads did not fit. If none, a workload that the copy does not list was at its baseline.
+    `head` and `mark` identify the last journal entry of the controller that wrote the backup. A journal without that entry was
+    restored or replaced. `left_out` counts the workloads that did not fit; if it is 0, every unlisted workload was at its
+    baseline.
     """
 
     fleet: str

@@ -1,6 +1,8 @@
-"""The kinds of change that failover makes to clusters and DNS zones, and their results.
+"""The kinds of change that failover makes to clusters, databases and DNS zones, and their results.
 
-An `Intent` is the journal record that is written before a change is sent.
+Before the controller sends a change, it writes an `Intent` with that change to the journal, so that the next leader can check
+the outcome after a crash. A change's `target` is the cluster or zone that receives it. `later(x)` declares a field with the
+default x, which is left out of the journal while it has that value.
 """
 
 from dataclasses import dataclass
@@ -19,7 +21,11 @@ from failover.model.steps import ScaleField
 
 
 class EffectResult(StrEnum):
-    """Result of one external change. `unknown` is neither success nor failure: it is read back (I19)."""
+    """The result of sending one change. `landed` is true if the target now has the wanted state.
+
+    `fenced` means that a newer leader has taken over. `unknown` is neither success nor failure: the target is read again to
+    find out (invariant I19).
+    """
 
     APPLIED = "applied"
     UNCHANGED = "unchanged"
@@ -76,7 +82,7 @@ class RecordsChange:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RaiseFence:
-    """Write our epoch into a cluster's fence ConfigMap, if it is higher."""
+    """Raise the leader's number (`epoch`) in a cluster's fence ConfigMap, to lock out former leaders. The number is never lowered."""
 
     kind: ClassVar[str] = "raise-fence"
     cluster: str
@@ -111,13 +117,15 @@ class ObjectChange:
     force: bool = False
     action: ObjectAction = later(ObjectAction.APPLY)
     created_for_it: bool = later(False)
-    """The Namespace was created for this application when permissions were granted, so it is managed even without a ledger row."""
+    """The Namespace was created for this application when permissions were granted, so it is managed although failover's list of
+    deployed objects lacks it.
+    """
     adopts: bool = later(False)
     """Take over the fields of the previous applier, so that fields missing from the manifest are removed."""
     held_minimum: int = later(0)
     """See `WantedObject`."""
     heir: ApplicationName | None = later(None)
-    """The application that takes over the object when this application releases it."""
+    """The application that takes over the object when this application stops managing it."""
 
     @property
     def target(self) -> str:
@@ -189,10 +197,11 @@ Change: TypeAlias = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Intent:
-    """The durable record written before an external change (I16).
+    """The journal record that must be stored before a change is sent (invariant I16).
 
-    `id` is unique: `<run>/<step>/<attempt>`. `evidence`: observation ids and ages, or the person and their fresh probe.
-    `rules`: guards that allowed it; `overrides`: rules that a person named.
+    `id` is unique: `<run>/<step>/<attempt>`. `evidence` justifies the change: the IDs and ages of probe results, or the person
+    who asked and their fresh probe. `rules` are the guards that allowed the change, and `overrides` those that a person
+    overrode.
     """
 
     id: IntentId

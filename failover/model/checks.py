@@ -1,4 +1,9 @@
-"""The results of application checks: what one request found, and whether an application's clients are served."""
+"""The results of application checks: what one request found, and whether an application's clients are served.
+
+A check is an HTTP(S) request that a vantage sends to a cluster for an application's DNS name, such as `shop.example.com`. It
+can show that `shop` fails in a cluster that is otherwise healthy. An "inferred" check is one that failover derives by itself,
+without a probe in the application's policy.
+"""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -63,7 +68,9 @@ class CheckFinding:
     partial: bool = False
     """Some requests pass between those that fail, so one more pass does not show that the failure is over."""
     at_ingress: bool = False
-    """Of a single request: it got a 404 or a wrong certificate, so it has probably not reached the application's pods."""
+    """In the finding for a single request: the answer was a 404 or a wrong certificate, so the request probably never reached the
+    application's pods.
+    """
 
 
 def host_of(name: str) -> str:

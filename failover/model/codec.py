@@ -59,9 +59,9 @@ def to_plain(value: Any) -> Any:
 
 
 def canonical_json(value: Any, level: Callable[[Any], Any] | None = None) -> str:
-    """The one JSON text of a value: sorted keys, no spaces, no NaN. The same value gives the same bytes.
+    """Encode a value as JSON with sorted keys, no spaces and no NaN, so that the same value always gives the same bytes.
 
-    `level`: in place of `one_level`.
+    `level` converts the objects that `json` cannot encode; the default is `one_level`.
     """
     return json.dumps(
         value,
@@ -76,9 +76,9 @@ def canonical_json(value: Any, level: Callable[[Any], Any] | None = None) -> str
 
 @cache
 def _shape(cls: type) -> tuple[tuple[str, ...], dict[str, Any], str] | None:
-    """Field names of a dataclass, defaults of its later ones, and its tag ("" without one, or with a field so named).
+    """Return a dataclass's field names, the defaults of its `later` fields, and its tag. Return None for any other class.
 
-    None for any other class.
+    The tag is the class variable `kind`, or "" if `kind` is absent or an ordinary field.
     """
     if not is_dataclass(cls):
         return None

@@ -1,4 +1,7 @@
-"""The state of CronJobs that must run in only one cluster, and the plan steps that move them. "Due" means not suspended.
+"""The state of CronJobs that must run in only one cluster, and the plan steps that move them.
+
+For example, a nightly job of `shop` exists in `east` and `west`, but is suspended in `west`. When `shop` leaves `east`,
+failover suspends the job there and resumes it in `west`. In this module, "due" only means not suspended.
 
 KEDA's ScaledJobs and ScaledObjects use the same types. For them, suspended means paused.
 """
@@ -40,16 +43,16 @@ class CronJobState:
 
 
 def state_word(ref: ObjectRef, *, suspended: bool) -> str:
-    """`suspended` or `due`, and KEDA's own words for its objects."""
+    """Return the state's name for messages: `due` or `suspended` for a CronJob, `active` or `paused` for a KEDA object."""
     return (("due", "suspended"), ("active", "paused"))[ref.is_keda_object][suspended]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CronJobStep:
-    """Suspend a CronJob, or resume it with the last schedule time from the `others`.
+    """Suspend or resume a CronJob in `cluster`, after the steps in `needs`.
 
-    `others`: the other clusters that may have the CronJob. `despite`: those clusters in which it may stay unsuspended if they
-    do not answer.
+    `others` are the other clusters that may have the CronJob; a resumed CronJob takes over their last schedule time. `despite`
+    lists the clusters in which the CronJob may stay unsuspended if they do not answer.
     """
 
     kind: ClassVar[str] = "cron-job"
@@ -67,7 +70,7 @@ class CronJobStep:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WaitCronJobStep:
-    """Wait until a suspended CronJob starts no more Jobs, and under `Forbid` until its Job has ended."""
+    """Wait until a suspended CronJob starts no more Jobs. With `concurrencyPolicy: Forbid`, also wait until its Job has ended."""
 
     kind: ClassVar[str] = "wait-cron-job"
     id: StepId
@@ -81,7 +84,8 @@ class WaitCronJobStep:
 
 
 def suspension_part_name(application: ApplicationName) -> ApplicationName:
-    """Return the name of the plan part that suspends a CronJob in a returning cluster. That part does not wait for the
-    application's runs.
+    """Return the stand-alone name, such as `cron-jobs/shop`, under which a plan suspends CronJobs in a recovered cluster.
+
+    The plan uses it in place of the application's name, so the suspension does not wait for that application's runs.
     """
     return ApplicationName(f"cron-jobs/{application}")
