@@ -1,5 +1,8 @@
 """Builds the status document: everything that `status` and `explain` show, as plain data in the store.
 
+Among its keys, `doubt` says why the journal needs a person's review, `owed` lists changes that unreachable clusters missed,
+`torn` reports a cluster that runs only part of an application, and `intended` is the desired state.
+
 Times are absolute (RFC 3339), never ages, so that the document of an unchanged fleet does not change.
 """
 
@@ -72,11 +75,7 @@ def build_status(
     notifiers: Iterable[rows.NotifierRow],
     outlook: rows.Details | None,
 ) -> rows.Status:
-    """Builds the whole document. Every list is sorted, and nothing in it is secret.
-
-    Among its keys, `doubt` says why the journal needs a person's review, `owed` lists changes that unreachable clusters missed,
-    `torn` reports a cluster that runs only part of an application, and `intended` is the desired state.
-    """
+    """Builds the whole document. Every list is sorted, and nothing in it is secret."""
     now, policy, judgement, observed = context.now(), context.policy, context.judgement, context.observed
     people, history, pending = context.operator_state, context.history, find_pending_changes(context)
     runs, windows, held = history.runs, dict(context.windows()), context.blocked_reasons()

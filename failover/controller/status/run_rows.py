@@ -24,8 +24,10 @@ NOTHING_BLOCKED: Final[BlockedReasons] = {}
 def run_row(
     run: Run, world: "ObservedFleet | None" = None, held: BlockedReasons = NOTHING_BLOCKED
 ) -> document.RunRow:
-    """One run's row. An active controller passes `world` and `held`, so that the row says how far a wait is and why a step is
-    blocked.
+    """Returns the row of one run.
+
+    A running controller passes `world` (the latest state of clusters and zones) and `held` (why steps are blocked), so that the
+    row can say how far a wait is and what blocks a step.
     """
     changing = [step for step in run.plan.steps if is_change(step)]
     done = sum(1 for step in changing if run.steps[step.id].state is StepState.DONE)

@@ -1,4 +1,9 @@
-"""Adds to the status whether each application is serving, failing or unverified, in each cluster and as a whole."""
+"""Adds to the status whether each application is serving, failing or unverified, in each cluster and as a whole.
+
+For example, `shop` fails in `west` if the vantages find it down, its health check fails, DNS points there although no replica
+is ready (`empty`), or too few replicas are ready for its clients (a shortage, `starved`). A failure is `lasting` once it has
+gone on long enough to page.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator
@@ -29,9 +34,9 @@ unreadable.
 
 @dataclass(slots=True, kw_only=True)
 class _Shortage:
-    """An application has too few replicas for its clients, in whichever cluster. Times are monotonic seconds.
+    """A period in which an application has too few replicas for its clients in some cluster. Times are monotonic seconds.
 
-    `possible_at`: when it was last seen, or could not have been seen.
+    `possible_at` is the last time at which the shortage was seen, or could not be ruled out.
     """
 
     began_at: float
@@ -40,7 +45,7 @@ class _Shortage:
 
 
 class ServiceRows:
-    """Remembers when each failure began."""
+    """Fills in the service state of the status's applications, and remembers when each failure began."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -146,6 +151,7 @@ class ServiceRows:
     def _failure(
         self, row: ApplicationRow, place: PlaceRow, found: CheckFinding, empty: bool, now: Now
     ) -> FailureRow | None:
+        """Returns why the application fails in the cluster of `place`, or None if it does not."""
         cluster, desired = place["cluster"], row.get("intended")
         expected = cluster in self._context.checks.duty(ApplicationName(row["name"])).serving
         starved = next(

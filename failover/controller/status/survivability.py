@@ -1,5 +1,7 @@
-"""Turns the result of a survivability check into plain data, a sentence and an event for metrics. A `promise` is a `survives`
-objective.
+"""Presents a survivability check, which computes what the loss of each region or cluster would do to the applications.
+
+The result becomes plain data, one sentence, and an event for metrics. A `promise` is an objective in the policy: for example,
+`survives: region` asks for enough capacity to lose any one region.
 """
 
 from collections.abc import Sequence
@@ -23,13 +25,12 @@ DOMAINS_LISTED = 8
 
 
 def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> dict[str, Any]:
-    """Returns plain data: one outcome per loss, the objectives that are missed (`broken`) or unproven (`unshown`), and what is
-    unknown.
+    """Converts a survivability result to plain data, with one outcome for each assumed loss.
 
-    `undetectable_losses`: sentences about regions whose loss too few vantages would see. `needed_vantages`: about regions with no
-    vantage to spare. `idle`: workloads that run in no cluster. `rto`: present only if the policy sets one.
-
-    A missed objective has `by_check` if a failing check or a certificate is the only cause.
+    `broken` lists the missed objectives, marked `by_check` if a failing check or a certificate is the only cause. `unshown`
+    lists those that could not be proven. `unseen_losses` describes regions whose loss too few vantages would see, and
+    `needed_vantages` regions with no vantage to spare. `idle` lists workloads that run in no cluster. `rto` is present only if
+    the policy sets one.
     """
     by_checks = found.broken_by_checks
     return {
@@ -57,7 +58,7 @@ def _objective_row(application: ApplicationName, domain: Domain) -> dict[str, An
 
 
 def _outcome_row(item: LossOutcome) -> dict[str, Any]:
-    """`survives`: null if unknown."""
+    """Converts the outcome of one assumed loss to plain data. `survives` is null if unknown."""
     return {
         "domains": [str(domain) for domain in item.domains],
         "survives": item.survives,

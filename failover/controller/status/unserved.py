@@ -1,4 +1,8 @@
-"""Remembers since when each cluster has not been seen to serve. Its verdict may change several times meanwhile."""
+"""Remembers since when no vantage results have shown that a cluster serves clients, for the status.
+
+The age of the health verdict does not tell this: if `east` goes from `UNKNOWN` to `DOWN`, its verdict is new, but the time kept
+here stays the same.
+"""
 
 from failover.controller.status.start_time import StableStartTime
 from failover.model.ids import ClusterName
@@ -7,7 +11,7 @@ from failover.model.timing import Timing
 from failover.model.verdict import Judgement, Verdict, VerdictKind, Vote
 
 RECENT_S = 10.0
-"""A success may be this much older than the verdict that it ends."""
+"""A successful probe ends a confirmed loss even if it came up to this many seconds before the loss was last seen."""
 
 
 def is_reached(verdict: Verdict, timing: Timing, now: Now) -> bool:

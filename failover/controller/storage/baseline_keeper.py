@@ -1,4 +1,9 @@
-"""Backs up the baseline replicas in each cluster, and recovers them from those copies if a restored journal lacks them."""
+"""Backs up the baseline replicas, the counts of normal operation, in a ConfigMap in each cluster.
+
+For example, an evacuation scales `west` from 4 to 6, and the failback needs the 4. If the journal is then restored from an
+older backup, the 4 is recovered from the cluster's copy. Each copy names the journal entry at which it was written, by number
+(`head`) and fingerprint (`mark`), which reveals that the journal has lost entries.
+"""
 
 import asyncio
 from collections.abc import Iterable
@@ -23,7 +28,7 @@ Baselines = CopyContent[WorkloadBaselines]
 
 
 class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
-    """Only the leader keeps these copies, and it replaces none while the journal is unverified (I28)."""
+    """Keeps the copies current. Only the leader does so, and it writes none while the journal awaits a person's review (I28)."""
 
     key, about, item = CopyKey.BASELINES, "the baseline replicas", "workload"
     bytes_max, read_every_s = COPY_BYTES_MAX, READ_EVERY_S
@@ -57,6 +62,7 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
         return None if self._context.doubt else self._contents[1].get(name)
 
     async def _take(self, name: ClusterName, text: str) -> Baselines | None:
+        """Parses a cluster's copy and recovers what the journal lacks. Returns its content, or None if it is damaged."""
         if (copy := parse_baseline_copy(text)) is None:
             return None
         if copy.fleet != self._context.policy.fleet.name:

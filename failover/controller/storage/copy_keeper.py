@@ -1,6 +1,8 @@
-"""The base class for backing up a piece of controller state (a `copy`) in the clusters' fence ConfigMaps.
+"""The base class for backing up a piece of controller state, such as the normal replica counts, in the clusters.
 
-Each cluster has its own background task. Nothing waits for a copy, and a failure is only logged.
+Each backup (a `copy`) is an entry in the cluster's fence ConfigMap, which also marks the current leader. So the state survives
+a loss of the controllers' store. Each cluster has its own background task. Nothing waits for a copy, and a failure is only
+logged.
 """
 
 import asyncio
@@ -56,7 +58,7 @@ class CopyKeeper(ABC, Generic[Item]):
 
     @abstractmethod
     def _term(self) -> object:
-        """Every copy is read again when this changes, for example with the leader's epoch."""
+        """Returns a value, such as the leader's epoch, whose change causes every copy to be read again."""
 
     @abstractmethod
     def _clusters(self) -> Iterable[ClusterName]:
@@ -95,6 +97,7 @@ class CopyKeeper(ABC, Generic[Item]):
         return known.text is not None and known.term == self._term() and fresh
 
     async def _update(self, name: ClusterName, *, write: bool = True) -> None:
+        """Reads a cluster's copy if that is due, and with `write` replaces it if it is out of date."""
         context, known = self._context, self._copies.setdefault(name, _ClusterCopy())
         async with known.lock:
             try:

@@ -1,4 +1,9 @@
-"""Saves and loads the state that is not in the journal: health, demand, inventories, databases' answers, identities and the status document."""
+"""Saves the controller's state that is not in the journal, and loads it after a restart or a change of leader.
+
+That state is the clusters' health, inventories (nodes and workloads) and identities (UIDs), the demand (replicas that clients
+need), the databases' last answers and the status document. Each cluster's *ledger*, the list of objects that `failover` manages
+there, is saved too.
+"""
 
 import asyncio
 import hashlib
@@ -48,7 +53,8 @@ class StoredInventory:
 class StatePersistence:
     """Loads state at the start and saves it regularly, in a task of its own: a slow store must not delay verdicts.
 
-    `alone`: a command without a controller. It has probed nothing, so saved health stays as it was, with its age.
+    `alone` is true for a command that runs without a controller. It has probed nothing, so saved health stays as it was, with
+    its age. `pace` gives the intervals between saves.
     """
 
     def __init__(self, context: Context, status: Callable[[], Status], *, alone: bool, pace: Pace) -> None:
@@ -213,7 +219,7 @@ class StatePersistence:
             context.emit_event("journal.reserve", sentence)
 
     def _hold_downs(self, now: Now) -> frozenset[tuple[Subject, float]]:
-        """All hold-downs with their ends. A new one is saved at once, so that no crash shortens it."""
+        """Returns when each flapping cluster may get replicas again. A new hold-down is saved at once, so no crash shortens it."""
         return frozenset(
             (subject, history.hold_until)
             for subject, history in self._context.health.histories.items()
@@ -242,6 +248,7 @@ class StatePersistence:
         return not self._only_urgent and now.mono - self._last.get(what, float("-inf")) >= every_s + rest_s
 
     def _claim_if_due(self, what: str, now: Now, every_s: float) -> bool:
+        """Returns whether saving `what` is due, and if so restarts its interval."""
         if not self._is_due(what, now, every_s):
             return False
         self._last[what] = now.mono

@@ -1,4 +1,4 @@
-"""Describes one reason for an alert that the controller raises about itself or its surroundings."""
+"""Describes one reason for an alert about `failover` itself, such as a cluster that it cannot read or a silent vantage."""
 
 from dataclasses import dataclass
 
@@ -8,13 +8,14 @@ from failover.status.table import kind_of
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cause:
-    """One cause of a monitoring gap. `remedy`: a sentence on what a person can do. `commands`: the commands to run.
+    """One cause of a monitoring gap: something that keeps the controller from seeing or handling an outage.
 
-    `reason`: equal for all causes with one root, such as a failing identity service; "" if it cannot be shared. `explains`: the
-    health detector's alerts, as (code, subject), that only repeat this cause.
+    `remedy` says what a person can do, and `commands` what to run. `reason` groups causes with one root, such as a failing
+    identity service, and is "" for a cause that stands alone. `explains` lists the health alerts, as (code, subject), that only
+    repeat this cause.
 
-    `at_once`: show the cause in the status without the usual delay, since the status figures are incomplete meanwhile. `page`:
-    set only if paging depends on the case; otherwise the table of conditions decides.
+    With `at_once`, the status shows the cause without the usual delay, since its figures are incomplete meanwhile. `page` is
+    set only if paging depends on the case; otherwise the severity of the `code` decides.
     """
 
     code: str

@@ -1,7 +1,7 @@
-"""Finds the current monitoring gaps (`blind` spots), each with its remedy.
+"""Finds monitoring gaps: problems that would keep `failover` from noticing or handling an outage, each with its remedy.
 
-Covers clusters, applications, zones, files, references and vantages. A gap that a verdict already explains is omitted: for
-example, a dead cluster is unreadable, and the vantage in a dead region is silent.
+Examples are an unreadable cluster, zone or policy file, an expiring credential, and a vantage that cannot vote (`blind`). A gap
+that a health verdict already explains is omitted: a dead cluster is unreadable, and the vantage in a dead region is silent.
 """
 
 import re
