@@ -228,8 +228,8 @@ def _claims_of_others(
 ) -> RemovalFacts:
     """Find out whether other applications still need these objects. Skipped for `--orphan` and a cluster that leaves the fleet.
 
-    `heirs` are applications whose manifests contain the same object. `tenants` are applications that use a namespace which
-    would be deleted. `unread` lists those whose manifests cannot be read.
+    `heirs` are applications whose manifests contain the same object. `tenants` are applications with objects in a namespace, or
+    of a CRD, that would be deleted. `unread` lists those whose manifests cannot be read.
     """
     if request.domain.kind is DomainKind.CLUSTER or request.run_kind is RunKind.HANDOVER:
         return RemovalFacts()

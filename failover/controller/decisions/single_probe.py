@@ -1,4 +1,8 @@
-"""Runs each probe once for a manual command, without a quorum of vantages. The command cites the results as evidence."""
+"""Probes the clusters once from this machine, for a person's command such as `failover evacuate east`.
+
+The results are recorded as the run's evidence. They also give the clusters' health verdicts (a `Judgement`) when the vantages'
+votes are not available: no controller runs, or it has only just started. `asked` holds each probe with its result.
+"""
 
 import asyncio
 from collections.abc import Iterable, Mapping
@@ -29,7 +33,7 @@ async def probe_once(
 
 
 def citations(actor: str, asked: Iterable[ProbeWithResult]) -> tuple[str, ...]:
-    """The person and the results of their probe, as evidence of a run."""
+    """Return the evidence lines for a run's journal entry: who started the run, and what each probe found."""
     seen = tuple(f"{item.subject} {item.signal} {result.outcome} (own probe)" for item, result in asked)
     return (f"person={actor}", *seen)
 
@@ -48,6 +52,7 @@ async def judge_once(context: Context, definitions: Iterable[ProbeDefinition]) -
 
 
 async def _judge_results(context: Context, asked: tuple[ProbeWithResult, ...]) -> Judgement:
+    """Turn probe results into verdicts. Where no probe shows an API server's state, a recent read of the cluster counts."""
     observed, policy = context.observed, context.policy
     oldest = context.now().mono - policy.fleet.timing.inventory_interval_s
     silent = _readiness_unknown(policy, asked)

@@ -69,7 +69,7 @@ def _yielding(context: Context, wanted: PlanRequest) -> tuple[Run, ...]:
 
 
 def taken_over_by(plan: Plan, context: Context, wanted: PlanRequest) -> tuple[Run, ...]:
-    """The runs under way that hold an application of the plan and yield to this request."""
+    """Return the unfinished runs that must stop for this plan: they share an application with it and may be superseded."""
     changed = changed_applications(plan)
     return tuple(run for run in _yielding(context, wanted) if changed & set(busy_applications(run)))
 

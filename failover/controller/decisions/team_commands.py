@@ -1,4 +1,8 @@
-"""The commands by which a team pushes one application: `app-check`, `app-push` and `app-history`."""
+"""Handles the API commands with which a team updates its own application: `app-check`, `app-push` and `app-history`.
+
+For example, `failover app deploy` uploads the files of `shop`. Such a push is checked against the limits that the policy sets
+for the team, and stored as the application's next numbered revision. Deploying that revision is a separate step.
+"""
 
 import asyncio
 from dataclasses import replace
@@ -27,7 +31,10 @@ from failover.policy.withheld import digest_in
 
 
 class TeamCommands:
-    """`pushing` is the lock that pushes of the whole policy take too, so each push is checked against all earlier ones."""
+    """Handlers for the team commands; `verbs` maps each command to its handler.
+
+    Pushes of the whole policy take the same lock (`pushing`), so each push is checked against all earlier ones.
+    """
 
     def __init__(self, context: Context, source: PolicySource, pushing: asyncio.Lock) -> None:
         self._context, self._source, self._pushing = context, source, pushing
@@ -61,6 +68,7 @@ class TeamCommands:
         return {last.number: "not deployed"}
 
     async def check(self, request: api.PushingApplication, caller: Caller) -> api.Data:
+        """Validate a push without saving it. Returns the application before and after, with warnings and consequences."""
         name, last = request.application, await self._last_push(request.application)
         before, accepted = await self._review(request, last)
         stakes, old = policy_impact_of(self._context), application_bundle(before, name)
@@ -78,7 +86,10 @@ class TeamCommands:
         }
 
     async def push(self, request: api.PushingApplication, caller: Caller) -> api.Data:
-        """The revision holds the request's id, so after a crash the same request only completes the push."""
+        """Store the push as a new revision. Raises Refused if another push came first.
+
+        The revision holds the request's id, so a retry after a crash completes the push without storing it twice.
+        """
         context, name = self._context, ApplicationName(request.application)
         async with self._pushing:
             last = await self._last_push(name)

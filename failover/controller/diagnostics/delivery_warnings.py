@@ -1,4 +1,8 @@
-"""Warns of workloads whose replica counts Argo CD, Flux or Helm would revert, and gives the remedy for each tool."""
+"""Warns of workloads whose replica counts Argo CD, Flux or Helm would revert, and gives the remedy for each tool.
+
+For example, a failover scales `web` in `west` from 4 to 6, but Git says `replicas: 4`, so Argo CD's next sync would undo that.
+A `Delivery` says which tool manages an object. `failover validate --live` prints these warnings.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -73,7 +77,10 @@ def _describe_revert(delivery: Delivery, what: str, number: ScaledResource) -> s
 
 
 def _remedy(tool: Tool, source: str, number: ScaledResource) -> str:
-    """An autoscaler needs its limits, so these cannot be left out of a manifest as replicas can."""
+    """Return instructions that stop `tool` from reverting the fields of the resource `number`.
+
+    `replicas` can be left out of a workload's manifest, but an autoscaler needs its limits, so its remedies differ.
+    """
     ignore = f"ignore: [{{paths: {number.paths}, {number.target}}}]"
     of_workload = number.fields == ("replicas",)
     match tool:

@@ -46,7 +46,7 @@ UNPROBED_API_CONSEQUENCE = (
 async def check_live(
     policy: Policy, seen: Status | None, manifests: Collection[Manifests], documents: "Documents"
 ) -> list[Row]:
-    """Problems and warnings, each with its target. `seen`: the status of a controller that runs with this fleet."""
+    """Run all checks, and return a row for each problem or warning. `seen` is the running controller's status, if any."""
     from failover.controller.diagnostics.database_checks import check_databases
     from failover.dnszones import open_zones
     from failover.kube import access_warnings, open_clusters
@@ -77,7 +77,11 @@ async def check_live(
 
 
 def passed_sentence(policy: Policy) -> str:
-    """The summary of a `check_live` without problems. That check sends a name server an empty update, and only reads an API."""
+    """Return the message for a check without problems.
+
+    It names the zones whose write permission is untested: a name server is sent an empty update, but a provider's API is only
+    read.
+    """
     granted = "every cluster grants the permissions that a failover needs"
     untried = [one.name for one in policy.zones if CAPABILITIES[one.provider].http_api]
     if not untried:
@@ -187,7 +191,7 @@ def workload_warnings(policy: Policy, seen: ClusterInventory) -> list[Permission
 
 
 def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[str]:
-    """Workloads that are single writers by their volumes alone."""
+    """Yield a warning for each workload that automation will not move, only because it mounts a volume for one node."""
     for application in policy.applications:
         for workload in application.workloads:
             state = seen.workload(workload.ref)

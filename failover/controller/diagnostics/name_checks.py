@@ -1,4 +1,9 @@
-"""Checks the records of the policy's DNS names, for `validate --live` and `dns status`: can each be moved, and by whom."""
+"""Checks that a failover could move the clients of each DNS name in the policy, for `validate --live` and `dns status`.
+
+It could not if, for example, `shop.example.com` points to no cluster. A routing record (`member`) is one cluster's weighted,
+latency or failover record. At Route 53 it should have a health check, so that traffic can also move while the API is down.
+`held` is the record set that the zone contains now.
+"""
 
 import json
 import re
@@ -19,7 +24,7 @@ _CHECK_TYPES = {ProbeKind.HTTPS: "HTTPS", ProbeKind.HTTP: "HTTP"}
 
 
 def name_problems(policy: Policy, state: ZoneState, *, private: bool) -> Iterator[PermissionProblem]:
-    """Reports DNS names that no run could move, and routing records whose failure only failover would notice."""
+    """Yield a problem for each DNS name that no run could move, and a warning for routing records without a health check."""
     known = {value for values in published_values(policy.fleet.clusters).values() for value in values}
     for application in policy.applications:
         for name in (one for one in application.dns if one.zone == state.zone):

@@ -32,7 +32,10 @@ def _row(subject: Subject, signal: Signal, result: ProbeResult, address: str = "
 
 
 async def probe_round(policy: Policy) -> dict[str, Any]:
-    """`results`: a row for each probe. `problems`: why clusters cannot be opened."""
+    """Run every probe once from this machine, and read each cluster's nodes and workloads.
+
+    Returns a row for each check (`results`), and the reasons why clusters or zones could not be used (`problems`).
+    """
     clusters, problems = open_clusters(policy, SystemClock())
     unread: list[str] = []
 
@@ -52,6 +55,7 @@ async def probe_round(policy: Policy) -> dict[str, Any]:
         return rows
 
     async def ask() -> list[dict[str, object]]:
+        """Run the probes, read the clusters, close all connections, and return the rows."""
         prober = ProberSet(allow_cidrs=policy.fleet.probe_allow_cidrs)
         servers = {name: cluster.api_server for name, cluster in clusters.items()}
         targets = probe_targets(policy, await _zones_with_named_members(policy, unread))

@@ -1,6 +1,8 @@
-"""Manages the temporary (scratch) DNS records of one `dns selftest`, and their fence.
+"""Creates, changes and removes the temporary (scratch) DNS records with which `failover dns selftest` tests a provider.
 
-As in a run, every change needs a permit from the guards.
+The records are changed just as in a real failover. Every change needs a permit from the safety rules, and also replaces the
+fence: a TXT record that names the current writer, so that a change from an outdated writer fails. The fence also shows when a
+second selftest has taken the records over.
 """
 
 import asyncio
@@ -43,7 +45,7 @@ class SelftestSuperseded(FencedOff):
 
 
 async def _retry_if_throttled(request: Callable[[], Awaitable[T]]) -> T:
-    """Repeats a throttled request, which has changed nothing. The adapter's budget makes the pause."""
+    """Repeat a request that the provider throttled, and so did not apply. The adapter's rate limiter provides the delay."""
     for _ in range(THROTTLED_MAX):
         with suppress(Throttled):
             return await request()
@@ -53,7 +55,9 @@ async def _retry_if_throttled(request: Callable[[], Awaitable[T]]) -> T:
 class ScratchZone:
     """The scratch records of one selftest.
 
-    `zone`, `other`: two adapters that share no state. `plain`, `members`, `latency`: the record sets as first created.
+    `zone` and `other` are two independent clients of the same zone, for testing concurrent edits. The three record sets, as
+    first created, are `plain` (ordinary A records), `members` (weighted, where the provider supports that) and `latency`
+    (latency routing).
     """
 
     def __init__(self, policy: Policy, entry: Zone) -> None:
@@ -94,7 +98,10 @@ class ScratchZone:
     async def read(
         self, record_sets: Sequence[RecordSet], by: ZoneAdapter | None = None
     ) -> tuple[list[RecordSet], FenceRecord]:
-        """These record sets as a run would read them, and our fence. Raises Displaced, TargetError."""
+        """Read these record sets as a run would, and this selftest's fence. `by` chooses the client.
+
+        Raises SelftestSuperseded, TargetError.
+        """
         keys = [
             (one.name, RecordType.STEERED if one.name in self._steered else RecordType.A)
             for one in record_sets
@@ -104,7 +111,10 @@ class ScratchZone:
         )
 
     async def read_as_owner(self) -> tuple[RecordSet, FenceRecord]:
-        """Reads `members` as plain addresses, so that changing them stores no baseline weight. Raises Displaced, TargetError."""
+        """Read `members` as plain addresses, to imitate an edit by another tool, which saves no weight for a failback.
+
+        Raises SelftestSuperseded, TargetError.
+        """
         keys = [(self.members.name, RecordType.A)]
         (held,), fence = self._require_own_records(
             await _retry_if_throttled(lambda: self.zone.read(keys, [SCRATCH])), keys
@@ -144,7 +154,7 @@ class ScratchZone:
         after: FenceRecord | None = None,
         by: ZoneAdapter | None = None,
     ) -> None:
-        """One atomic change from the fence `before`. Raises TargetError."""
+        """Apply the (old, new) record sets in `moves` atomically, and replace the fence `before` with `after`. Raises TargetError."""
         change = ZoneChange(
             zone=self.entry.name,
             application=SCRATCH,
@@ -156,7 +166,10 @@ class ScratchZone:
         await _retry_if_throttled(lambda: self._send((by or self.zone).change(permit(), change)))
 
     async def remove(self, *, of_others: bool) -> int:
-        """Delete the scratch records, and read that none is left. Returns their number. Raises Displaced, TargetError."""
+        """Delete the scratch records, verify that none is left, and return their number.
+
+        With `of_others`, another selftest's records are deleted too. Raises SelftestSuperseded, TargetError.
+        """
         if self._sending is not None:
             await asyncio.gather(self._sending, return_exceptions=True)
         keys = [one.key for one in (self.plain, self.members, self.latency)]
@@ -176,7 +189,7 @@ class ScratchZone:
         raise Conflict(f"the temporary test records still exist after {REMOVALS_MAX} attempts to delete them")
 
     async def _send(self, request: Awaitable[T]) -> T:
-        """The request goes on after Ctrl-C, so that `remove` can wait for it: otherwise it could land after the removal."""
+        """Send a request that survives Ctrl-C, so that `remove` can wait for it. Otherwise it could land after the removal."""
         self._sending = sending = asyncio.ensure_future(request)
         return await asyncio.shield(sending)
 

@@ -1,6 +1,8 @@
-"""Implements `dns discover` and `dns selftest` for a `switch`: a global load balancer or routing control.
+"""Implements `dns discover` and `dns selftest` for zones whose traffic is moved by a `switch` instead of DNS records.
 
-Neither command enables or disables a pool or control (a `member`).
+A switch is a global load balancer or a set of routing controls. A `member` is one of its pools, endpoints or controls, which
+turns one cluster's traffic on or off. `boards` holds the members that the provider lists, by DNS name. Neither command turns a
+member on or off.
 """
 
 import time
@@ -25,7 +27,10 @@ UNTRIED = "only `failover drill` tests a real routing change, and whether client
 
 
 async def discover_switch(policy: Policy, zone: SwitchZone) -> Row:
-    """Like `zone_discovery.discover`. If neither the provider nor the policy gives a DNS name, the zone apex is shown."""
+    """List the switch's DNS names with their members, and suggest policy entries, in the format of `zone_discovery.discover`.
+
+    If neither the provider nor the policy gives a DNS name, the zone apex is shown.
+    """
     (boards, memory), entry = await zone.look(), zone.entry
     written = {
         one.name: item.name for item in policy.applications for one in item.dns if one.zone == zone.name
@@ -114,7 +119,11 @@ def _describe_state(held: RecordSet, value: str, *, known: bool) -> str:
 
 
 async def selftest_switch(policy: Policy, entry: Zone, acting: DNSZone | None, documents: Documents) -> Row:
-    """As `zone_selftest.selftest`. Raises TargetError if the members cannot be listed."""
+    """Test that the switch can be read and written, and return the results in the format of `zone_selftest.selftest`.
+
+    `acting` is the running controller's client for the zone. Without it, a new client is opened, which reads the store through
+    `documents`. Raises TargetError if the members cannot be listed.
+    """
     if isinstance(acting, SwitchZone):
         results = await _test_assumptions(policy, acting)
     else:
@@ -138,7 +147,7 @@ async def selftest_switch(policy: Policy, entry: Zone, acting: DNSZone | None, d
 
 
 async def _test_assumptions(policy: Policy, zone: SwitchZone) -> list[tuple[str, str, str]]:
-    """Each assumption with its result and detail."""
+    """Run the tests, and return (what was tested, result, detail) for each."""
     state = await zone.read(zone_names(policy.applications, zone.name)[0], ())
     members, ways = sum(len(one.values) for one in state.record_sets), await zone.check_api_endpoints()
     problems = "; ".join(
@@ -154,6 +163,7 @@ async def _test_assumptions(policy: Policy, zone: SwitchZone) -> list[tuple[str,
 
 
 async def _test_write(zone: SwitchZone, names: Sequence[str]) -> tuple[str, str]:
+    """Send a write that leaves the routing unchanged, and return (result, detail)."""
     try:
         touched = sum([await zone.touch(name) for name in names])
     except (LocalFault, Rejected, NotFound) as error:

@@ -1,4 +1,8 @@
-"""Reads DNS zones and their name servers for `dns status` and `dns verify`, and compares them with what runs wrote."""
+"""Collects the data for `failover dns status` and `failover dns verify`.
+
+`dns status` reads each zone at its provider, and `dns verify` also asks each name server. Both report drift: records that
+differ from what `failover` last wrote according to its journal, for example after an edit by hand.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -37,7 +41,7 @@ class JournaledRuns:
 async def zone_status(
     policy: Policy, zones: Sequence[str], read_runs: Callable[[], JournaledRuns], documents: Documents
 ) -> list[dict[str, Any]]:
-    """One row for each zone."""
+    """Return a `dns status` row for each zone, with its records, problems, quotas and drift."""
     decided = read_runs()
     found = await _query_zones(policy, chosen_zones(policy, zones), _status, documents)
     differing, drift = (
@@ -57,7 +61,7 @@ async def zone_status(
 async def zone_verification(
     policy: Policy, zones: Sequence[str], read_runs: Callable[[], JournaledRuns], documents: Documents
 ) -> list[dict[str, Any]]:
-    """One row for each zone, with the answers of its servers."""
+    """Return a `dns verify` row for each zone, with its drift and the answers of its name servers and resolvers."""
     decided = read_runs()
     found = await _query_zones(policy, chosen_zones(policy, zones), _verify, documents)
     drift, lags = drift_since(policy, _zone_states(found), decided, read_runs), lags_of(decided.runs)
@@ -74,6 +78,7 @@ def _zone_states(found: Sequence[dict[str, Any]]) -> dict[ZoneName, ZoneState]:
 
 
 async def _status(policy: Policy, entry: Zone, zone: DNSZone) -> dict[str, Any]:
+    """Check and read one zone, and return its `dns status` row."""
     names, applications = zone_names(policy.applications, entry.name)
     problems = list(await zone.check(names))
     state: ZoneState | None = None
@@ -164,6 +169,7 @@ def _format_answers(held: RecordSet | None) -> str:
 
 
 async def _verify(policy: Policy, entry: Zone, zone: DNSZone) -> dict[str, Any]:
+    """Read one zone, and check that its name servers and resolvers give the same records."""
     names, applications = zone_names(policy.applications, entry.name)
     row: dict[str, Any] = {
         "zone": str(entry.name),
@@ -242,9 +248,10 @@ def drift_since(
     decided: JournaledRuns,
     again: Callable[[], JournaledRuns],
 ) -> Drift:
-    """By zone, the records that differ from the runs' changes or from the policy's TTLs. `decided`: read before the zones were.
+    """Return, by zone, a sentence for each record that differs from what runs wrote, or from the policy's TTL.
 
-    Each difference is compared again with the current journal: a run that ended meanwhile may explain it.
+    `decided` holds the runs from before the zones were read. A run that ended meanwhile may explain a difference, so `again`
+    rereads the journal, and only the differences found both times count.
     """
     found = find_dns_drift(policy, decided.runs, zones)
     if not found or decided.unknown:

@@ -1,6 +1,8 @@
-"""Implements `dns discover`: finds a zone's DNS names that point to the fleet, and checks whether a run could change each.
+"""Implements `failover dns discover`, which helps to write the policy for an existing DNS zone. Changes nothing.
 
-Changes nothing. A `line` is a proposed entry for an Application's `dns`, and a `member` is a routing record.
+It finds the DNS names that point to the fleet's clusters, checks whether `failover` could change each, and proposes an entry
+(`line`) for an Application's `dns`. A routing record (`member`) is one of a name's weighted, latency or failover records. A
+name with such records gets `steer`: `failover` then turns the existing records off and on instead of replacing them.
 """
 
 import asyncio
@@ -52,7 +54,7 @@ TERRAFORM_IGNORE_CHANGES: dict[tuple[str, Routing | RecordType | None], tuple[st
     ("azure", RecordType.AAAA): ("azurerm_dns_aaaa_record", "records"),
     ("azure", RecordType.CNAME): ("azurerm_dns_cname_record", "record"),
 }
-"""Terraform's resource, and the attribute that a run changes: by routing, or by type where each has a resource."""
+"""The Terraform resource and the attribute to put in `ignore_changes`, by provider and by routing policy or record type."""
 CREATE_ONLY = "externalDns: create-only"
 
 
@@ -103,7 +105,7 @@ async def _read_policy_names(policy: Policy, zone: ZoneAdapter) -> tuple[Listed,
 
 
 class _Survey:
-    """One listing of a zone."""
+    """Builds the result from a zone's records. `_written` holds the policy's DNS names, and `_proposed` the suggested ones."""
 
     def __init__(self, policy: Policy, entry: Zone, listed: Listed, checks: HealthCheckIds) -> None:
         self._policy, self._entry, self._listed, self._checks = policy, entry, listed, checks
@@ -192,7 +194,7 @@ class _Survey:
     def _check_writable(
         self, name: DNSName, checks: HealthCheckIds, *, written: bool
     ) -> tuple[RecordSet | None, str]:
-        """The record set as a run reads it, and why no run can change it."""
+        """Return the name's record set, and why no run could change it, or "". `written`: the name is already in the policy."""
         listing = ListedNames.of(policy_with_only_names(self._policy, [name]), name.zone).through(
             self._listed
         )

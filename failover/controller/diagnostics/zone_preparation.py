@@ -1,4 +1,8 @@
-"""Finds and creates the Route 53 health checks of `dns prepare`. It changes no record."""
+"""Implements `failover dns prepare`, which finds and creates the Route 53 health checks that a zone needs. Changes no record.
+
+Latency and failover records need an always-failing check, which `failover` attaches to disable a record. In a zone with
+`prepare: true`, weighted records also get checks of the clusters' addresses.
+"""
 
 from collections.abc import Collection
 from typing import Any
@@ -13,10 +17,10 @@ from failover.model.records import CAPABILITIES
 
 
 async def prepare_zone(policy: Policy, zone: str, create: Collection[str] | None = None) -> dict[str, Any]:
-    """The checks that a zone needs; `id` is "" for one that is missing. `create`: those that a person has confirmed.
+    """List the health checks that a zone needs, and create the missing ones if a person has confirmed them in `create`.
 
-    `applications`: those whose weighted records get the checks of addresses. `nothing`: why no check is needed.
-    Raises UsageError, TargetError.
+    In the result, a missing check has the `id` "". `applications` names those whose weighted records get address checks. If no
+    check is needed, `nothing` says why. Raises UsageError, TargetError.
     """
     (entry,) = chosen_zones(policy, [zone])
     answer = {"zone": zone, "checks": [], "applications": [], "nothing": ""}

@@ -1,6 +1,10 @@
-"""Implements `dns selftest`: tests on temporary (scratch) DNS names that the provider behaves as the zone's adapter assumes.
+"""Implements `failover dns selftest`, which tests that a DNS provider behaves as a failover needs it to.
 
-An unknown result never counts as passed. A `member` is a routing record.
+The test creates temporary (scratch) records, disables and enables one, and watches the name servers' answers. Then it checks
+that the provider refuses a change based on outdated records, or on an outdated fence: the TXT record that locks out a former
+leader. Each tested behaviour is an `assumption`, and an unknown result never counts as passed.
+
+A routing record (`member`) is one of a name's weighted or latency records.
 """
 
 import asyncio
@@ -112,7 +116,7 @@ async def selftest(
 
 
 async def _finish_despite_cancel(work: Awaitable[None]) -> None:
-    """A first Ctrl-C waits for this work."""
+    """Await `work` to its end, even after a first Ctrl-C."""
     task = asyncio.ensure_future(work)
     try:
         await asyncio.shield(task)
@@ -121,6 +125,8 @@ async def _finish_despite_cancel(work: Awaitable[None]) -> None:
 
 
 class _Selftest:
+    """Runs the steps of one selftest, and collects each assumption's result in `rows`."""
+
     def __init__(self, scratch: ScratchZone, tell: ProgressCallback, patience_s: float) -> None:
         self._scratch, self._zone, self._tell, self._patience_s = scratch, scratch.zone, tell, patience_s
         able = self._zone.capabilities
@@ -233,7 +239,7 @@ class _Selftest:
         return await self._wait_for(held)
 
     async def _switch(self, *, on: bool) -> None:
-        """Changes all scratch names in one request, then verifies each name separately."""
+        """Disable or enable one record of each test name in a single request, then verify each name separately."""
         sending = asyncio.ensure_future(self._send_switch(on=on))
 
         async def watch(name: str) -> SelftestAnswer:
@@ -260,6 +266,7 @@ class _Selftest:
         return {after.name: after for _, after in moves}
 
     async def _wait_for(self, wanted: Sequence[RecordSet]) -> SelftestAnswer:
+        """Poll the DNS servers until they serve `wanted`, or until the timeout."""
         began = self._scratch.mono()
         while True:
             verdict = await self._check_served(wanted)

@@ -1,6 +1,8 @@
-"""Measures a run's recovery times from the requests that vantages send to the applications' DNS names.
+"""Measures how long clients took to recover, in a drill or a real outage.
 
-Also finds the periods of database switchovers, in which failed requests are expected.
+Vantages act as clients: they regularly request each application's DNS names, and each result is a `sample`. This module selects
+a run's samples and has the recovery times computed from them. It also finds the periods of database switchovers, in which
+failed requests are expected. Names with `mono` are seconds on the monotonic clock.
 """
 
 from collections.abc import Collection, Iterable
@@ -41,9 +43,9 @@ def affected_by(began: DrillBegan, policy: Policy) -> list[ApplicationName]:
 def recoveries_of(
     context: Context, run: Run, began: datetime, *, ignored: Collection[str] = ()
 ) -> list[Recovery]:
-    """Returns the recovery of each application in a closed run that has DNS names or an `rto`.
+    """Return how long each application of a finished run took to recover, counted from `began`.
 
-    `ignored`: vantages that were lost themselves.
+    Only applications with DNS names or an `rto` are measured. `ignored` names the vantages that were lost themselves.
     """
     assert run.closed_at is not None
     found, began_mono = [], mono_of(context, began)

@@ -1,4 +1,9 @@
-"""Handles the commands `drill plan`, `drill run` and `drill stop`. Scheduled drills use the same handlers."""
+"""Handles the commands `drill plan`, `drill run` and `drill stop`. Scheduled drills use the same handlers.
+
+A drill rehearses an outage: it drains a domain such as region `east`, measures the effect on clients, and fails back. This
+module checks that the drill is safe and starts the drain; `conductor.py` does the rest. A drill with `how: plan` moves nothing,
+and only checks that the loss could be handled. `began` is the drill's first journal entry, which describes it.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -43,8 +48,10 @@ SENTENCE_MAX = 1000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedDrill:
-    """A drill after its preflight checks. `answer`: the response of the `plan` command. `faults`: the findings of a `how: plan`
-    drill.
+    """The result of a drill's preflight checks.
+
+    `answer` is the response of the `plan` command. `refusals` keep the drill from starting; `faults` make a `how: plan` drill
+    fail.
     """
 
     began: DrillBegan
@@ -55,7 +62,11 @@ class CheckedDrill:
 
 @dataclass(eq=False, kw_only=True)
 class DrillCommands:
-    """`seen`: when each vantage last reported. `validate`: the problems of the leader's own live check. `lock`: held while a drill changes."""
+    """Handlers for the drill commands; `verbs` maps each command to its handler.
+
+    `seen` says when each vantage last reported. `validate` runs the checks of `validate --live` and returns their problems.
+    `alone` means that no controller is running. `lock` is held while a drill's state changes.
+    """
 
     context: Context
     execute: Execute
@@ -150,6 +161,7 @@ class DrillCommands:
         return DrillEnded(id=began.id, outcome=outcome, sentence=sentence)
 
     async def _preflight(self, request: api.Drilling, caller: Caller) -> CheckedDrill:
+        """Plan the drill, and collect the reasons why it must not start. Raises UsageError."""
         context = self.context
         if self.alone:
             raise UsageError("a drill needs a running controller to measure it and to fail back")
@@ -205,6 +217,7 @@ class DrillCommands:
         )
 
     def _lags(self, plan: Plan) -> Iterator[Lag]:
+        """Yield the current replication lag of each database whose primary the plan moves."""
         now = self.context.now()
         for move in (part.database for part in plan.applications if part.database is not None):
             if move.target is not None and move.target != move.source and not plan.hypothetical:

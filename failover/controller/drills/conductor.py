@@ -1,4 +1,9 @@
-"""Advances the current drill from the controller loop: collects the state, lets `next_drill_action` decide, and carries out the decision."""
+"""Takes a running drill through its stages: wait for the drain, measure recovery, keep traffic away, fail back, and report.
+
+About once a second, the `Conductor` collects the drill's state, lets `next_drill_action` decide, and carries out the decision.
+Measurements come from the test requests that vantages send to the applications' DNS names. `runs` are the drill's own runs,
+with the drain first. A drill has `turned` once it was told to fail back.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -63,11 +68,12 @@ class Conductor:
         self._task: asyncio.Task[None] | None = None
         self._next_mono = 0.0
         self._counted: tuple[str, float, Requests] = ("", 0.0, Requests())
-        """The drill, the second up to which its requests are counted, and their counts."""
+        """A running total: the drill's id, the monotonic time up to which its test requests are counted, and the counts."""
         self._refused: tuple[float, str] | None = None
         """Since when the drill's failback has been refused, and why."""
 
     def consider(self) -> None:
+        """Start the next step in the background, if one is due and the previous one has finished."""
         context, now = self._context, self._context.now().mono
         wanted = context.journal.drills.under_way is not None or context.policy.measures_clients
         idle = (self._task is None or self._task.done()) and not self._lock.locked()
@@ -79,6 +85,7 @@ class Conductor:
         await cancel_and_wait(self._task)
 
     async def _tick(self) -> None:
+        """Advance the current drill, if any, and measure the recovery from recent real outages."""
         with suppress(StoreError, Conflict):  # told where it began, and tried again
             async with self._lock:
                 if (record := self._context.journal.drills.under_way) is not None:
@@ -200,6 +207,7 @@ class Conductor:
     # -- requests by name ----------------------------------------------------------------------------------------------
 
     def _describe_failures(self, record: DrillRecord, runs: Sequence[Run]) -> str:
+        """Describe the recent request failures if they are enough to stop the drill; otherwise return an empty string."""
         context, switches = self._context, Switchovers(self._context, runs)
         since = max(mono_of(context, record.began_at), context.now().mono - WINDOW_S)
         for name in affected_by(record.began, context.policy):
@@ -211,7 +219,7 @@ class Conductor:
         return ""
 
     def _count_requests(self, record: DrillRecord, runs: Sequence[Run]) -> Requests:
-        """Counts the drill's requests. For an application that is not proven, only failures count.
+        """Count the drill's test requests. Where a success would not show that the application serves, only failures count.
 
         The latest seconds are recounted each time, since reports arrive late. A new leader counts the reports that it has
         received.
@@ -237,6 +245,7 @@ class Conductor:
         return all(one.seconds is not None for one in found if record.began.can_prove(one.application))
 
     def _recoveries(self, record: DrillRecord, drain: Run) -> list[Recovery]:
+        """Return the measured recovery times, each with the predicted time that detecting a real outage would add."""
         fleet = self._context.policy.fleet
         predicted = max(
             (

@@ -1,4 +1,9 @@
-"""Measures recovery from real outages with the same requests as a drill, and journals the result once per failover run."""
+"""Measures how long clients took to recover from a real outage, and journals the result once for each failover run.
+
+As in a drill, the evidence is the test requests that vantages send to the applications' DNS names. Resolvers cache the old
+answer, so the measurement may have to wait after the run has ended. The result includes how many seconds of database writes
+were at risk.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -39,8 +44,9 @@ async def measure_incidents(context: Context) -> None:
 
 
 def _should_keep_waiting(context: Context, recovery: Recovery, age_s: float) -> bool:
-    """Whether to keep waiting for a recovery time. The wait is shorter for an unverified application, whose requests may never
-    succeed.
+    """Return whether to keep waiting for a recovery time, `age_s` seconds after the run ended.
+
+    The wait is shorter if no test request has shown that the application serves, because its requests may never succeed.
     """
     unverified = context.checks.of_application(recovery.application) is ServiceState.UNVERIFIED
     return recovery.seconds is None and age_s <= (MEASUREMENT_WAIT_S if unverified else RESOLVER_WAIT_S)

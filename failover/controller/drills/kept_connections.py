@@ -1,6 +1,7 @@
-"""Measures how a drill affects long-lived (`kept`) connections.
+"""Measures how a drill affects clients that keep a connection open, and so do not follow a DNS change.
 
-An `order` tells the vantages which connections to hold open. The vantages report request counts for each connection.
+Before traffic moves, the controller announces the drill, and the vantages open such long-lived (`kept`) connections. An `order`
+is the instruction that tells them which connections to hold. They report how many requests on each connection succeed and fail.
 """
 
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -22,7 +23,7 @@ OPEN_TIMEOUT_S, POLL_EVERY_S = 5.0, 0.1
 
 
 def order_id(context: Context) -> str:
-    """Returns an id derived from the previous drill, because a drill has no id of its own until it begins."""
+    """Return the id of the current order. It names the previous drill, because a drill has no id until it begins."""
     history = context.journal.drills
     record = history.under_way
     before = (one for one in reversed(history.drills) if not record or one.first_entry < record.first_entry)
@@ -52,7 +53,7 @@ def _has_moved(run: Run) -> bool:
 
 @asynccontextmanager
 async def announcing(context: Context) -> AsyncIterator[None]:
-    """Ends the announcement of `open_connections`. By then the drill is in the journal, or does not take place."""
+    """On exit, withdraw the announcement that `open_connections` made. By then the drill is journaled or will not take place."""
     try:
         yield
     finally:
@@ -101,7 +102,7 @@ def measure_kept(context: Context, record: DrillRecord, runs: Sequence[Run]) -> 
 
 
 def failures_so_far(context: Context, record: DrillRecord, runs: Sequence[Run]) -> KeptRequests | None:
-    """Returns the counts to journal before the drill's hold, or None if no request has failed.
+    """Return the counts to journal right after the drain, or None if no request has failed.
 
     Zero failures prove nothing yet, because the pods have only just stopped.
     """

@@ -1,6 +1,7 @@
-"""Finds the changes of a drill's drain that remain after the failback.
+"""Finds what a drill has left behind: changes of its drain that the failback did not undo.
 
-A failback counts as finished even if it cannot reach a cluster with replacement replicas, or return a cluster's traffic.
+A failback can finish without restoring everything. For example, `west` was unreachable and still runs extra replicas, or the
+address of `east` is still missing from DNS. The drill then starts a `sync` run to clean up.
 """
 
 from collections.abc import Iterator
@@ -14,11 +15,14 @@ from failover.model.text import counted, join_abbreviated
 from failover.planner.target.cluster_replicas import spare_replicas
 
 Leftover = tuple[ApplicationName, str]
-"""An application, and a sentence."""
+"""An application's name, and a sentence that says what has not been restored."""
 
 
 def leftovers(context: Context, drain: Run) -> list[Leftover]:
-    """Returns the drain's remaining changes, which a `sync` undoes. Empty after a later move or pre-scaling, which owns the drift."""
+    """Return the drain's changes that are still in place, which a `sync` would undo.
+
+    Returns nothing if a later run has moved or pre-scaled one of the applications, since the differences may be that run's.
+    """
     moves = (
         run for run in context.runs.values() if run.plan.sources and run.plan.run_kind is not RunKind.FAILBACK
     )

@@ -23,6 +23,7 @@ from failover.status.condition import Condition, Severity
 def fleet_state_refusals(
     context: Context, drill: Drill, drain: Plan, conditions: Iterable[Condition]
 ) -> Iterator[Refusal]:
+    """Yield refusals if the fleet is paused, busy or unhealthy, or if the drill would last too long."""
     if (pause := context.operator_state.pause) is not None:
         yield Refusal(code="paused", sentence=f"automation is paused by {pause.by}")
     for run in context.open_runs():
@@ -97,9 +98,10 @@ def survivability_refusals(outcome: LossOutcome, moves: Collection[str]) -> Iter
 def measurement_refusals(
     context: Context, began: DrillBegan, moves: Collection[str], seen: Mapping[VantageName, float]
 ) -> Iterator[Refusal]:
-    """Refuses a drill if the vantages' requests already fail or cannot measure it.
+    """Refuse a drill if the vantages' test requests already fail, or could not measure it.
 
-    `seen`: when each vantage last reported. An application that is not proven needs no successful request.
+    `moves` names the applications that the drill moves, and `seen` says when each vantage last reported. An application that
+    the drill will report as "not proven", because no request can show that it serves, needs no successful request.
     """
     since, asking = context.now().mono - sample_max_age_s(context.policy), set[str]()
     drill = began.drill

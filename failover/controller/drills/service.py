@@ -1,7 +1,7 @@
-"""Checks before a drill whether its applications serve requests.
+"""Checks before a drill whether its applications really answer the vantages' test requests.
 
-A failing cluster blocks the drill. An unverified application is reported as `not proven`: no request can show that it
-recovered.
+If `shop` fails in a cluster that would get its clients, the drill is refused. If no request can show whether `shop` works, for
+example because it has no DNS name, the drill goes ahead, and its report lists `shop` as "not proven".
 """
 
 from collections.abc import Collection, Iterator
@@ -61,8 +61,9 @@ def _why_not_proven(context: Context, application: Application, row: Application
 
 
 def _is_served_by_name(context: Context, application: Application) -> bool:
-    """Whether every recent request to each of the application's DNS names succeeded. Older vantages send these, but check no
-    cluster.
+    """Return whether every recent request to each of the application's DNS names succeeded.
+
+    Vantages of an older version send only these requests, and do not check the application in each cluster.
     """
     samples = context.name_samples.since(
         application.name, context.now().mono - sample_max_age_s(context.policy)
