@@ -82,7 +82,7 @@ class TeamDeploy:
         finally:
             if code != exit_codes.DONE:
                 render.print_message(
-                    f"the deploy was not completed, but {revision} remains the pushed revision; "
+                    f"the deploy may be incomplete, but {revision} remains the pushed revision; "
                     f"`failover get {name}` shows which clusters run it"
                 )
         return code

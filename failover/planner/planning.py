@@ -406,7 +406,7 @@ def _refuse_unreachable_sources(fleet: FleetView) -> tuple[Refusal, ...]:
     refusal = Refusal(
         code="source-unreachable",
         sentence=(
-            f"cannot drain cluster {', '.join(silent)}: its API server does not answer, or its workloads have "
+            f"cannot drain {', '.join(silent)}: the API server there does not answer, or the workloads have "
             "not been read recently; `failover evacuate` works without the API server"
         ),
         evidence=tuple(f"{cluster}={fleet.kind(cluster)}" for cluster in silent),

@@ -201,7 +201,8 @@ TABLE: Mapping[str, ConditionKind] = {
         WARN, "cluster {subjects} cannot be read, so it receives no new replicas"
     ),
     "application-unreadable": _blind_spot(
-        WARN, "application {subjects} cannot be read from the API server, so its state is unknown"
+        WARN,
+        "application {subjects} cannot be read from the API server, so its state in that cluster is unknown",
     ),
     "fence-missing": _blind_spot(PAGE, "cluster {subjects} would not reject changes from a former leader"),
     "cluster-replaced": ConditionKind(

@@ -43,7 +43,7 @@ def watch_member(place: Place, name: str, cluster: str) -> int:
                 seen = ": ".join(
                     filter(None, (f"{cluster} is {role_text(database, member)}", member["detail"]))
                 )
-                text = seen if is_current(status) else "no controller is the leader"
+                text = seen if is_current(status) else "no leader is updating the status"
             if text != told:
                 render.print_message(f"{time.strftime('%H:%M:%S', time.gmtime())}  {(told := text)}")
             time.sleep(EVERY_S)

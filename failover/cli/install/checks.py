@@ -68,7 +68,7 @@ def component_problems(layout: Layout, remote: Place) -> Iterator[str]:
         yield stop.sentence
         return
     if not is_current(status):
-        yield f"no controller is the leader ({status.get('controller')})"
+        yield f"no leader is updating the status ({status.get('controller')})"
         return
     states = {one["vantage"]: one["state"] for one in status.get("controllers", ())}
     for site in layout.controllers if len(layout.controllers) > 1 else ():

@@ -30,8 +30,8 @@ def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
             yield (
                 OUTAGE,
                 (
-                    f"no controller has handled the loss of cluster {replaced} yet, because there is "
-                    "no leader: wait until a controller becomes the leader"
+                    f"no controller has handled the loss of cluster {replaced} yet, and "
+                    "no leader is updating the status: wait until one does"
                 ),
             )
         return

@@ -41,7 +41,7 @@ def show_databases(status: Status, name: str, output: render.Format) -> None:
         return
     if not is_current(status):
         render.paragraph(
-            f"STALE: there is no leader. This is the last known state, from {status['at'][:19]} UTC."
+            f"STALE: no leader is updating the status. This is the last known state, from {status['at'][:19]} UTC."
         )
     if not found:
         render.line("the policy has no database")

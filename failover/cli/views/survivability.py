@@ -141,8 +141,8 @@ def _capacity_notes(outcomes: list[dict[str, Any]]) -> Iterator[str]:
             growing.setdefault(name, []).append(domains)
     for replicas, where in sorted(lost.items(), reverse=True)[:ITEMS_SHOWN_MAX]:
         yield (
-            f"losing {join_abbreviated(where, ITEMS_SHOWN_MAX)} would remove {counted(replicas, 'replica')}; that "
-            "capacity is not replaced, because the policy sets `replicas: each` (a count per cluster)"
+            f"losing {'any one of ' * (len(where) > 1)}{join_abbreviated(where, ITEMS_SHOWN_MAX)} would remove {counted(replicas, 'replica')}; that "
+            "capacity is not replaced, because the workloads use `replicas: each` (a count per cluster)"
         )
     for name, where in sorted(growing.items()):
         yield (

@@ -158,7 +158,7 @@ def _hand_over_capacity(
             if fits < lacking:
                 notes.append(
                     f"application {owner.name} needs {lacking} more replicas of {target.ref} to return to its "
-                    f"normal count, and cluster {cluster} has capacity for {fits} of them"
+                    f"normal count in cluster {cluster}, which has capacity for {fits} of them"
                 )
             if fits:
                 target.goal[cluster] += fits

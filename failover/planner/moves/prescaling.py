@@ -182,7 +182,7 @@ def _unreachable_refusal(application: ApplicationName, clusters: Iterable[Cluste
     names = ", ".join(sorted(clusters))
     return Refusal(
         code="control-plane",
-        sentence=f"cluster {names} cannot be changed now, so the replicas that were added to it for a suspected outage keep running",
+        sentence=f"{names} cannot be changed now, so the replicas that were added there for a suspected outage keep running",
         application=application,
         overridable=False,
     )

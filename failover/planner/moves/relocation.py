@@ -188,7 +188,7 @@ def _warn_without_dns(fleet: FleetView, application: Application, steps: tuple[S
         return ()
     if fleet.request.run_kind is not RunKind.DRAIN:
         return (no_dns_warning(application.name),)
-    first = f"take cluster {', '.join(sorted(fleet.sources))} out of the application's load balancer"
+    first = f"take {', '.join(sorted(fleet.sources))} out of the application's load balancer"
     return (
         (
             f"this drain moves no clients of {application.name}, which has no `dns` in the "

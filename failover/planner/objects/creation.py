@@ -89,7 +89,7 @@ def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_
             if why or (lacking and not proven):
                 impossible[place] = (
                     why
-                    or f"version {release.version} of {release.application} has a workload that is not ready in any cluster"
+                    or f"version {release.version} of {release.application} has a workload that is not known to be ready in any cluster"
                 )
             elif lacking:
                 missing[place] = lacking

@@ -14,7 +14,7 @@ def target_refusals(fleet: FleetView) -> dict[ClusterName, Refusal | None]:
     return {
         name: Refusal(
             code="source",
-            sentence=f"this plan moves replicas out of cluster {name}",
+            sentence=f"cluster {name} is a source of this plan",
             overridable=False,
         )
         if name in fleet.sources

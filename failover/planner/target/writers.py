@@ -70,8 +70,8 @@ def _describe_refusal(
     homes = writer_failback_clusters(fleet, target)
     if unreachable and any(target.change(name) > 0 for name in homes):
         return (
-            f"workload {target.ref} must never run twice, and may still run in the unreachable cluster "
-            f"{', '.join(unreachable)}. Make sure that the workload is stopped, then use --override single-writer"
+            f"workload {target.ref} must never run twice, and may still run in "
+            f"{', '.join(unreachable)}, which cannot be reached. Make sure that the workload is stopped, then use --override single-writer"
         )
     if stopping and any(target.replicas.at(name).current for name in homes):
         return (

@@ -55,7 +55,7 @@ def unmoved_names(
                 ]
                 rest = f", except {join_abbreviated(others)}, which failover does not probe" if others else ""
                 sentence = (
-                    f"if cluster {join_abbreviated([one for one in name.clusters if one in lost])} is lost, DNS name "
+                    f"after the loss of {join_abbreviated([one for one in name.clusters if one in lost])}, DNS name "
                     f"{name.label} of application {application.name} has nothing left to point to{rest}"
                 )
                 yield found(sentence=sentence, certain=not others)
