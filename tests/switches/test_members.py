@@ -214,6 +214,6 @@ async def test_the_loss_of_the_only_pool_that_can_serve_is_not_survived(rig: Rig
         found = await told.controller.context.survivability()
     said = {one.sentence for outcome in found.outcomes for one in outcome.names if one.certain}
     assert any(
-        re.search(rf"north-1 is lost, [\w ]*{re.escape(NAME)} [\w ]*shop has nothing left[a-z ]*$", one)
+        re.search(rf"loss of north-1, [\w ]*{re.escape(NAME)} [\w ]*shop has nothing left[a-z ]*$", one)
         for one in said
     )
