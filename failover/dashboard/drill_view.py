@@ -17,7 +17,10 @@ LATER_PHASES = ("hold", "failback")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mark:
-    """One drill or incident on the trend chart. `x` is in percent; `y` and `objective_y` (the objective) are in pixels."""
+    """One drill or incident on the trend chart. `own` is true for the drill that the report is about.
+
+    `x` is in percent. `y` (the measured time) and `objective_y` (its limit) are in pixels.
+    """
 
     shape: str
     x: float

@@ -1,4 +1,8 @@
-"""Selects and sorts the parts of a status that the live page shows. All judgements come from the status's conditions."""
+"""Selects and sorts the parts of the status document that the live web page shows.
+
+What counts as a problem comes from the status's *conditions*, findings such as "region `us-east-1` is down". A `tone` chooses
+the styling: `lost` for an outage, `wait` for a warning, and "" while nothing is wrong.
+"""
 
 import re
 from collections.abc import Sequence
@@ -47,7 +51,7 @@ _CAPITALISED_WORDS = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Headline:
-    """The headline of the live page. `tone`: `lost`, `wait`, or "" while nothing is wrong."""
+    """The headline of the live page: a `word` such as OK or WARNING, the `first` sentence, and the `rest` of the text."""
 
     word: str
     first: str
@@ -93,7 +97,11 @@ def promises(status: Status) -> list[ObjectiveRow]:
 
 
 def notes(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
-    """The notes of `failover status`, and each paging condition that has no sentence there: the page links its runbook."""
+    """Returns the conditions to list as notes, most severe first.
+
+    These are the notes of `failover status`, plus paging conditions that it does not print, so the page can link their
+    runbooks.
+    """
     hidden = [one for one in conditions if one.shown is Shown.NOWHERE and one.severity is Severity.PAGE]
     found = [
         *(one for one in without_repeats(status, conditions) if one.shown in (Shown.NOTE, Shown.ALERT)),

@@ -1,8 +1,10 @@
-"""Detects a restored or replaced journal, by comparing it with the latest entry that each vantage remembers (I28).
+"""Detects a restored or replaced journal, by comparing it with the latest entry that each vantage remembers (invariant I28).
 
-Vantages receive the entry's `mark` (fingerprint) with a `seal` (HMAC) that only a holder of this journal can make. So a vantage
-cannot invent an entry, and one sealed mark is proof. Without a valid seal, for example after the journal was replaced, two
-vantages are needed: a single token must not stop automation.
+If a vantage has seen entry 900 but the journal ends at 850, changes stop until a person has reviewed the fleet.
+
+Vantages receive the entry's number (`head`) and fingerprint (`mark`), with a `seal` (HMAC) that only a holder of this journal
+can make. So a vantage cannot invent an entry, and one sealed mark is proof. Without a valid seal, for example after the journal
+was replaced, two vantages are needed: a single token must not stop automation.
 """
 
 import hashlib
@@ -74,7 +76,7 @@ class JournalHeadWatch:
             )
 
     def causes(self) -> Iterator[Cause]:
-        """Vantages whose claim is no proof, and that no other vantage shares."""
+        """Yields a warning for each vantage that reports a missing entry without a valid seal or another vantage's support."""
         for name, claim in self._claims.items() if not self._context.doubt else ():
             yield Cause(
                 code="vantage-claims",

@@ -1,4 +1,8 @@
-"""Reports the controller's monitoring gaps (`blind` spots): one alert for each cause, with its remedy, and an event when it ends."""
+"""Turns monitoring gaps into alerts. A gap (`blind` spot) keeps the controller from noticing or handling an outage.
+
+An example is a cluster that cannot be read because a token has expired. `gap_causes` finds the current causes. This module
+waits until a cause has lasted, groups causes with the same reason into one alert with a remedy, and emits an event at its end.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -23,7 +27,7 @@ CauseKey = tuple[str, str]
 
 @dataclass(slots=True, kw_only=True)
 class ReportedAlert:
-    """Causes with the same reason that were reported as one alert. `seen_mono`: the last time at which any of them held."""
+    """Causes with the same reason that were reported as one alert at `told_mono`, and last observed at `seen_mono`."""
 
     first: Cause
     members: set[CauseKey]
@@ -85,7 +89,7 @@ class MonitoringGapWatch:
         self._since, self._told, self._repeated, self.alerts = {}, [], frozenset(), ()
 
     def merged(self, others: Iterable[Alert]) -> tuple[Alert, ...]:
-        """All alerts, each once: those with a remedy instead of the detector's own."""
+        """Returns this watch's alerts, which have a remedy, and those of the health alerts (`others`) that do not repeat them."""
         return (*(item for item in others if (item.code, item.subject) not in self._repeated), *self.alerts)
 
     def _immediate_causes(self, found: Mapping[CauseKey, Cause]) -> list[list[Cause]]:

@@ -1,4 +1,9 @@
-"""Reads applications' Kubernetes objects from the clusters, to plan a deploy and to find deployed objects that are missing."""
+"""Reads applications' Kubernetes objects from the clusters, to plan a deploy and to find deployed objects that are missing.
+
+For example, if somebody has deleted a ConfigMap of `shop` in `west`, a failover to `west` must create it again. A *release* is
+one version of an application's manifests. The *ledger* lists the objects that `failover` has deployed. A cluster's *inventory*
+is read more often, but covers only nodes and workloads.
+"""
 
 import asyncio
 from collections.abc import Collection, Iterable
@@ -111,7 +116,10 @@ def _note_trouble(
 
 
 async def read_target_objects(context: Context, sources: Collection[ClusterName]) -> None:
-    """Finds what the other clusters lack, for a move without a controller. Slow clusters delay it by `TARGETS_S` at most."""
+    """Reads which objects the clusters other than `sources` lack, for a command that moves replicas without a controller.
+
+    Slow clusters delay the command by `TARGETS_S` at most.
+    """
     releases = context.releases.in_force()
 
     async def read(cluster: ClusterName) -> None:

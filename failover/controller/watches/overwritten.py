@@ -1,4 +1,4 @@
-"""Reports when another manager overwrites a replica count that a run had set."""
+"""Reports when a person or another tool, such as Argo CD, overwrites a replica count that `failover` had set."""
 
 from failover.controller.state.context import Context
 from failover.execution.runs.external_changes import OverwrittenScale, find_overwritten_scales

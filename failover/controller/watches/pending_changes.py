@@ -1,7 +1,8 @@
 """Finds pending changes: the deploys and deletions that a cluster missed while it was unreachable. Their JSON key is `owed`.
 
-Pending changes are not queued. They are computed from the deployed releases, the deletion orders and the ledger, so none is
-applied twice, and a newer deploy replaces them.
+For example, if `east` is down during `failover deploy shop`, the objects of `shop` are pending there. Nothing is queued: the
+last deployed version and the stored deletion requests are compared with the *ledger*, the list of objects applied to each
+cluster. So no change is applied twice, and a newer deploy replaces the pending changes.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -163,7 +164,10 @@ def _pending_in_cluster(
 
 
 def _is_promoted_elsewhere(context: Context, deployed: Deployed, cluster: ClusterName) -> bool | None:
-    """Whether every cluster that runs the version's Rollouts was seen to have promoted it. None: this cluster waits for no Rollout."""
+    """Whether all clusters that run the deployed version's Argo Rollouts have promoted it, that is, completed its steps.
+
+    Returns None if `cluster` waits for no Rollout.
+    """
     release, observed, answers = deployed.release, context.observed, list[bool]()
 
     def has_version(name: ClusterName, holders: Collection[ObjectRef | None]) -> bool:

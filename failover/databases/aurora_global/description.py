@@ -1,4 +1,8 @@
-"""Derives a database member's role from the RDS descriptions of its DB cluster and the global cluster."""
+"""Works out whether an Aurora DB cluster is the primary (`writer`) or a standby database (`copy`), from what RDS reports.
+
+An Aurora global cluster consists of one DB cluster per region, each called a *member*. A *move* is a switchover or failover
+that makes another member the writer.
+"""
 
 from dataclasses import dataclass
 from typing import Any
@@ -13,7 +17,7 @@ OUT_OF_SERVICE = ("creating", "deleting", "fail", "inaccessible", "promoting", "
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AuroraDescription:
-    """A member as RDS in its own region describes it. `whole`: the GlobalCluster. `own`: the DBCluster."""
+    """What RDS in a member's region reports: `whole` is the GlobalCluster, and `own` is the member's DBCluster."""
 
     whole: dict[str, Any]
     own: dict[str, Any]
@@ -62,7 +66,7 @@ class AuroraDescription:
 
     @property
     def next_writer_arn(self) -> str:
-        """The writer once that move has ended."""
+        """The ARN of the member that will be the writer once any switchover or failover has ended."""
         goes_on = self.move and self.move["Status"] != "cancelling"
         return str(self.move.get("ToDbClusterArn", "")) if goes_on else self.writer_arn
 
@@ -72,7 +76,10 @@ class AuroraDescription:
 
 
 def member_state(found: AuroraDescription, writers_version: str) -> MemberReport:
-    """The member's state, without lag estimate and replication source. `writers_version`: "" if the writer was never seen."""
+    """Returns the member's role and problems, without lag estimate and replication source.
+
+    `writers_version` is the writer's engine version, or "" if the writer was never seen.
+    """
     name, whole = found.own.get("DBClusterIdentifier"), found.whole.get("GlobalClusterIdentifier")
     if found.entry is None:
         sentence = (

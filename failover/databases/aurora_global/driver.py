@@ -1,5 +1,7 @@
-"""The DatabaseDriver for Aurora Global Database. A single RDS call moves the writer, with no fencing beforehand. A "look" is one
-poll of a member's state.
+"""Monitors and fails over an Aurora Global Database, through the RDS and CloudWatch APIs.
+
+Each *member* is a DB cluster in one region: the primary (`writer`) or a standby database (`copy`). A single RDS call moves the
+writer; there is no separate step that stops (fences) the old one first.
 """
 
 import asyncio
@@ -41,6 +43,7 @@ class CachedRequest(Generic[Answer]):
         self._asked_mono = 0.0
 
     def within(self, age_s: float) -> asyncio.Future[Answer]:
+        """Returns the latest request if it is still running or less than `age_s` old, and otherwise starts a new one."""
         now = self._clock.now().mono
         if self._asking is None or (self._asking.done() and now - self._asked_mono >= age_s):
             self._asking, self._asked_mono = asyncio.ensure_future(self._ask()), now
@@ -83,6 +86,7 @@ class AuroraDriver:
         self._called_mono = float("-inf")
 
     async def look(self, cluster: ClusterName) -> MemberReport:
+        """Polls one member for its role and, for a standby database, its replication lag."""
         watched = self._members[cluster]
         moving = watched.moving or self._clock.now().mono - self._called_mono < MOVING_S
         watched.moving = False
@@ -154,6 +158,8 @@ class AuroraDriver:
                 watched.description.forget()
 
     async def _move(self, permit: Permit, change: DatabaseChange, found: AuroraDescription) -> None:
+        """Sends the failover or switchover request, unless the writer has changed since it was last read."""
+
         def check_permit() -> None:
             if not permit.is_valid_at(self._clock.now().mono):
                 sentence = (
