@@ -1,4 +1,9 @@
-"""Base class of the oracles, and what they share: the runs and observations that they have seen so far."""
+"""The base class of the simulation's checkers ("oracles"), and their shared record of the runs and probe results seen so far.
+
+Each oracle checks one numbered invariant, such as I13, "a managed DNS record set is never empty". A run executes one plan, and
+its "sources" are the clusters that it moves away from; it "widens" when more sources are added. An "intent" is the journal
+entry written before a change is sent. `holder` is the name of a controller process.
+"""
 
 from collections import defaultdict, deque
 from collections.abc import Iterator, Mapping, Sequence
@@ -49,7 +54,10 @@ def correlated_limit(world: SimulatedWorld) -> int:
 
 
 class Oracle:
-    """An oracle. `see` gets the events, `finish` runs at the end, and `found` collects violations."""
+    """Checks one invariant: `see` gets the events, `finish` runs at the end, and `found` collects the violations.
+
+    A subclass sets `invariant` to the number and `about` to the rule in words.
+    """
 
     invariant: ClassVar[str] = ""
     about: ClassVar[str] = ""
@@ -80,7 +88,9 @@ class Oracle:
         return []
 
     def settled(self, typed: Sequence[str]) -> None:
-        """Check the state after the lasting faults have ended too, and operators have typed these commands of `status`."""
+        """Check the final state, after even the lasting faults have ended. `typed` lists the commands that operators ran on the
+        advice of `status`.
+        """
 
     @property
     def quorum(self) -> int:
@@ -117,7 +127,7 @@ class OracleDispatcher:
 
 @dataclass(slots=True)
 class TrackedRun:
-    """A run, as its journal entries show it. `in_flight`: intents to change DNS records whose outcome is unknown yet."""
+    """A run, reconstructed from its journal entries. `actor` started it, and `closed` is its final state, or "" while it is open."""
 
     id: str
     plan: Plan
@@ -139,7 +149,7 @@ class TrackedRun:
 
     @property
     def whole(self) -> bool:
-        """True if the run leaves whole clusters that no longer serve well, not just one broken application."""
+        """True if the run responds to the failure of entire clusters, rather than of one application in them."""
         verdicts = dict(self.plan.verdicts)
         return self.plan.intermittent or any(
             verdicts[name].no_longer_serves for name in self.plan.sources if name in verdicts

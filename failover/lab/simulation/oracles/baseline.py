@@ -1,7 +1,8 @@
-"""Oracles of I44 for replicas: in the end, each workload is back at its baseline (`resting`) replicas, in total and per cluster.
+"""Simulation checks ("oracles") that every workload ends with its normal replica counts, in total and per cluster (invariant I44).
 
-The oracles derive the baseline from the fleet's initial counts and the counts that people set, without the controller's
-records.
+The normal counts are the baseline, `Resting` in class names. For example, if `west` grew from 4 to 6 replicas during an outage,
+it must have 4 again after the failback. The baseline is derived from the fleet's initial counts and the counts that people set,
+without the controller's records.
 """
 
 from abc import ABC, abstractmethod
@@ -48,9 +49,10 @@ class RestingOracle(Oracle, ABC):
         """When a run first moved applications away from each cluster."""
         self.deployed_at = float("-inf")
         self.moved: set[WorkloadRef] = set()
-        """Workloads that a rebalancing or a `sync` of stuck replicas has divided anew."""
+        """Workloads whose replicas were redistributed among clusters, by a rebalance or by a `sync` of stuck replicas."""
 
     def see(self, event: trace.Event) -> None:
+        """Record the runs and scaling requests that affect which baseline to expect."""
         if not isinstance(event, trace.Journaled):
             return
         entry, run = event.entry.entry, self.runs.by_id.get(event.entry.run)
@@ -77,6 +79,9 @@ class RestingOracle(Oracle, ABC):
             self.sent[change.cluster, change.workload].append((event.at, change.after))
 
     def by_people(self, ref: WorkloadRef) -> list[tuple[float, ClusterName, int, str]]:
+        """List (time, cluster, replica count, field manager) for each scaling of this workload by people or their tools, oldest
+        first.
+        """
         found = (
             (at, name, number, manager)
             for name, cluster in self.world.clusters.items()
@@ -180,7 +185,7 @@ class RestingTotal(RestingOracle):
     )
 
     def compared(self) -> list[WorkloadRef]:
-        """A workload that runs in each cluster has no total."""
+        """List the workloads whose total can be derived. A workload with a fixed count in each cluster has no total."""
         return [
             ref for ref in self.refs if self.is_known(ref, divided=False) and ref not in self.world.parts[1:2]
         ]

@@ -1,6 +1,11 @@
-"""Oracles of I8 to I10: automation moves few regions at once, only onto ready capacity, and adds before it removes.
+"""Simulation checks ("oracles") that limit the harm a failover can do. They count the replicas that are actually ready.
 
-They count replicas that are truly ready.
+* Invariant I8: automation handles only a few regional outages at once.
+* I9, I11: traffic moves only to clusters with enough ready replicas. The policy's `floor` gives the percentage.
+* I10: replacements serve before replicas are removed, and a single-writer workload never runs twice.
+
+Each class gets the simulation's events in `see`. An "inventory" is the controller's last read of a cluster's nodes and
+workloads.
 """
 
 from collections import defaultdict
@@ -105,8 +110,10 @@ class BlastRadius(Oracle):
         return {str(self.world.region_of(name)) for name in run.plan.sources}
 
     def _is_outage_ongoing(self, run: TrackedRun) -> bool:
-        """True if a finished run moved clients away that have not returned, and its region has been lost for so long that
-        every success seen there is too old to count.
+        """True if the outage that this finished run handled still continues.
+
+        That is, the run moved clients away, no failback has returned them, and the region has been down so long that all
+        successful probes are too old to count.
         """
         returned = any(
             run.id in other.plan.undoes and other.plan.run_kind is RunKind.FAILBACK and other.closed
@@ -141,10 +148,10 @@ def _inventory_at(world: SimulatedWorld, cluster: ClusterName) -> float:
 
 
 class CapacityFloor(Oracle):
-    """Checks that enough replicas are ready when an address leaves DNS.
+    """Checks that enough replicas are ready elsewhere when an address leaves DNS.
 
-    After a loss, `hold` waits for the floor, while the other shortage policies prefer any serving cluster to a dead address. A
-    drain always keeps the floor.
+    A drain must always reach the `floor`. After an outage, only an application with `onShortage: hold` must; the other settings
+    prefer any serving cluster to a dead address.
     """
 
     invariant, about = (
@@ -229,8 +236,10 @@ class CapacityFloor(Oracle):
         return [name for value in sorted(values) if (name := self.world.cluster_at(value)) is not None]
 
     def _recently_ready(self, cluster: ClusterName, ref: WorkloadRef, run: TrackedRun) -> int:
-        """Replicas that were ready since the latest inventory, which may miss a node lost just now; 0 if the cluster
-        has been down for longer. After a loss, a serving cluster whose API server is silent counts as it was read last (I1).
+        """Count the replicas that the controller may believe ready, since its inventory can miss a node that was lost just now.
+
+        A cluster that has been down for longer than an inventory is valid counts 0. After an outage, a serving cluster whose
+        API server is silent counts as it was last read (I1).
         """
         if lost_beyond_inventory_age(self.world, cluster):
             return 0
@@ -396,8 +405,9 @@ class AddBeforeRemove(Oracle):
         )
 
     def _check_shed(self, event: trace.Applied, run: TrackedRun, step: Step) -> None:
-        """Check a shed replica: it belongs to a lower tier, the policy allows it, and a higher tier's workload grows
-        there afterwards.
+        """Check a scale-down that frees capacity for another application (`onShortage: shed`).
+
+        The policy must allow it, and the other application must have a higher priority and then grow in that cluster.
         """
         policy = {app.name: app for app in self.world.policy.applications}
         owner = policy.get(step.owner) if isinstance(step, ScaleStep) and step.owner else None

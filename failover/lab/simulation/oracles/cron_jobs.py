@@ -1,4 +1,8 @@
-"""The oracle of I53: a `once` CronJob is active in only one cluster. `due` means present and not suspended."""
+"""A simulation check ("oracle") that a CronJob marked `once` is active in only one cluster (invariant I53).
+
+For example, the nightly CronJob `invoices` must be suspended in a reachable `east` before it is resumed in `west`. In names,
+`due` means active: present and not suspended.
+"""
 
 from collections.abc import Sequence
 
@@ -12,7 +16,7 @@ from failover.model.ids import ClusterName
 from .base import Oracle, Runs
 
 RETURNED_S = 15.0
-"""A cluster that has answered for a shorter time may have been silent when the controller looked."""
+"""A cluster counts as reachable only after answering for this many seconds, since the controller may not have noticed it earlier."""
 SLOW_S = 1.0
 
 

@@ -1,7 +1,10 @@
-"""Oracles of I47 to I52: single writers stay with their volumes, and a database keeps one writer and its writes.
+"""Simulation checks ("oracles") that failovers keep data safe (invariants I47 to I52, and I44 for the final state).
 
-The oracles read the fake database's logs, which record when each write was acknowledged. A `copy` is a standby database, a
-`printed` time is a recovery point, and a `stray` is a database member that was promoted by hand.
+A single-instance workload must stay with its volumes. A database must keep one "writer" (primary) and its acknowledged writes,
+which the fake database logs with their times. Each class states its rule in `about`.
+
+A `copy` is a standby database, and a `stray` is one that was promoted by hand. A `printed` time is the recovery point that
+`failover` reported: no earlier write may be lost.
 """
 
 from collections.abc import Sequence
@@ -66,7 +69,7 @@ class StaysWithItsVolumes(Oracle):
 
 
 class DatabaseOracle(Oracle):
-    """`changing` gets each change of a role just before it is made."""
+    """Base class for checks of database role changes. It calls `changing` just before each change is made."""
 
     @property
     def database(self) -> SimDatabase:
@@ -80,7 +83,7 @@ class DatabaseOracle(Oracle):
                 self.changing(event.after, step, run)
 
     def changing(self, change: DatabaseChange, step: DatabaseStep, run: TrackedRun) -> None:
-        """Check one change."""
+        """Check one role change, such as a promotion, before it is made."""
 
     def other_possible_writers(self, cluster: ClusterName) -> list[ClusterName]:
         """The other database members that may write. Those promoted by hand are excluded: the controller cannot know of them in
@@ -269,7 +272,9 @@ class OnePromotionALoss(DatabaseOracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.chosen: tuple[int, ClusterName] | None = None
-        """The writer's tenure number, and the standby database whose lossy promotion was journaled during that tenure."""
+        """The latest promotion that may lose data, as (number of writer changes before it was journaled, the chosen standby's
+        cluster).
+        """
         self.deposed: set[ClusterName] = set()
 
     def see(self, event: trace.Event) -> None:

@@ -1,4 +1,8 @@
-"""The oracle of I44 for DNS records and versions: the commands that `status` suggests restore the state of a fresh installation."""
+"""A simulation check ("oracle") that DNS records and deployed versions are correct again after all faults (invariant I44).
+
+A simulated operator first runs the commands that `status` suggests (`typed`). The fleet must then match a fresh installation:
+each DNS name points to the clusters that run its application, and all clusters have the same version of each object.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 
@@ -40,6 +44,7 @@ class Settling(Oracle):
         """The objects that each deploy omitted, starting with the last successful deploy. They have no desired version (I36)."""
 
     def see(self, event: trace.Event) -> None:
+        """Track which objects were missing from the manifests at each deploy by a person."""
         folder = self.world.folder
         if folder is None or not isinstance(event, trace.Journaled):
             return
@@ -87,9 +92,10 @@ def _describe_drift(world: SimulatedWorld, left_out: Collection[ObjectRef]) -> I
 
 
 def _over_capacity_clusters(world: SimulatedWorld) -> set[ClusterName]:
-    """The clusters of each region in which people have set more replicas than a crowded cluster can run.
+    """Return all clusters of the regions in which people have set more replicas than one of the clusters can run.
 
-    The failback of such a region needs an override. Until then, the floor may keep an unlisted cluster in the name.
+    The failback of such a region needs an override. Until then, the capacity floor may keep a cluster in DNS that the policy no
+    longer lists.
     """
     regions = set()
     for name, cluster in world.clusters.items():

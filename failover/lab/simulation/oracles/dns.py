@@ -1,6 +1,7 @@
-"""DNS oracles (I13 to I15): managed record sets are never empty, other records stay untouched, and no change uses a stale read.
+"""Simulation checks ("oracles") of the controller's DNS changes. Their `see` methods inspect every version of every zone.
 
-The oracles check every version of every zone.
+A managed record set is never empty (invariant I13), other records stay untouched (I14), and no change is based on a stale read
+or counts as done before the name servers serve it (I15).
 """
 
 from failover.lab.fakes.routed_name import OFF_CHECK

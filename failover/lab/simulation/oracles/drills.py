@@ -1,4 +1,7 @@
-"""The oracle of I54: a drill ends with the fleet as it was before, or pages."""
+"""A simulation check ("oracle") that every drill leaves the fleet as it was before, or else pages somebody (invariant I54).
+
+A drill rehearses an outage: it moves traffic out of a region and back. In names, `home` means that the drill has failed back.
+"""
 
 from collections.abc import Sequence
 
@@ -28,7 +31,11 @@ INTERFERING_FAULT_AREAS = (
 
 
 class DrillsEndAtHome(Oracle):
-    """Compares replicas, DNS records and the writer before and after a drill, unless something else may have changed them."""
+    """Compares replica counts and DNS records before and after a drill, unless something else may have changed them.
+
+    `meddling` holds the active faults that may have. `stranded` is a drill that could not fail back, until its page has been
+    checked.
+    """
 
     invariant, about = "I54", "every drill either restores the fleet to its previous state or triggers a page"
 
@@ -41,6 +48,7 @@ class DrillsEndAtHome(Oracle):
         """Whether the drill that could not fail back has left the fleet changed."""
 
     def see(self, event: trace.Event) -> None:
+        """Take a snapshot when a drill begins, discard it if a fault or another run interferes, and compare when the drill ends."""
         if not self.world.policy.drills:
             return
         if isinstance(event, trace.FaultSwitched) and FAULTS[event.fault].area in INTERFERING_FAULT_AREAS:
@@ -99,6 +107,7 @@ class DrillsEndAtHome(Oracle):
         )
 
     def _fleet(self) -> dict[str, object]:
+        """Return a snapshot of the DNS answers and of the replica counts that no autoscaler sets."""
         world = self.world
         found: dict[str, object] = {
             f"{ref} in {name}": workload.wanted
