@@ -1,6 +1,7 @@
 """The plan steps that move a database's writer (its primary) to another cluster, and the row that shows the move in a plan.
 
 A member is the database's instances in one cluster. A deposed member is a former writer that was replaced without a handover.
+To fence a writer is to stop it from accepting writes. Each step starts after the steps in its `needs`.
 """
 
 from dataclasses import dataclass
@@ -126,9 +127,10 @@ class WaitServedStep:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DatabaseMove:
-    """A database's row in a plan. `way`: None if the writer stays. `safe_until`: later writes may be lost.
+    """A plan's summary of moving one database's writer from the cluster `source` to `target`.
 
-    `applications`: all that use it. `beside`: those that move with it. `command`: completes the move if the plan does not.
+    `way` is None if the writer stays. Writes after `safe_until` may be lost. `applications` all use the database, and those in
+    `beside` move with it. An operator runs `command` to complete the move if the plan does not.
     """
 
     database: DatabaseName

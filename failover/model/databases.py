@@ -1,4 +1,8 @@
-"""Databases as the policy describes them: their members, who may promote a standby database, and the applications that use them."""
+"""Databases as the policy describes them: their members, who may promote a standby database, and the applications that use them.
+
+For example, the database `orders` has one member in `east`, which is the writer (primary), and a standby member in `west`.
+Fencing stops the old writer before another member is promoted; an `unfenced` promotion goes ahead without that.
+"""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -80,7 +84,10 @@ class WriterName:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Database:
-    """`members`: in order of preference. `after_s`: how long the writer's region must be down before an `unfenced` promotion."""
+    """A replicated database whose writer failover can move between its `members`, which are listed in order of preference.
+
+    `after_s` is how long the writer's region must be down before an `unfenced` promotion.
+    """
 
     name: DatabaseName
     driver: Driver
@@ -119,7 +126,11 @@ class Database:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DatabaseUse:
-    """`beside`: the application is served only in the writer's region. `restart`: its pods are replaced after a move."""
+    """An application's dependency on a database.
+
+    With `beside`, the application is served only in the writer's region. With `restart`, its pods are replaced after the writer
+    moves.
+    """
 
     database: DatabaseName
     beside: bool = False
@@ -139,5 +150,5 @@ def fence_part_name(database: DatabaseName) -> ApplicationName:
 
 
 def is_database_part(name: str) -> bool:
-    """Whether the name of a plan's part has a slash, as a database's has. Application names never have one."""
+    """Whether a name in a plan's list of applications has a slash, like `database/orders`. Real application names never have one."""
     return "/" in name

@@ -1,4 +1,9 @@
-"""A person's stored order to delete an application's objects. No object is deleted without such an order (I36)."""
+"""A person's stored request to delete an application's Kubernetes objects, and helpers that classify those objects.
+
+No object is deleted without such a request (invariant I36). The request outlives the command: if `east` is unreachable during
+`failover delete shop`, its objects are deleted when it returns. In names, `order` means this request, and `claim` a
+PersistentVolumeClaim.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -17,11 +22,11 @@ ORDER_MAY_BE_STORED = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Deletion:
-    """A person's order to delete objects. The order stays in force until a deploy cancels it.
+    """A person's request to delete objects. The request stays in force until a deploy cancels it.
 
-    `kind`: deletion, handover or prune; a prune covers only the objects in `uids`. `overrides`: the rules that the person
-    overrode. `owed`: the clusters that were unreachable at the time, each with its identity, so that nothing is deleted from a
-    rebuilt cluster of the same name.
+    `kind` is deletion, handover (only stop managing the objects) or prune (delete only the objects in `uids`). `overrides` are
+    the safety rules that the person overrode. `owed` maps each cluster that was unreachable at the time to its identity, so
+    that nothing is deleted from a rebuilt cluster of the same name.
     """
 
     application: ApplicationName
@@ -32,26 +37,26 @@ class Deletion:
     owed: Mapping[ClusterName, str] = field(default_factory=dict)
     uids: tuple[str, ...] = ()
     kept: tuple[str, ...] = later(())
-    """The UIDs of objects that a plan of this order showed as staying. Their removal is not pending in any cluster."""
+    """The UIDs of objects that a plan for this request showed as staying. Their removal is not pending in any cluster."""
 
     @property
     def whole(self) -> bool:
-        """Whether the order covers the whole application. Only a deploy then creates its objects again."""
+        """Whether the request covers the whole application. Only a deploy then creates its objects again."""
         return self.kind is not RunKind.PRUNE
 
     @property
     def with_data(self) -> bool:
-        """Whether the order also covers objects that hold data, such as volume claims."""
+        """Whether the request also covers objects that hold data, such as volume claims."""
         return "data" in self.overrides
 
     def covers(self, row: OwnedObject) -> bool:
-        """Whether the order applies to this object."""
+        """Whether the request applies to this object."""
         if row.application != self.application or (holds_data(row.ref) and not self.with_data):
             return False
         return self.whole or row.uid in self.uids
 
     def orders(self, cluster: ClusterName, identity: str, row: OwnedObject) -> bool:
-        """Whether the saved order covers this object, and the cluster has not been replaced since."""
+        """Whether the request covers this object, and the cluster has not been replaced since."""
         return self.covers(row) and self.owed.get(cluster, "") in ("", identity)
 
 
@@ -71,12 +76,15 @@ def is_custom(ref: ObjectRef) -> bool:
 
 
 def runs_pods(ref: ObjectRef) -> bool:
-    """Whether the object may be an operator, or serve a webhook."""
+    """Whether the object is a workload or a DaemonSet, so that its pods may run an operator or serve a webhook."""
     return ref.workload is not None or (ref.group, ref.kind) == ("apps", "DaemonSet")
 
 
 def claim_namespaces(refs: Sequence[ObjectRef]) -> list[ObjectRef]:
-    """The namespaces in which these objects may own volume claims: their own, or all for a custom resource that has none."""
+    """Return the namespaces in which these objects may own volume claims.
+
+    These are the objects' own namespaces, or all namespaces (the name "") if one object is a cluster-scoped custom resource.
+    """
     if any(is_custom(ref) and not ref.namespace for ref in refs):
         return [namespace_named("")]
     return [namespace_named(name) for name in sorted({ref.namespace for ref in refs} - {""})]

@@ -1,4 +1,9 @@
-"""Splits DNS changes that are too large for one atomic update into parts: all additions first, then all removals."""
+"""Splits DNS changes that are too large for one atomic update into batches: all additions first, then all removals.
+
+For example, when many DNS names move from `east` to `west`, the first batches add the address of `west` to every name, and
+later batches remove that of `east`. `able` holds the DNS provider's limits, `apex` is the zone's name, and a record set's
+`resting` holds the original weights that a failback restores.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -21,11 +26,11 @@ ADDRESS_BYTES = {RecordType.A: 4, RecordType.AAAA: 16}
 
 
 def split_changes(changes: Changes, able: ZoneCapabilities, apex: str) -> tuple[Changes, ...]:
-    """The changes in as few atomic parts as the provider allows, each with the fence.
+    """Split the changes into as few atomic batches as the provider allows. Each batch is sent with the leader's fence record.
 
-    No name loses a value before every name has its new ones, so between parts clients see more values, never fewer.
-    Weights and TTLs change with the removals; a new value starts with its final weight. If a name's old and new
-    values together exceed the provider's limit, it changes at once, in one atomic change.
+    No name loses a value before every name has its new ones, so between batches clients see more values, never fewer. Weights
+    and TTLs change with the removals; a new value starts with its final weight. If a name's old and new values together exceed
+    the provider's limit, that name changes in a single step.
     """
     capacity = _BatchLimits(able, apex)
     if len(changes) < 2 or len(list(capacity.portions(changes))) == 1:
@@ -53,7 +58,9 @@ class _BatchLimits:
     apex: str
 
     def portions(self, changes: Sequence[RecordChange]) -> Iterator[Changes]:
-        """As few parts as the order allows, each within both limits, unless a single name exceeds them."""
+        """Group the changes, in order, into as few batches as fit both limits. A change that alone exceeds them gets its own
+        batch.
+        """
         portion: list[RecordChange] = []
         names, size = 0, 0
         for change in changes:
@@ -82,7 +89,7 @@ class _BatchLimits:
 
 
 def _count_names(change: RecordChange) -> int:
-    """Number of names by the provider's count: two values, old and new, are one name."""
+    """Return how much the change counts against the limit `atomic_names`: one for every two values, old or new, and at least one."""
     before = len(change.before.values) if change.before is not None else 0
     return max(1, -(-(before + len(change.after.values) + _count_extra_values(change)) // 2))
 

@@ -1,4 +1,11 @@
-"""The policy's drills (failover exercises), their measurements, and their journal entries."""
+"""The policy's drills (failover exercises), their measurements, and their journal entries.
+
+A drill moves traffic out of a failure domain and back, while vantages send requests to the applications' DNS names. The results
+are compared with the objectives for recovery time (`rto`) and lost writes (`rpo`).
+
+The property `kept` tells whether an objective was met; the field `kept` counts requests on keep-alive connections. `later(x)`
+declares a field with the default x, which is left out of the journal while it has that value.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -24,6 +31,8 @@ class DrillMethod(StrEnum):
 
 
 class DrillOutcome(StrEnum):
+    """How a drill ended. `played` is false if it never ran."""
+
     PASSED = "passed"
     FAILED = "failed"
     STOPPED = "stopped"
@@ -37,10 +46,10 @@ class DrillOutcome(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Drill:
-    """A drill in the policy.
+    """A drill as defined in the policy.
 
-    `cron`: "" if only people start the drill. `domains`: for example `region/north`, drilled in turn. `stop_at`: in percent of
-    requests.
+    `cron` is "" if only people start the drill. The `domains`, such as `region/north`, are drilled in turn. `hold_s` is how
+    long traffic stays away. `stop_at` is the limit on failed requests, in percent.
     """
 
     name: str

@@ -1,6 +1,7 @@
-"""Tracks dropped names: managed DNS names that were removed from the policy.
+"""Tracks dropped names: DNS names that failover manages (`owned`), but that were removed from the policy.
 
-Until a person runs `failover dns release`, failover keeps watching these names, and no run changes them (I14).
+To "release" such a name is to stop managing it, without touching its records. Until a person runs `failover dns release`,
+failover keeps watching the name, and no run changes it (invariant I14).
 """
 
 import shlex
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 NameKey: TypeAlias = tuple[ZoneName, str, str]
 """(zone, absolute name, record type)."""
 RELEASE_VERB = "dns-release"
-"""The verb of a release in the journal. Its target is the `subject_of` one record set."""
+"""The command name under which the journal records `failover dns release`. The entry's target is `zone/name/type`."""
 RELEASE_COMMAND = "failover dns release"
 
 
@@ -38,7 +39,7 @@ def dropped_names(policy: "Policy", owned: Iterable[OwnedName]) -> dict[NameKey,
 
 
 def subject_of(key: NameKey) -> str:
-    """`zone/name/type`."""
+    """Return the text that identifies a record set in the journal: `zone/name/type`."""
     return "/".join(key)
 
 

@@ -1,6 +1,7 @@
-"""Encodes and decodes the backup copies of baselines and pages in a cluster's fence ConfigMap.
+"""Encodes and decodes the backups (`copies`) that controllers keep in each cluster, in case their store loses the originals.
 
-A controller reads these copies when its store has lost the originals.
+There are two: the replica counts of normal operation (`baselines`), and the state of the alerts that page people (`pages`).
+Both live in the fence ConfigMap, whose main job is to lock out former leaders by holding the current leader's number (`epoch`).
 """
 
 import json

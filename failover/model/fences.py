@@ -1,5 +1,7 @@
-"""Compares a DNS zone's fence record with this controller's, to decide whether the controller may change the records behind the
-fence.
+"""Decides from a DNS zone's fence record whether this controller may change an application's DNS records.
+
+The fence is a TXT record that names the failover installation (`owner`), the controller that wrote it (`holder`), and that
+controller's leadership number (`epoch`). For example, a fence at epoch 8 forbids changes by the former leader of epoch 7.
 """
 
 from failover.model.records import FenceRecord
@@ -16,7 +18,9 @@ def fence_text(fence: FenceRecord | None) -> str:
 
 
 def why_fenced_off(found: FenceRecord, managed: FenceRecord) -> str:
-    """Return why the fence forbids changes by this controller, or "" if changes are allowed."""
+    """Return why the fence `found` in the zone forbids changes, or "" if it allows them. `managed` is the fence that this
+    controller would write.
+    """
     if found.owner == UNREADABLE_OWNER:
         return f"the fence record, a TXT record that blocks changes by former leaders, cannot be read: {found.plan}"
     mine = FenceRecord.parse(managed.text)  # as the zone would give it back

@@ -1,6 +1,7 @@
-"""Describes a controller's "lacks": the zones, clusters, databases, notifiers and certificates that it cannot use.
+"""Describes how fit a controller is to lead: which zones, clusters, databases, notifiers and certificates it cannot use.
 
-Each controller reports its lacks to the other controllers.
+Each controller tests its own access, and reports the failures (its `lacks`) to the other controllers. A leader that cannot
+change a DNS zone can then step down for a standby controller that can.
 """
 
 from collections.abc import Iterable
@@ -14,7 +15,7 @@ PROOF = "proof"
 """The `UnusableTarget.kind` for a controller that does not finish its checks."""
 
 UsedTarget = tuple[str, str]
-"""A kind, and a name."""
+"""Something that a controller uses, as (kind, name), for example ("cluster", "east")."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,8 +39,10 @@ class UnusableTarget:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LiveControllerState:
-    """A running controller. `region`: "" if the policy names none. `checked`: `lacks` is complete. `barred`: why the controller
-    cannot lead at all.
+    """What is known about one running controller.
+
+    `acting` is true for the leader. `checked` means that its tests have finished, so `lacks` is complete. `barred` says why it
+    cannot lead at all. `region` is "" if the policy names none.
     """
 
     name: str
@@ -49,7 +52,7 @@ class LiveControllerState:
     lacks: tuple[UnusableTarget, ...] = ()
     barred: str = ""
     reads_kept: bool = True
-    """Whether the controller's release can read a drill's journal entries about keep-alive connections."""
+    """Whether the controller's software version can read a drill's journal entries about keep-alive connections."""
 
 
 def zone_gaps(lacks: Iterable[UnusableTarget]) -> frozenset[tuple[str, str]]:

@@ -15,11 +15,16 @@ class AddReplicas(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GuardSettings:
-    """Limits of the safety rules (I6, I8, I12). `correlated_limit` None: 1 of up to 5 regions, else 34 %.
+    """The configurable limits on how much failover may change, and how fast (invariants I6, I8, I12).
 
-    `regions_at_once`, `per_hour`, `per_day`: as for up to three regions; `for_regions` has those of larger fleets.
-    `rebalance_moves`: replicas that one rebalancing may move at most. `add_replicas`: when replacements start. `soak_s`: how long a
-    new version serves in some clusters before the next ones get it.
+    * `regions_at_once`, `per_hour`, `per_day`: how many lost regions automation may handle. The defaults here are for up to
+    three regions; `for_regions` gives those of larger fleets.
+    * `correlated_limit`: automation freezes if more regions than this fail together. None means 1 for up to 5 regions, else 34
+    %.
+    * `share_per_step`: the largest fraction of a workload's replicas that one change may add or remove.
+    * `rebalance_moves`: the most replicas that one rebalance may move.
+    * `add_replicas`: when replacement replicas start.
+    * `soak_s`: how long a new version serves in some clusters before the next ones get it.
     """
 
     regions_at_once: int = 1

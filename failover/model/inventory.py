@@ -1,4 +1,9 @@
-"""A cluster's inventory: nodes with their free resources, workloads, and the time at which they were read."""
+"""A cluster's inventory: nodes with their free resources, workloads, and the time at which they were read.
+
+The controller reads an inventory from each cluster's API server, and plans use it to decide where replicas fit. A `claim` is a
+PersistentVolumeClaim, and a Rollout is the workload kind of Argo Rollouts. `later(x)` declares a field with the default x,
+which is left out of the JSON while it has that value.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -43,7 +48,7 @@ class Autoscaler:
     owner: str = later("")
     managers: tuple[str, ...] = later(())
     delivery: Delivery | None = later(None)
-    """The tool that would put `minReplicas` back."""
+    """The delivery tool, such as Argo CD, that would revert a change of `minReplicas`."""
     idles: bool = later(False)
     """Without load, the autoscaler scales to zero regardless of its minimum."""
 
@@ -121,25 +126,25 @@ class WorkloadState:
     addresses: tuple[str, ...] = later(())
     """Outside addresses and host names of the Services that select its pods."""
     delivery: Delivery | None = later(None)
-    """The tool that would put `spec.replicas` back."""
+    """The delivery tool, such as Argo CD, that would revert a change of `spec.replicas`."""
     readiness: Readiness | None = later(None)
-    """None where only the counts are known."""
+    """The rollout's progress; None if only the replica counts are known."""
     claim_templates: bool = later(False)
     """It is a StatefulSet that makes a volume claim for each replica."""
     first_claims: tuple[str, ...] = later(())
     """The names of the claims that such a StatefulSet makes for its first replica."""
     has_volumes: bool | None = later(None)
-    """Of a workload without replicas: whether one of its claims is bound here. None: unknown."""
+    """For a workload without replicas: whether one of its volume claims is bound in this cluster. None if unknown."""
     restarted_for: str = later("")
-    """The annotation `RESTARTED_FOR` of its template; of a Rollout, its own."""
+    """The value of the annotation `RESTARTED_FOR` on the pod template or, for a Rollout, on the object itself."""
     sized: bool = later(True)
-    """False where neither a template nor a pod tells its `requests`."""
+    """Whether `requests` is known, from either a pod template or a pod."""
     unpromoted: bool = later(False)
     """It is a Rollout whose template is not its stable version: a canary or a preview is open, or was aborted."""
     unscalable: str = later("")
     """Why the workload's controller would ignore a new replica count."""
     uncounted: str = later("")
-    """A required rule of its pods that placement does not count, such as `podAffinity`."""
+    """A required scheduling rule of the pods, such as `podAffinity`, that failover ignores when it computes where replicas fit."""
     admission_adds_rules: bool = later(False)
     """Its newest pod has a node selector, a node affinity or an anti-affinity that its template lacks."""
 
@@ -264,7 +269,7 @@ class ClusterInventory:
     """Workloads that could not be read, each with the cause and its remedy. They are unknown, and not among `workloads`."""
 
     zones: int = later(0)
-    """The number of zones in which it has ready nodes."""
+    """The number of availability zones in which the cluster has ready nodes."""
     cron_jobs: tuple[CronJobState, ...] = later(())
     """The CronJobs that must run in only one cluster of the fleet, as far as they could be read."""
 

@@ -1,4 +1,8 @@
-"""Journal entries: every decision, intended change and result. A run's state is computed from its entries alone.
+"""The entries of the journal, the controllers' log of every decision, intended change and result.
+
+A run is the execution of one plan, and its state (`Run`) is computed from its entries alone. Each change is recorded as an
+`intent` before it is sent, and as an `effect` afterwards. An `epoch` numbers a leader's term. `later(x)` declares a field with
+the default x, which is left out of the JSON while it has that value.
 
 Entries are hash-chained (`failover audit verify`): hash = SHA-256(previous hash || canonical JSON of the entry).
 """
@@ -47,10 +51,10 @@ _FINAL = (RunState.DONE, RunState.ABORTED, RunState.FAILED, RunState.REFUSED, Ru
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunOpened:
-    """A plan became a run. `actor`: `automation` or a person's name. Times are wall times of the phases before it.
+    """A plan became a run, started by `actor`: `automation` or a person's name. Unless `approved`, the run awaits approval.
 
-    `failed_at`: first failure of the evidence (None for a person's command); `verdict_at`: the verdict was confirmed.
-    `citations`: evidence at opening. `approved`: False waits in `awaiting-approval`.
+    `failed_at` is the wall time of the first failed probe (None for a person's command), and `verdict_at` that of the outage's
+    confirmation. `citations` lists the evidence at the run's start.
     """
 
     kind: ClassVar[str] = "run-opened"
@@ -121,7 +125,7 @@ class StepDone:
     verification: Verification | None = None
     forgets: bool = later(False)
     handover: Handover | None = later(None)
-    """The handover of a demoted writer, journaled because that member may forget it."""
+    """What a demoted database primary hands to its successor. It is journaled because the demoted member may forget it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -218,8 +222,9 @@ class PersonSaid:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaderChanged:
-    """A controller became the leader with a new epoch. `boot_id`: of its machine. `origin`: the wall time of its monotonic second
-    0.
+    """The controller `holder` became the leader with a new epoch.
+
+    `boot_id` identifies its machine's boot, and `origin` is the wall time at which its monotonic clock was 0.
     """
 
     kind: ClassVar[str] = "leader-changed"
@@ -275,7 +280,7 @@ class RequestAnswered:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberRejoined:
-    """A deposed writer now replicates from the current writer, or has turned out to still be the only writer."""
+    """A replaced database primary now replicates from the current one, or has turned out to still be the only primary."""
 
     kind: ClassVar[str] = "member-rejoined"
     database: DatabaseName
@@ -285,9 +290,10 @@ class MemberRejoined:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BaselinesRecovered:
-    """A restored journal has taken baseline replicas from the copy in `cluster`, which was written at `written_at`.
+    """After a restore of the journal, the normal (baseline) replica counts were recovered from the backup in `cluster`.
 
-    `at_baseline`: workloads that needed no record then, so what runs now is their baseline.
+    The backup dates from `written_at`. The workloads in `at_baseline` needed no record then, so what runs now is their
+    baseline.
     """
 
     kind: ClassVar[str] = "baselines-recovered"
@@ -377,12 +383,12 @@ class PhaseTime:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Run:
-    """The execution of one plan, as folded from its events by `execution.fold`.
+    """The execution of one plan, which `execution.fold` computes from the run's journal entries.
 
-    `dns_landed`: a record change is known to have been applied; `dns_written`: that, or one may have been (in flight).
-    `resumed_at`: end of the last halt or approval: deadlines of what waits are counted from there at the earliest.
-    `person_at`: when a person last approved or resumed it.
-    `doubted`: it was halted because the journal has lost entries, so it may have sent changes that its steps do not show.
+    * `dns_landed`: a DNS change is known to have been applied. `dns_written` is also true if one may have been.
+    * `resumed_at`: when the last halt or wait for approval ended. Deadlines count from then at the earliest.
+    * `person_at`: when a person last approved or resumed the run.
+    * `doubted`: the run halted because journal entries are missing, so it may have sent changes that its steps do not show.
     """
 
     id: RunId

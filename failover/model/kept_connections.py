@@ -1,4 +1,8 @@
-"""The connections that vantages keep open during a drill, as a client with keep-alive does, and the counts of their requests."""
+"""The keep-alive (`kept`) connections that vantages hold open during a drill, and the counts of their requests.
+
+A client that stays connected to `east` does not notice when DNS moves to `west`. To measure what such clients experience, the
+controller instructs the vantages (a `KeptOrder`) to connect before the drill changes DNS, and to keep using those connections.
+"""
 
 from dataclasses import dataclass
 
@@ -32,13 +36,13 @@ class KeptOrder:
 
     @property
     def version(self) -> str:
-        """Changes when a vantage has to fetch the order again."""
+        """A text that changes whenever vantages must fetch these instructions again."""
         return f"{self.id}, {'open' if self.may_open else 'keep'}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KeptCount:
-    """The requests of one vantage for one target of the order `id`.
+    """One vantage's request counts on one connection. `id` is that of the `KeptOrder`.
 
     These are totals, so a lost or repeated report changes nothing, and a new leader learns all of them from the next report.
     """

@@ -1,6 +1,7 @@
-"""The routing records (`members`) of a steered DNS name, and their baseline weights, which a failback restores.
+"""The routing records (`members`) of a DNS name with `steer: true`, and their original (`baseline`) weights.
 
-Another tool owns one routing record for each cluster, and failover turns these records off and on.
+Another tool, such as Terraform, owns one weighted, latency or failover record for each cluster, and failover only turns these
+records off and on. For example, the weight of `east` goes from 30 to 0 during an outage, and the failback restores 30.
 """
 
 from dataclasses import dataclass

@@ -1,12 +1,13 @@
-"""The limits of errors and latency within which a data plane counts as healthy."""
+"""The limits of errors and latency within which a cluster's endpoint for clients (its data plane) counts as healthy."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Objective:
-    """Limits for a data plane: the percentage of failed or slow probes in a window. Missing them makes a cluster
-    DEGRADED, no more.
+    """Within `window_s` seconds, up to `errors_percent` of the probes may fail or take longer than `latency_ms`.
+
+    A cluster that exceeds this limit is only DEGRADED; it does not count as down.
     """
 
     errors_percent: float = 7.0
