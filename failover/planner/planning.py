@@ -1,8 +1,6 @@
-"""The planner's entry point: turns a snapshot of the fleet, the policy and a request into a plan, without changing anything.
+"""The planner's entry point: turns a snapshot of the fleet, the policy and a request into a plan for any kind of run.
 
-`plan` dispatches by the kind of run, such as an evacuation, drain, failback, deploy or DNS zone repair. A plan has one part for
-each application: its steps, or the reason why it is left out. The sources are the clusters that the run moves away from or, in
-a failback, returns to. A `Displacement` is an earlier run whose move has not been failed back.
+A `part` is one application's share of the plan. `sources` are the clusters that the run leaves, or that a failback returns to.
 """
 
 from collections.abc import Iterable, Sequence

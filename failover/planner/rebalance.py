@@ -1,11 +1,7 @@
-"""Plans a rebalance, which moves a limited number of running replicas to a better placement, on request or when a time window
-changes.
+"""Plans a rebalance: moves a limited number of running replicas to better clusters, on request or when a time window changes.
 
-A group is a set of workloads that must run in the same clusters (`together`). The planner first starts groups in preferred
-clusters that lack them; these moves are the `opening`. The placement engine then moves single replicas.
-
-New replicas are ready before old ones stop (I10). A cluster that loses all of an application's replicas is first removed from
-DNS, and is emptied after the old TTL.
+New replicas are ready before old ones stop (I10). A cluster that loses all of an application's replicas first leaves DNS, and
+is emptied after the old TTL. A group is a set of workloads that must run in the same clusters.
 """
 
 from collections import Counter
@@ -80,7 +76,7 @@ def plan_rebalance(
     targets: Eligibility,
     moves: int,
 ) -> list[ApplicationSteps]:
-    """Returns a plan and steps for each application, or the reason why it is left out. At most `moves` replicas move in total."""
+    """Plans each application's moves, at most `moves` replicas in total, or says why the application is left out."""
     refusals = {
         one.name: refusal
         for one in applications
@@ -131,10 +127,9 @@ def _all_changes(
     targets: Eligibility,
     moves: int,
 ) -> dict[ApplicationName, tuple[Shift, ...]]:
-    """Returns each application's replica changes.
+    """Returns each application's replica changes. `opening` starts groups in preferred clusters; the engine plans the rest.
 
-    The moves in `opening` are applied first, and the placement engine may use what is left of `moves`. Workloads that belong
-    together stay together, and each cluster keeps a replica that answers its probe.
+    Workloads that belong together stay together, and each cluster keeps a replica that answers its probe.
     """
     group_of = {ref: group for group in groups for ref in group.least}
     opened = opening.applied_to(fleet)
@@ -254,9 +249,7 @@ def _group_changes(
 
 
 def _refuse_unready_clusters(fleet: FleetView, application: Application) -> Refusal | None:
-    """Refuses the rebalance if one of the application's clusters cannot be read, or was emptied by a run that is missing from the
-    journal.
-    """
+    """Refuses if a cluster of the application cannot be read, or was emptied by a run that is missing from the journal."""
     if emptied := join_abbreviated(emptied_by_lost_move(fleet, application)):
         forgotten = Refusal(
             code="not-serving",

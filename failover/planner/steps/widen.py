@@ -1,4 +1,9 @@
-"""Combines the plan of a run under way with a newer one, when the outage has spread or got worse."""
+"""Combines the plan of a run in progress with a newer plan, when the outage has spread or got worse.
+
+For example, `west` fails while `east` is being evacuated. The run then continues with a "widened" plan: the old steps that may
+have taken effect, followed by the steps of the new plan. `Plan.resting` holds the baseline replicas, to which a failback
+returns.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -16,12 +21,11 @@ Scaled = tuple[ClusterName, WorkloadRef, ScaleField]
 
 
 def widen(former: Plan, kept: frozenset[StepId], latest: Plan, *, share: float = 1.0) -> Plan:
-    """`latest`, preceded by the steps of `former` that have landed or may have (`kept`).
+    """Returns the plan `latest`, preceded by the steps of `former` that have or may have taken effect (`kept`).
 
-    A later failback needs these steps to know what the run added. A new step that changes the same object or record
-    set waits for the kept one and starts from its result. Summaries count from the start of the former plan. Steps
-    are split again by `share`, the part of a workload that one step may move, because the workload may have a
-    different size now.
+    A later failback needs these steps to know what the run added. A new step that changes the same object or record set waits
+    for the kept one and starts from its result. Summaries count from the start of the former plan. Steps are split again by
+    `share`, the part of a workload that one step may move, because the workload may have a different size now.
     """
     named = {step.id for step in latest.steps}
     steps = [step for step in former.steps if step.id in kept and step.id not in named]
@@ -97,6 +101,7 @@ def _after_records(step: ChangeRecordsStep, kept: Sequence[ChangeRecordsStep]) -
 
 
 def _merged(former: ApplicationPlan, latest: ApplicationPlan) -> ApplicationPlan:
+    """Returns an application's latest plan, with its replica and DNS changes counted from the start of the former plan."""
     if latest.left_out is not None:
         return latest
     starts = {(row.workload, row.cluster): row.before for row in former.placements if row.after != row.before}

@@ -1,6 +1,9 @@
-"""Works out an application's baseline (`resting`) replicas, to which a failback returns.
+"""Works out an application's baseline: the replicas of normal operation, to which a failback returns. The fields call it
+`resting`.
 
-The baseline is what ran before the first move, unless a person, a deploy or a placement edit has changed it since.
+The baseline is what ran before the first move, unless a person, a deploy or a placement edit has changed it since. If `west`
+ran 4 replicas and got 2 more when `east` was evacuated, its baseline stays 4. Plans record the baseline; this module starts
+from those records, and divides the total again if the placement has changed.
 """
 
 from collections.abc import Collection, Mapping
@@ -28,7 +31,9 @@ Baseline = dict[ClusterName, int]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadReplicas:
-    """The baseline and current replicas of a workload, by cluster. `derived`: see `BaselineReplicas`."""
+    """Holds a workload's baseline and current replicas, by cluster. `derived` means that the baseline was computed from a total,
+    not observed.
+    """
 
     workload: Workload
     clusters: Mapping[ClusterName, ClusterReplicas]
@@ -182,8 +187,9 @@ def _without_standbys(
 
 
 def _edited_total(fleet: FleetView, item: WorkloadReplicas) -> int | None:
-    """Returns the total to divide again, or None while the record is valid. Ignores clusters outside the placement with a baseline
-    of 0.
+    """Returns the workload's total if it must be divided among the clusters again, or None while the recorded baseline is valid.
+
+    Ignores clusters outside the placement with a baseline of 0.
     """
     records = fleet.moves.records.get(item.workload.ref)
     if not records:

@@ -1,6 +1,8 @@
-"""Builds the rows in which a plan records the baseline (`resting`) replicas.
+"""Builds the rows in which a plan records the baseline: each workload's replicas per cluster in normal operation.
 
-Only a deploy, a rebalance and a `sync` of stuck replicas change the baseline.
+For example, a plan that scales `west` from 4 to 6 replicas for an evacuation records 4, so that the failback knows what to
+return to. Only a deploy, a rebalance and a `sync` that moves replicas which cannot start change the baseline. The field
+`resting` holds a baseline, and `own` in a placement row holds the new baseline that the plan sets.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -137,6 +139,7 @@ def _skips_unhealthy_cluster(fleet: FleetView, workload: Workload, after: Mappin
 
 
 def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) -> Iterator[BaselineReplicas]:
+    """Yields the baseline to record for one workload in each of its clusters."""
     ref, placement = item.workload.ref, placement_digest(item.workload)
     placed, records = {rule.cluster for rule in item.workload.placement}, fleet.moves.records.get(ref, {})
     if has_unknown_total(fleet, item):  # the next plan divides the total

@@ -1,4 +1,8 @@
-"""Turns a target into the numbers to set: a workload's replicas, or the limits of its autoscaler."""
+"""Turns a workload's target (the replicas that each cluster should have) into changes of its replicas or its autoscaler's limits.
+
+failover scales an autoscaled workload up by raising the autoscaler's minimum. When the target is back at the baseline of normal
+operation (`resting`), the former limits are restored, and the autoscaler scales down as the load drops.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -91,7 +95,9 @@ def _former_limits(
     autoscaler: Autoscaler,
     former: FormerLimits | None,
 ) -> FormerLimits | None:
-    """The limits of the manifest that was deployed meanwhile, or else those before the runs."""
+    """Returns the autoscaler limits to restore: those of a manifest deployed in the meantime, or else those from before failover
+    raised them.
+    """
     deployed = fleet.snapshot.deployed_limits.get((cluster, state.ref))
     if deployed is None:
         return former

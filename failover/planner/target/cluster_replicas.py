@@ -1,6 +1,9 @@
-"""Separates a workload's baseline (`resting`) replicas in a cluster from the replicas that failover added or removed.
+"""Separates a workload's baseline replicas in a cluster, those of normal operation, from the replicas that failover added or
+removed.
 
-The recorded baseline is compared with the latest inventory, because a person or an autoscaler may have changed the count since.
+A `BaselineRecord` holds the baseline (`resting`) and the count that failover last set or found (`set_to`). The record is
+compared with the latest inventory, because a person or an autoscaler may have changed the count since; `Owner` says who did.
+For example, after failover scales `west` from 4 to 6, the baseline is 4. If a person then sets 8, the baseline becomes 8.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -34,8 +37,11 @@ class MovesAwaitingFailback:
 
 
 class ClusterReplicas(Struct, frozen=True, kw_only=True):
-    """`resting`: the baseline. `current`: the baseline plus failover's changes, but not an autoscaler's. `found`: see
-    `BaselineReplicas`.
+    """Holds the replica counts of one workload in one cluster.
+
+    `resting` is the baseline. `current` is the baseline plus failover's changes, but not an autoscaler's. `found` is the count
+    that a plan observed, or None while failover's last change is still in effect. `waived` counts replacement replicas that a
+    person overrode, which no run adds again. `limits` are the autoscaler's limits before failover raised them.
     """
 
     resting: int

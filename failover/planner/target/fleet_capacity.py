@@ -1,4 +1,9 @@
-"""Tracks each cluster's free capacity (`FleetCapacity`) while the target replica counts of several applications are computed."""
+"""Tracks each cluster's free capacity while a failback or `sync` computes the replica counts of several applications.
+
+`places` says how many more replicas fit, and `take` reserves them, so that two workloads never count on the same capacity. The
+baseline (`resting`) is a workload's replica count in normal operation. Replacement replicas run on top of it, for a lost or
+drained cluster.
+"""
 
 from collections import Counter
 from dataclasses import dataclass
@@ -53,7 +58,11 @@ class FleetCapacity:
         return self._free.places_at_most(cluster, replica_requests(workload, state), state.scheduling)
 
     def unclaimed_places(self, cluster: ClusterName, workload: Workload, state: WorkloadState) -> int:
-        """How many more replicas fit there once the other workloads have their baseline replicas back, up to the usual ones."""
+        """Returns how many more replicas fit in the cluster after reserving what other workloads need to return to their
+        baselines.
+
+        No workload reserves more than it usually ran there.
+        """
         before = self._free.savepoint()
         for ref, records in self._fleet.moves.records.items():
             other, record = self._fleet.state(cluster, ref), records.get(cluster)

@@ -1,4 +1,9 @@
-"""Finds the effects of a move that is missing from a restored journal, using the baselines recovered from the clusters."""
+"""Finds clusters that were emptied by a run which is missing from the journal.
+
+For example, `east` is drained, and the journal is then restored from an older backup. The clusters keep a copy of their
+baselines (`resting`), the replica counts of normal operation. So `east` has a baseline of 4 but runs nothing, and no known run
+explains that.
+"""
 
 from collections.abc import Iterator, Sequence
 
@@ -10,16 +15,20 @@ from failover.planner.target.baseline import baseline_of
 
 
 def stranded_writers(fleet: FleetView, application: Application) -> Iterator[tuple[WorkloadRef, ClusterName]]:
-    """Single writers that do not run in the cluster of their baseline, each with that cluster.
+    """Yields (workload, cluster) for each single writer, a workload that must never run twice, that is stopped in its baseline
+    cluster.
 
-    A `sync` never moves a single writer, so `failover failback` of that cluster has to work without the lost run.
+    A `sync` never moves a single writer, so `failover failback` of that cluster has to work without the missing run.
     """
     recorded = (one for one in application.workloads if one.ref in fleet.moves.records)
     return _emptied(fleet, application, [one for one in recorded if is_single_writer(fleet, one)])
 
 
 def emptied_by_lost_move(fleet: FleetView, application: Application) -> list[ClusterName]:
-    """Clusters that a forgotten drain has emptied. They may still be under maintenance, so a person decides when they return."""
+    """Returns the clusters emptied by a drain that is missing from the journal.
+
+    They may still be under maintenance, so a person decides when they return.
+    """
     recovered = [
         one
         for one in application.workloads

@@ -1,4 +1,8 @@
-"""Places missing replicas, and moves stuck ones to other clusters. Only `sync` does that."""
+"""Lets `failover sync` place a workload's missing replicas, and move stuck replicas, which cannot start, to other clusters.
+
+The functions adjust each workload's `Target`, whose `goal` is the replica count that each cluster should have. The baseline
+(`resting`) is the count in normal operation. `no_room` counts the baseline replicas that do not fit in their cluster.
+"""
 
 from collections.abc import Collection
 from dataclasses import replace

@@ -1,7 +1,9 @@
-"""Computes an application's target replica counts for a failback, a `sync`, the end of pre-scaling, and `status`.
+"""Computes the replicas that each cluster should run for an application: for a failback, a `sync`, the end of pre-scaling, and
+`status`.
 
-`grow_targets` adds the missing replicas, and `shrink_targets` then removes unneeded replacement replicas (`substitutes`). A `home` is a
-cluster being failed back to. A cluster's `TrafficDuty` says whether DNS should point to it.
+`grow_targets` first adds what is missing from the baseline (`resting`), the replicas of normal operation. `shrink_targets` then
+removes unneeded replacement replicas. In a failback, for example, `east` grows from 0 to 4, and `west` shrinks from 6 to 4. A
+`home` is a cluster being failed back to. A cluster's duty (`TrafficDuty`) says whether DNS should point to it.
 """
 
 from collections.abc import Collection
@@ -128,7 +130,8 @@ def shrink_targets(
 ) -> Targets:
     """Returns the targets without unneeded replacement replicas.
 
-    `reached`: clusters whose replicas get clients. `published`: clusters that keep their clients in any case.
+    `reached` are the clusters whose replicas get clients, and `published` those that keep their clients in any case. In the
+    clusters `making_room`, another workload waits for capacity.
     """
     targets = {ref: one.copy() for ref, one in growth.targets.items()}
     if not any(

@@ -1,4 +1,9 @@
-"""Adjusts target replica counts so that each cluster has enough replicas for its share of the clients."""
+"""Adjusts the replica counts of a failback or `sync`, so that each cluster has enough replicas for its share of the clients.
+
+For example, three clusters normally run 4 replicas each; that is their baseline (`resting`). If `east` returns while `central`
+is still lost, `east` gets half of the clients and needs 6. `Target.goal` holds the planned counts, and `reached` are the
+clusters to which DNS will send clients.
+"""
 
 from collections.abc import Collection
 from dataclasses import replace
