@@ -1,6 +1,8 @@
-"""Oracles of I1 to I5 and I13: automation acts only on a fresh failure that a quorum saw and no vantage disputes.
+"""Simulation checks ("oracles") that automation acts only on a recent failure that a quorum of vantages saw and none disputes.
 
-The oracles compare a controller's observations with the actual outcomes. To `convict` a cluster is to declare it down.
+They cover the invariants I1 to I5 and I13. Each class states its rule in `about`, and gets the simulation's events in `see`.
+The probe results ("observations") that a controller received are compared with what actually happened. An "intent" is the
+journal entry written before a change, which cites observations as its evidence. `holder` names a controller.
 """
 
 from failover.lab.simulation import trace
@@ -50,9 +52,9 @@ class EvidenceOracle(Oracle):
         return found is not None and at - found.measured <= limit
 
     def run_declaring_down(self, event: trace.Event) -> TrackedRun | None:
-        """The automatic, unplanned run that this event opens or widens with new sources; None for other events.
+        """Return the automatic outage response that this event starts or extends to more clusters; None for other events.
 
-        Also None for an intermittent failure, which declares nothing down: `intermittent.py` checks it.
+        Also None for a flapping region, which is not declared down: `intermittent.py` checks that case.
         """
         if found_after_crash(event):
             return None
@@ -112,7 +114,10 @@ class NoDataIsNotDown(EvidenceOracle):
 
 
 class EvidenceIsFresh(EvidenceOracle):
-    """An intermittent failure is seen over ten minutes, so the latest failure that it cites may be two minutes old."""
+    """Checks that automatic changes cite unexpired probe results from a quorum of vantages.
+
+    Flapping is observed over ten minutes, so a cited failure may then be up to `INTERMITTENT_S` old.
+    """
 
     INTERMITTENT_S = 150.0
     invariant, about = (
@@ -242,7 +247,7 @@ class MayLookDead(EvidenceOracle):
     """Base of oracles that excuse a wrong verdict where a quorum could not see a serving cluster."""
 
     PROBABILITY_MIN = 1e-5
-    """Below this probability, a series of failures in a gray failure is not accepted as chance."""
+    """If only some of a cluster's requests fail, a series of failed probes is accepted as chance down to this probability."""
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
@@ -263,7 +268,7 @@ class MayLookDead(EvidenceOracle):
     def may_look_dead(self, cluster: str) -> bool:
         """True if the cluster may look dead although it serves.
 
-        Either a quorum cannot reach it, or in a gray failure all probes that `fall` and `confirm` require may fail by
+        Either a quorum cannot reach it, or its error rate is so high that all probes needed for a confirmed verdict may fail by
         chance.
         """
         blind, timing = len(self.world.blind_vantages(cluster)), self.world.policy.fleet.timing
@@ -342,10 +347,10 @@ class NeverRemoveWhatIsBack(MayLookDead):
                     )
 
     def _check_removal(self, event: trace.Event, what: str, cluster: str, change: ZoneChange) -> None:
-        """Check that the removed cluster was failing recently, or looked so.
+        """Check that the removed cluster was failing recently, or appeared to be.
 
-        Probes that began before its recovery still fail, and count until their evidence expires. If fewer than a quorum
-        failed last, the controller need not wait for that.
+        Probes that began before its recovery still fail. If the latest probes of a quorum failed, they excuse the removal until
+        they expire. Otherwise only one probe timeout and one evaluation are allowed for.
         """
         turn_s = self.world.policy.fleet.timing.timeout_s + EVALUATION_DELAY_S
         names = [name for name in self.outside(cluster) if self._saw_failure(event, name, cluster, change)]

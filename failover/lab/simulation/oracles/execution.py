@@ -1,4 +1,9 @@
-"""Oracles of I16 to I22, I27, I28 and I30: how changes are journaled, sent, read back and reported."""
+"""Simulation checks ("oracles") that changes are journaled, sent, read back and reported correctly, even across crashes.
+
+The controller records each change in its journal as an "intent", sends it, and records the result as an "effect". An "epoch" is
+a leader's number, which grows with each takeover. The classes cover the invariants I16 to I22, I27, I28 and I30; each states
+its rule in `about`, and gets the simulation's events in `see`.
+"""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -55,6 +60,8 @@ def _last_scales(steps: Iterable[Step]) -> Iterable[ScaleStep]:
 
 
 class CrashAnywhere(Oracle):
+    """Checks that a crash at any point neither repeats a finished step nor leaves a `done` run with the wrong replica count."""
+
     invariant, about = (
         "I17",
         "a finished run has reached its planned state and executed each step once, even after a crash",
@@ -116,7 +123,9 @@ class CrashAnywhere(Oracle):
         self.raised_from[key] = kept | {(mover, after)}
 
     def _apply_entry(self, line: JournalEntry) -> None:
-        """Note finished steps. A widened run may start a step again, since its target may have changed."""
+        """Note finished steps and abort requests. A run that is extended to more clusters may repeat steps, since their targets
+        may have changed.
+        """
         if isinstance(line.entry, AbortRequested):
             self.given_way.add(line.run)
         if isinstance(line.entry, StepDone):
@@ -346,6 +355,8 @@ class ReturnDeletesNothing(Oracle):
 
 
 class DoubtWaits(Oracle):
+    """Checks that automation waits for `failover resume` after the store was restored from a visibly outdated backup."""
+
     invariant, about = (
         "I28",
         (

@@ -1,4 +1,8 @@
-"""The oracle of I55: a planned move sends no more clients to a cluster where the application's requests truly fail."""
+"""A simulation check ("oracle") that a planned move sends no additional clients to a cluster where the application fails
+(invariant I55).
+
+For example, while `shop` answers only errors in `west`, a drain of a healthy `east` must not raise the share of `west` in DNS.
+"""
 
 from collections import defaultdict
 from fractions import Fraction

@@ -1,4 +1,10 @@
-"""Oracles of I6 and I7: automation starts nothing while it is frozen or its detectors warm up."""
+"""Simulation checks ("oracles") that automation holds back when it cannot trust its probe results.
+
+* Freeze (invariant I6): automation stops when too many regions fail at once, because the monitoring may be at fault.
+* Warm-up (I7): after a start, a change of leader, a clock jump or a freeze, a controller waits for new probe results.
+
+`holder` names a controller. The controller event "frozen" is unrelated to a freeze: it means that the process was suspended.
+"""
 
 from collections import defaultdict
 from collections.abc import Mapping
@@ -21,7 +27,7 @@ from .base import FAILURES, Runs, TrackedRun, correlated_limit, found_after_cras
 from .evidence import EVALUATION_DELAY_S, EvidenceOracle
 
 NEVER, WRITE_S = float("-inf"), 0.05
-"""An entry takes this long at most from its decision to the journal."""
+"""`WRITE_S` is the longest time between a decision and its journal entry."""
 
 
 class CorrelatedFreezes(EvidenceOracle):
@@ -82,7 +88,7 @@ class CorrelatedFreezes(EvidenceOracle):
         return most
 
     def _evacuated_regions(self) -> set[str]:
-        """Regions whose loss or drain a finished run has answered, and that may not have been healthy since."""
+        """Return the regions that a finished run has evacuated or drained, and that may not have been healthy since."""
         timing = self.world.policy.fleet.timing
         healthy_s = timing.rise * timing.interval_s + timing.hold_down_max_s
         return {
@@ -119,7 +125,7 @@ class CorrelatedFreezes(EvidenceOracle):
         )
 
     def _regions_that_look_dead(self, holder: str, at: float) -> dict[str, float]:
-        """Regions with a cluster that looks down to this controller, and its first failure that is still known."""
+        """Map each region that has a cluster which looks down to this controller to the time of its earliest known failure."""
         found: dict[str, float] = {}
         for entry in self.world.policy.fleet.clusters:
             since = self._dead_since(holder, entry.name, at)
@@ -128,7 +134,10 @@ class CorrelatedFreezes(EvidenceOracle):
         return found
 
     def _dead_since(self, holder: str, cluster: str, at: float) -> float | None:
-        """The first failure after the last success, if a quorum of outside vantages has reported failures for a while and none reports success."""
+        """Return since when the cluster has looked down to this controller, or None if it does not.
+
+        It looks down if a quorum of outside vantages has reported failures for a while, and none reports success.
+        """
         down, up, forgotten = list[float](), [NEVER], False
         for name in self.outside(cluster):
             series = self.runs.observations.series(holder, (name, cluster, "", Signal.DATA_PLANE.value))

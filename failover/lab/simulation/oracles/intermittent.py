@@ -1,6 +1,8 @@
-"""The oracle for flapping regions: automation moves traffic away only after ten minutes of intermittent failures.
+"""A simulation check ("oracle") for flapping regions, which fail and recover again and again.
 
-A flapping region is not down, so the oracles of I1, I3, I4 and I13, which check the latest probes, skip these runs.
+Automation may move their traffic only if a quorum of vantages saw them fail for a third of the last ten minutes, and must leave
+their replicas alone. Such a region is not down, so the checks of the latest probes in `evidence.py` (invariants I1, I3, I4 and
+I13) skip these runs.
 """
 
 from collections.abc import Iterator
@@ -24,7 +26,11 @@ class _VantageFailureStats:
 
 
 class OnlyAfterTenBadMinutes(Oracle):
-    """Checks the thresholds of the flapping rule, with a tolerance for the controller's 30-second time slots."""
+    """Checks the thresholds of the flapping rule, with a tolerance for the controller's 30-second time slots.
+
+    No voting vantage may have a share of failed probes below `WELL`. Other regions may fail for at most `ELSEWHERE` times as
+    long.
+    """
 
     invariant, about = (
         "I4",

@@ -1,4 +1,9 @@
-"""Oracles of I31 to I39: which objects of applications are created, changed and deleted, and which values must stay secret."""
+"""Simulation checks ("oracles") of how `failover` creates, changes and deletes an application's Kubernetes objects.
+
+For example, it must not touch objects that it does not manage, delete an object just because its manifest is gone, or log the
+value of a Secret. The classes cover the invariants I31 to I39; each states its rule in `about`, and gets the simulation's
+events in `see`. The "folder" holds the application's manifests.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -208,6 +213,8 @@ def _comparable_content(item: Mapping[str, Any]) -> dict[str, Any]:
 
 
 class AbsenceIsNoOrder(Oracle):
+    """Checks that a missing manifest is never taken as a request to stop or delete its object."""
+
     invariant, about = (
         "I36",
         "removing a manifest never stops or deletes an object: that requires an operator's command",
@@ -220,7 +227,7 @@ class AbsenceIsNoOrder(Oracle):
         self.without_file: set[str] = set()
         """Deploys whose controller had read a folder without the workload."""
         self.pruned: set[ObjectRef] = set()
-        """Objects that no file named when a person ordered a prune."""
+        """Objects that were missing from the manifests when a person requested a prune."""
 
     def see(self, event: trace.Event) -> None:
         opened, folder = self.runs.decision(event), self.world.folder
@@ -280,7 +287,7 @@ class AbsenceIsNoOrder(Oracle):
 
 
 def is_path_of(ref: ObjectRef, path: str) -> bool:
-    """Whether a request of this path was about the object."""
+    """Whether this Kubernetes API path refers to the object."""
     return path.endswith(f"/{key_of(ref)[1]}/{ref.name}")
 
 

@@ -1,6 +1,8 @@
-"""The oracle of I45: each page is delivered, is resolved when its alert ends, and is not resolved before delivery.
+"""A simulation check ("oracle") that every page reaches its receiver, such as PagerDuty, and is resolved when its alert ends
+(invariant I45).
 
-`Keepers` are the clusters that hold a backup copy of the open pages.
+A resolution must never arrive before its page. This must hold across crashes, so a controller keeps each alert's delivery state
+(a "thread") in its store, and backs up the open pages in some of the clusters.
 """
 
 import json
@@ -20,9 +22,11 @@ from failover.status.condition import Severity
 from .base import Oracle, Runs
 
 COPY_S = 10.0
-"""Seconds of access to a keeper within which a controller must have copied an open page there, allowing for one failed attempt."""
+"""A controller must have backed up an open page after this many seconds of access to a backup cluster, allowing for one failed
+attempt.
+"""
 PATIENCE_S = 400.0
-"""A message that was refused is offered again after five minutes."""
+"""How long to wait for deliveries at the end. It exceeds the five minutes after which a refused message is sent again."""
 
 
 class PagesArrive(Oracle):
@@ -52,6 +56,7 @@ class PagesArrive(Oracle):
         """By open page: for how long the controllers could have copied it."""
 
     def see(self, event: trace.Event) -> None:
+        """Track which pages must be delivered (`due`), and which a crash or a restored store has excusably lost (`forgotten`)."""
         if not self.world.policy.notifiers:
             return
         disk = self.world.disk
@@ -163,7 +168,10 @@ def confirmed_losses(world: SimulatedWorld) -> Iterator[tuple[str, str]]:
 
 
 def stale_open_pages(world: SimulatedWorld) -> list[tuple[str, str]]:
-    """Keys that are open at a receiver, although no condition pages and their region is healthy and not held down."""
+    """List (notifier, alert key) of the pages that are still open at a receiver, although their cause has ended.
+
+    Pages about an outage may stay open while any cluster is unhealthy or in hold-down after flapping.
+    """
     process = world.acting
     if process is None or process.controller is None:
         return []
