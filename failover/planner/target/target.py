@@ -167,8 +167,9 @@ def would_run_partially(group: Group | None, targets: Targets, cluster: ClusterN
 def _may_grow(
     fleet: FleetView, application: Application, target: Target, cluster: ClusterName, capacity: FleetCapacity
 ) -> bool:
-    """Whether the workload may grow in the cluster. Only a failback moves a single writer, and only a deploy spreads an unproven
-    version.
+    """Whether the workload may grow in the cluster.
+
+    Only a failback moves a single writer, and only a deploy spreads a version whose rollout has not succeeded (`unproven`).
     """
     if (
         target.single
@@ -265,6 +266,9 @@ def _empty_extra_clusters(
 def _remove_replicas(
     target: Target, clusters: Collection[ClusterName], replicas: int, weights: Mapping[ClusterName, float]
 ) -> None:
+    """Lowers the goal by up to `replicas`, always in the cluster with the most replicas for its weight, and never below a
+    baseline.
+    """
     goal = target.goal
 
     def turn(name: ClusterName) -> tuple[float, ClusterName]:

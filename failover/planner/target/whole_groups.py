@@ -1,4 +1,9 @@
-"""Adjusts target replica counts so that a cluster runs all workloads of a group or none. A `torn` cluster runs only some."""
+"""Adjusts the replica counts of a failback or `sync`, so that a cluster runs all workloads of a group or none.
+
+A group is a set of workloads that must run together (`together` in the policy). If `web` calls `api`, a cluster that keeps
+`web` must keep a replica of `api` too. `Target.goal` holds the planned counts, and the baseline (`resting`) those of normal
+operation. `homes` are the clusters being failed back to.
+"""
 
 from collections.abc import Collection
 

@@ -1,5 +1,8 @@
-"""Plans the failback of a single writer: stop the writer wherever it may run, then start it in its baseline (`home`) cluster
-(I10).
+"""Plans the failback of a single writer, a workload that must never run in two places (I10).
+
+The writer is stopped wherever it may run, and only then started in the cluster where it normally runs (`homes`). For example, a
+failback from `west` to `east` is refused while `west` is unreachable, because the writer may still run there. `Target.goal`
+holds the planned replicas per cluster, and `resting` those of normal operation.
 """
 
 from failover.model.ids import ClusterName

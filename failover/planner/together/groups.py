@@ -137,6 +137,7 @@ def _states(fleet: FleetView, workload: Workload) -> list[WorkloadState]:
 
 
 def _is_active(fleet: FleetView, application: Application, workload: Workload) -> bool:
+    """Whether the workload runs or is needed anywhere, and so belongs in a group."""
     if workload.released is not None and workload.released.replicas == 0:
         return any(
             wanted(fleet, rule.cluster, workload.ref)

@@ -1,7 +1,9 @@
-"""Works out which replicas would stay unplaced after the loss of each domain, keeping groups of workloads together.
+"""Works out, for `failover survivability`, which replicas would stay unplaced after the loss of each failure domain.
 
-The engine solves all losses at once, with each group restricted to the clusters that run it. A loss is then planned as a full
-evacuation if a group might need another cluster, or if new nodes take priority over a later placement group's capacity.
+The placement engine solves all losses at once, but does not know groups: sets of workloads that must run in the same clusters.
+So each group is restricted to the clusters that already run it. A loss is then planned again as a full evacuation if a group
+might need another cluster, or if new nodes in a preferred cluster take priority over free capacity in a fallback cluster. A
+`case` is one workload's placement request, and a site is a cluster.
 """
 
 from collections.abc import Mapping, Sequence
@@ -21,9 +23,10 @@ from failover.planner.together.placing import place_together
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SimulatedLoss:
-    """One loss. `capacity_lost`: replicas of workloads that run in each cluster, which need no replacement.
+    """Holds the result of one simulated loss.
 
-    `on_new_nodes`: keys of the workloads that its plan puts on new nodes, if it was planned.
+    `capacity_lost` counts lost replicas that need no replacement, because their workload runs a fixed number in each cluster.
+    `on_new_nodes` holds the keys of the workloads that need new nodes, if the loss was planned as a full evacuation.
     """
 
     survival: joint.Survival

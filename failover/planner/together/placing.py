@@ -244,7 +244,10 @@ class _GroupPlan:
         return any(case.loss.unknown for case in self._cases)
 
     def _next_lead(self, short: Sequence[PlacementRequest]) -> PlacementRequest | None:
-        """The divided workload that misses most and has not tried other clusters yet."""
+        """Picks the next workload that may try unopened clusters: the one that misses most replicas and has not tried yet.
+
+        Workloads with `replicas: each` are never picked.
+        """
         able = [
             case
             for case in short
@@ -313,6 +316,7 @@ class _GroupPlan:
         ]
 
     def _divided_request(self, case: PlacementRequest) -> PlacementRequest:
+        """Returns the request for a workload whose total is divided among the clusters, with a minimum in each opened cluster."""
         further = self._unopened if self._lead is not None and self._lead.key == case.key else ()
         case = self._group.restrict(case, {*self._whole, *self._opened, *further})
         lacking = {name: number for name in self._opened if (number := self._lacks(case, name))}
@@ -384,8 +388,10 @@ def _added(case: PlacementRequest, cluster: ClusterName, placed: JointPlacement)
 def _failed_to_start(
     fleet: FleetView, group: Group, cases: Sequence[PlacementRequest]
 ) -> frozenset[ClusterName]:
-    """Clusters in which no replica of a workload starts although it has run elsewhere, and that a run has opened or that have
-    no clients. Any other may still serve a part of its clients.
+    """Returns the clusters to give up on, because none of a workload's replicas start there although it has run elsewhere.
+
+    A cluster counts only if a run added those replicas, or if it has no clients. Any other cluster may still serve some of its
+    clients.
     """
     return frozenset(
         name

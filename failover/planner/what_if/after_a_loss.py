@@ -1,4 +1,9 @@
-"""Works out, for `survivability`, each cluster's share of the clients after a loss, the uncounted scheduling rules, and notes on providers."""
+"""Adds details to what `failover survivability` says about the loss of a region or cluster.
+
+It works out which share of the clients each remaining cluster would get. It lists scheduling rules that the capacity estimate
+ignores, and that may keep replacement replicas from starting. And it warns about a traffic provider whose API runs in one
+region only.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -57,7 +62,7 @@ def _standby_shares(
 
 
 SchedulingRisks = list[tuple[frozenset[ClusterName], ClusterName, str]]
-"""The clusters that run a workload, one that could take its replicas, and why they may not start there."""
+"""Each entry is (the clusters that run a workload, a cluster that could take its replicas, why they may not start there)."""
 
 
 def uncounted_rules(fleet: FleetView) -> SchedulingRisks:

@@ -1,4 +1,10 @@
-"""Checks whether a standby controller (`heir`) could carry out the failover if the leader is lost with its region."""
+"""Checks, for `failover survivability`, whether a standby controller could carry out the failover if the leader is lost with its
+region.
+
+For example, a standby without access to the DNS zone of `shop` could not move its traffic. An `heir` is a standby that may
+become the next leader. A controller's `lacks` lists the clusters and zones that it cannot use, and `checked` says whether it
+has tested its access.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 
