@@ -1,7 +1,7 @@
-"""DNS zones: the only package that talks to DNS providers.
+"""Reads and changes DNS zones. This is the only package that talks to DNS providers.
 
-Lives here: adapters that implement `model.ports.DNSZone`, one folder for each provider. May
-not live here: decisions about records (planner), permits (execution), Kubernetes. Vendors' SDKs are imported at the first use.
+Each provider has a folder with an adapter that implements `model.ports.DNSZone`. Vendors' SDKs are imported at first use.
+Adapters do not decide which records to change (`planner`) or whether that is allowed (`execution`), and do not use Kubernetes.
 """
 
 from collections.abc import Callable, Mapping

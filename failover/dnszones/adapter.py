@@ -1,4 +1,8 @@
-"""The base class of every DNS adapter: the parts of the DNSZone port that do not depend on the provider."""
+"""The base class of every DNS provider's adapter, with the behaviour that does not depend on the provider.
+
+A change needs a `Permit`, the safety rules' time-limited approval. A *fence* is a TXT record that names the current leader, so
+that a former leader's changes fail. *Scratch* records are the temporary records of a DNS selftest.
+"""
 
 import asyncio
 from abc import ABC, abstractmethod
@@ -30,7 +34,11 @@ from failover.model.zones import Zone, ZoneServer
 
 
 class ZoneAdapter(DNSZone, ABC):
-    """One zone of the policy. `entry`: its document; `where`: how errors name it."""
+    """Reads and changes one DNS zone.
+
+    `entry` is the zone's document in the policy, and `around` what the rest of the policy means for it. `where` names the zone
+    in error messages.
+    """
 
     def __init__(self, zone: Zone, *, mono: Callable[[], float]) -> None:
         self.name = zone.name
@@ -70,7 +78,7 @@ class ZoneAdapter(DNSZone, ABC):
         return await resolver_answers(self.entry, record_sets)
 
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
-        """Asks the zone's name servers; for a private zone, its resolvers."""
+        """Finds disabled routing records that the zone's name servers (for a private zone, its resolvers) still return."""
         servers = (
             self.entry.resolvers if self.private or not self.entry.authoritative else self.entry.authoritative
         )

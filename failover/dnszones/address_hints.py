@@ -1,5 +1,7 @@
-"""Address hints of HTTPS records. Clients may connect to them without asking for A and AAAA (RFC 9460 section 7.3), so they
-change together with the addresses.
+"""Keeps the `ipv4hint` and `ipv6hint` of HTTPS records in step with a name's A and AAAA records.
+
+Clients may connect to a hinted address without asking for A and AAAA (RFC 9460 section 7.3). So when the address of `east`
+leaves the A record, it must leave the hints too.
 """
 
 import re
@@ -20,7 +22,7 @@ class ServiceBinding(NamedTuple):
 
 
 def binding_of(text: str, owner: str) -> ServiceBinding:
-    """The record in a zone file's text. A record that is not understood has no target and no parameters."""
+    """Parses the zone-file text of the record at the name `owner`. Text that is not understood gives no target or parameters."""
     priority, target, parameters = (*text.split(maxsplit=2), "", "", "")[:3]
     target = target.lower()
     return ServiceBinding(
@@ -35,10 +37,10 @@ def hinted_addresses(parameters: str, kind: RecordType) -> tuple[str, ...]:
 
 
 def with_addresses(text: str, record_set: RecordSet) -> str:
-    """The HTTPS record at the name of an address set, with the set's addresses as its hints.
+    """Returns the HTTPS record `text` with its hints replaced by the addresses of `record_set`.
 
-    Unchanged if it has no such hints, or if it sends clients to another name. Of weighted addresses the hints name those of
-    the greatest weight, because hints have no weights.
+    The record stays unchanged if it has no such hints, or sends clients to another name. Hints have no weights, so only the
+    addresses with the greatest weight are used.
     """
     binding = binding_of(text, record_set.name)
     if binding.target or binding.alias:

@@ -45,7 +45,10 @@ class RdsRegion:
     async def call(
         self, service: str, action: str, *, before_change: Callable[[], None] | None = None, **arguments: Any
     ) -> dict[str, Any]:
-        """`action`: as IAM names it. `before_change`: marks a change, and is called right before the signed request leaves."""
+        """Sends one AWS request and returns its response. `action` is the name that IAM uses, such as `DescribeDBClusters`.
+
+        A request that changes something passes `before_change`, which is called right before the signed request leaves.
+        """
         work = partial(self._call, service, action, before_change, arguments)
         return await asyncio.get_running_loop().run_in_executor(self._pool, work)
 

@@ -1,4 +1,8 @@
-"""Finds CloudNativePG settings and missing permissions that would block or revert a member's role change. Read-only."""
+"""Finds CloudNativePG settings and missing permissions that would block or undo a database failover. Changes nothing.
+
+A *member* is the CloudNativePG Cluster in one Kubernetes cluster, and its `spec.replica` makes it the primary or a standby. For
+example, Argo CD would put that field back after a promotion, unless it is told to ignore the field.
+"""
 
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from typing import Any
@@ -70,7 +74,7 @@ async def problems_of(
 
 
 async def _dry_runs(cluster: KubeCluster, member: DatabaseMember) -> PermissionProblem | None:
-    """Checks with dry runs that the operator's webhook accepts a patch, and that the fence rejects a former leader's."""
+    """Checks with dry runs that the Cluster can be patched, but not by a controller that no longer leads."""
     name, path = cluster.name, path_of(member)
     try:
         await cluster.direct.try_patch(path, {})

@@ -1,4 +1,9 @@
-"""The DatabaseDriver for CloudNativePG. A "look" (poll) reads the Cluster resource and the status of its primary instance."""
+"""Monitors, promotes, demotes and stops PostgreSQL databases that the CloudNativePG operator runs.
+
+A *member* is the CloudNativePG Cluster in one Kubernetes cluster: for example the primary (`writer`) in `east` and a standby
+database (`copy`) in `west`. Each member has one or more *instances* (pods). To *fence* a member is to stop all its instances,
+so that it accepts no writes. Every change is a patch of the Cluster resource.
+"""
 
 import asyncio
 import re
@@ -61,6 +66,7 @@ class CloudNativePGDriver:
     # -- looking -------------------------------------------------------------------------------------------------------
 
     async def look(self, cluster: ClusterName) -> MemberReport:
+        """Polls one member for its role and WAL position, from the Cluster resource and its primary instance."""
         until = self._clock.now().mono + MEMBER_POLL_TIMEOUT_S - SPARE_S
         settings = await self._read(cluster)
         if (configured := settings.configured) is MemberRole.STOPPED:
@@ -141,6 +147,7 @@ class CloudNativePGDriver:
         )
 
     async def _poll_fenced(self, cluster: ClusterName, settings: CnpgSettings, until: float) -> Instance:
+        """Polls all instances of a fenced member. A new stop counts only if a second poll confirms it."""
         api, namespace = self._cluster(cluster).direct, self._members[cluster].namespace
         instance = await ask_all_instances(api, namespace, settings, self._remaining_s(until))
         if instance.role is MemberRole.STOPPED and self._stopped_in.get(cluster) != settings.version:

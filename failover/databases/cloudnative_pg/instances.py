@@ -1,5 +1,6 @@
-"""Reads PostgreSQL's state from the instance managers in a member's pods. Their errors may contain a password and are never
-quoted.
+"""Reads PostgreSQL's actual role and WAL position from the pods (instances) of a CloudNativePG Cluster.
+
+The answers come from CloudNativePG's instance manager in each pod. Its errors may contain a password and are never quoted.
 """
 
 import asyncio

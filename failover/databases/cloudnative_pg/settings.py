@@ -1,5 +1,8 @@
 """Parses a CloudNativePG Cluster resource: the configured role and any operator action in progress. No I/O.
 
+Each Cluster is one *member* of a replicated database: the primary (`writer`) or a standby database (`copy`). A member is
+*fenced* if an annotation tells the operator to stop all its instances.
+
 The actual role and WAL position never come from here, because the status says `healthy` even for an isolated or stopped member.
 """
 
@@ -134,6 +137,7 @@ class CnpgSettings(CnpgShape):
 
     @property
     def commit_obstacle(self) -> str:
+        """Says why commits would block for lack of synchronous standbys, or returns ""."""
         needed, has = self.standbys_needed, max(0, self.status.ready_instances - 1)
         if has >= needed:
             return ""

@@ -1,5 +1,8 @@
-"""Combines the responses of a member's Patroni instances into one observed state (`Look`), and builds the configuration patches
-that change its role. In names, a "copy" is a standby database.
+"""Interprets the responses of Patroni's REST API, and builds the configuration patches that promote or demote a database.
+
+A *member* is one Patroni cluster: for example the primary (`writer`) in `east`, or the standby database (`copy`) in `west`. The
+responses of its *instances* (PostgreSQL servers) are combined into one `MemberReport`. Here, *leader* means Patroni's leading
+instance within one member.
 """
 
 import re
@@ -102,8 +105,8 @@ def member_state(
 ) -> MemberReport:
     """Combines the statuses of the instances that answered (at least one) into the member's state.
 
-    `config`: None if it could not be read. `must_replay`: the instances that may have written last. The member hands over only
-    once they run as standbys.
+    `config` is None if it could not be read. `must_replay` names the instances that may have written last. Only once they all
+    run as standbys does the report give a `handover`: the WAL position that the next primary must reach.
     """
     name, standby = leader_of(statuses), standby_settings(config or {})
     leader = statuses[name] if name is not None else None
@@ -194,6 +197,7 @@ def _sanitised_state(state: str) -> str:
 def _why_unsteady(
     statuses: Mapping[str, PatroniStatus], leader: PatroniStatus | None, told: MemberRole
 ) -> str:
+    """Describes the election or role change under way, or returns "". `told` is the configured role."""
     if leader is None or leader.cluster_unlocked or sum(one.leads for one in statuses.values()) > 1:
         return "the Patroni instances have not agreed on a leader"
     primary = leader.writes or any(one.role == "primary" for one in statuses.values())
@@ -205,6 +209,7 @@ def _why_unsteady(
 
 
 def _obstacle(statuses: Mapping[str, PatroniStatus], config: Mapping[str, Any]) -> str:
+    """Says what prevents a safe role change, or returns ""."""
     for name, one in statuses.items():
         version = tuple(map(int, re.findall(r"[0-9]{1,4}", one.patroni.version)[:2]))
         if version < VERSION_MIN:
@@ -232,6 +237,7 @@ def version_of(config: Mapping[str, Any]) -> str:
 
 
 def source_of(database: Database, cluster: ClusterName, standby: Mapping[str, Any]) -> ClusterName | None:
+    """Returns the member from which `cluster` is configured to replicate, or None if no member matches."""
     for one in members_at_source_host(database, standby):
         if one.cluster != cluster and str(one.port) == str(standby.get("port") or 5432):
             return one.cluster

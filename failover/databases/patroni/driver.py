@@ -1,5 +1,7 @@
-"""The DatabaseDriver for Patroni. Each member is one Patroni cluster, which is a standby database if its configuration has
-`standby_cluster`. A "look" is one poll of a member's state.
+"""Monitors, promotes, demotes and stops PostgreSQL databases that Patroni manages.
+
+Each *member* of a database is one Patroni cluster with one or more instances. It is a standby database if its configuration has
+`standby_cluster`, and otherwise the primary (`writer`). To *fence* a member is to stop it, so that it accepts no writes.
 """
 
 import asyncio
@@ -82,6 +84,7 @@ class PatroniDriver:
         self._streamed: set[ClusterName] = set()
 
     async def look(self, cluster: ClusterName) -> MemberReport:
+        """Polls one member for its role and WAL position."""
         read = await self._read(self._database.member(cluster))
         pods, names = read.pods, [one.name for one in read.instances]
         fenced = pods is not None and pods.replicas == 0
@@ -123,8 +126,9 @@ class PatroniDriver:
         )
 
     async def _read(self, member: DatabaseMember, patience: float = 1.0) -> MemberAnswers:
-        """Reads a member's pods, statuses and configuration. With `urls`, queries the instances and the API server in parallel,
-        because either may be down.
+        """Reads a member's pods, statuses and configuration. `patience` multiplies the timeouts.
+
+        With `urls`, queries the instances and the API server in parallel, because either may be down.
         """
         read, began = MemberAnswers(), asyncio.get_running_loop().time()
         first, whole = began + STATUS_TIMEOUT_S * patience, began + POLL_TIMEOUT_S * patience

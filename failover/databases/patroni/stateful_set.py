@@ -1,4 +1,8 @@
-"""The StatefulSet of a Patroni member: its pods, and the fence that scales it to 0."""
+"""Reads and scales the StatefulSet that runs one Patroni cluster (a *member* of a replicated database).
+
+To keep an old primary from accepting writes, `failover` *fences* it: the StatefulSet is scaled to 0, and its replica count is
+saved in an annotation. Lifting the fence restores that count.
+"""
 
 import re
 from dataclasses import dataclass
