@@ -1,5 +1,7 @@
-"""Builds the bundle in which a policy is pushed and stored: the text of its files, and its rendered manifests without Secret
-values.
+"""Builds the bundle: the form in which `failover policy push` sends a policy to the controller, and in which it is stored.
+
+A bundle holds the text of the policy files and the applications' rendered manifests. Every viewer can read it, so a Secret's
+values are replaced by a digest; such a manifest is `withheld`. A manifest's `varied` holds its per-cluster variants.
 """
 
 import json
@@ -36,7 +38,7 @@ class Bundle:
     files: Mapping[str, str]
     manifests: tuple[Manifests, ...] = ()
     teams: tuple[TeamPush, ...] = later(())
-    """The teams' pushes, which apply on top of the platform's bundle and are sent and stored separately."""
+    """What application teams have pushed on top of this bundle. Their pushes are sent and stored separately."""
 
 
 def bundle_of(result: LoadResult, directory: Path, key: bytes) -> Bundle:
@@ -135,9 +137,9 @@ def documents_by_name(bundle: Bundle, kind: str) -> dict[str, Any]:
 
 
 def rolled_back(earlier: Bundle, current: Bundle) -> Bundle:
-    """The earlier bundle with the users and token digests of the current one: a revoked token must stay revoked.
+    """Returns the bundle for a policy rollback: `earlier`, with the users and token digests of `current`.
 
-    A file that has to change for that loses its comments.
+    A revoked token must stay revoked. A file that has to change for that loses its comments.
     """
     present = {name: _documents(text) for name, text in current.files.items()}
     tokens = {key: holder.get(key[0]) for found in present.values() for key, holder in _token_holders(found)}

@@ -85,7 +85,10 @@ CHANGES_PER_SECOND = {Profile.BALANCED: 40.0, Profile.FAST: 100.0}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Parsed:
-    """One valid document with its source positions. `repaired`: valid only without some of its fields, so used for checks only."""
+    """Holds one validated document, and its file and line positions (`marked`).
+
+    A `repaired` document became valid only after some fields were dropped, so it is used for further checks only.
+    """
 
     document: Any
     marked: MarkedDocument
@@ -103,9 +106,9 @@ def documents_of(parsed: Iterable[Parsed], kind: type) -> list[Parsed]:
 
 
 def compile_policy(parsed: Sequence[Parsed], workloads: Workloads | None = None) -> Policy:
-    """The policy of documents that passed every check. The order of files and documents does not matter.
+    """Builds the `Policy` from documents that passed every check. The order of files and documents does not matter.
 
-    `workloads`: those of each application's manifests.
+    `workloads` lists, for each application, the workloads found in its manifests.
     """
     of_manifests = workloads or {}
     fleets = documents_of(parsed, FleetDocument)
@@ -388,7 +391,9 @@ def identifiers_of(one: DNSDocument) -> Mapping[str, str]:
 
 
 def _dns(one: DNSDocument, placed: tuple[ClusterName, ...]) -> list[DNSName]:
-    """The record set at each provider: each is changed, fenced and read back by itself."""
+    """Returns one `DNSName` for each zone of a `dns` entry, because each provider's record is changed, fenced and read back
+    separately.
+    """
     return [
         DNSName(
             name=absolute_name(one.name),

@@ -1,4 +1,8 @@
-"""Loads a pushed bundle. Its policy may name only files inside one folder, and only programs that the controller allows."""
+"""Loads a bundle, the policy files sent by `failover policy push`, and limits what it may use on the controller's machine.
+
+The policy may name only files inside the controller's `--secrets` folder, and only programs listed in `--allow-exec`.
+Otherwise, whoever may push a policy could make the controller read any file or run any program.
+"""
 
 import json
 import os
@@ -47,7 +51,9 @@ def is_safe_relative_path(name: str) -> bool:
 
 
 def load_bundle(bundle: Bundle, confinement: Confinement | None = None) -> LoadResult:
-    """The policy of a bundle. It opens no file. Without a confinement, paths are not checked. Raises PolicyError."""
+    """Compiles a bundle into a policy, without opening any file. Without a `confinement`, paths are not checked. Raises
+    PolicyError.
+    """
     _raise_if_any(_format_problems(bundle))
     root = Path(confinement.secrets) if confinement and confinement.secrets else NO_SECRETS_FOLDER
     try:
@@ -116,6 +122,7 @@ def _is_well_formed(item: Manifest) -> bool:
 
 
 def named_files(policy: Policy) -> Iterator[str]:
+    """Yields the paths of the kubeconfigs, CA bundles and credential files that the policy refers to. An unset path is empty."""
     for entry in policy.fleet.clusters:
         yield from (*split_path_list(entry.access.kubeconfig), entry.data_probe.ca_file)
     yield from (one.data_probe.ca_file for one in policy.applications if one.data_probe is not None)
@@ -125,7 +132,7 @@ def named_files(policy: Policy) -> Iterator[str]:
 
 
 def with_files_in(policy: Policy, folder: Path) -> Policy:
-    """The policy with each of its `named_files` in this folder."""
+    """Returns the policy with every file path redirected to the file of the same name in `folder`."""
 
     def moved(holder: Any, *fields: str) -> Any:
         paths = {

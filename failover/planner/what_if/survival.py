@@ -1,12 +1,12 @@
-"""Simulates the loss of every failure domain, or pair of them, and reports what the fleet could not replace.
+"""Simulates the loss of every failure domain, or pair of them, for `failover survivability`, and reports what could not be
+replaced.
 
-`survivability(snapshot, policy) -> Survivability`. Assumes nothing but the loss: capacity, placements and rules are
-those of the snapshot, and a cluster that is unknown or no eligible target takes nothing. A cluster where an
-application fails its check cannot serve that application.
+Capacity, placements and rules are those of the current snapshot. An unknown or ineligible cluster takes no replicas, and a
+cluster where an application fails its check cannot serve that application.
 
-Only losses that automation can repair alone count as survived: an application with a lost single writer waits for a
-person, and a loss that too few vantages would see starts no run. A domain with a cluster without a recent inventory may
-run more than is known, so its loss never counts as survived.
+A loss counts as survived only if automation can repair it alone. A lost single writer (a workload that must never run twice)
+waits for a person, and a loss that too few vantages would see starts no run. A cluster without a recent inventory may run more
+than is known, so its loss never counts as survived.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -117,8 +117,10 @@ class IdleWorkload:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Survivability:
-    """All outcomes, widest domains first. `unknown`: why some clusters count for nothing. `witnesses`: of each region's loss.
-    `idle`: workloads that lose nothing because they run nowhere.
+    """Holds the outcomes of all simulated losses, widest domains first.
+
+    `unknown` says why some clusters cannot take replicas. `witnesses` lists the vantages that would detect each region's loss.
+    `idle` lists the workloads that lose nothing because they run nowhere.
     """
 
     outcomes: tuple[LossOutcome, ...]
@@ -364,6 +366,7 @@ def _outcome(
     cases: Mapping[str, PlacementRequest],
     blind: BlindVantages,
 ) -> LossOutcome:
+    """Converts one simulated loss into an outcome, and finds the `survives` objectives that it breaks."""
     found = surveyed.survival
     sites = frozenset(ClusterName(site) for site in found.domain.sites)
     short = tuple(

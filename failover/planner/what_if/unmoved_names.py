@@ -1,4 +1,8 @@
-"""Finds the DNS names that would keep clients at lost clusters, or might, whatever happens to the replicas."""
+"""Finds, for `failover survivability`, the DNS names that would or might keep sending clients to lost clusters.
+
+Replacement replicas do not help if DNS cannot follow. The zone may be unreadable, the records unwritable, or the name may have
+no other cluster to point to. The DNS provider's API may also be in the lost region, as Route 53's is in us-east-1.
+"""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
