@@ -1,4 +1,9 @@
-"""Refuses changes that must never reach a provider, whatever the guards decided (I13, I14, I15, I22)."""
+"""The last check of a DNS change: refuses what must never reach a provider, whatever the earlier safety rules decided.
+
+Examples are an empty record set, a name outside the zone, and weights that are all 0 (invariants I13, I14, I15, I22). The
+change must also match its `Permit`, the safety rules' approval, and respect the *fence*: the TXT record with the owner and the
+leader's term (`epoch`). A `steered` record set belongs to another tool, and `failover` only shifts traffic within it.
+"""
 
 import dns.name
 
@@ -21,7 +26,7 @@ FENCE_TTL_S = 60
 
 
 def refuse_unsafe_change(zone: Zone, permit: Permit, change: ZoneChange) -> None:
-    """Raise Rejected or FencedOff for a change that breaks one of the rules below."""
+    """Raises FencedOff if the fence belongs to a newer leader or another owner, and Rejected for any other unsafe change."""
     where = f"zone {zone.name}, application {change.application}"
     if not (permit.target == zone.name == change.zone):
         raise Rejected(

@@ -1,4 +1,8 @@
-"""Explains why a compare-and-swap failed, by comparing the change with the zone's present records."""
+"""Explains why a DNS provider refused a conditional change, by comparing the change with the zone's present records.
+
+A change applies only if the records are still as they were read. That includes the *fence*, the TXT record that names the
+owning installation and its leader. So either somebody edited a record, or another controller has taken over.
+"""
 
 from failover.dnszones.wire.names import canonical_record_set
 from failover.model.errors import Conflict, FencedOff, TargetError
@@ -11,8 +15,9 @@ class UnexplainedConflict(Conflict):
 
 
 def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetError:
-    """FencedOff if a newer or foreign fence is in the zone: stop. Otherwise Conflict: plan again. `said`: the
-    provider's words.
+    """Returns the error for a refused change. `said` is the provider's message.
+
+    That is FencedOff if the fence is newer or another owner's, and the caller must stop. Otherwise it is Conflict: plan again.
     """
     where = f"zone {change.zone}, application {change.application}"
     fence, managed = state.fence(change.application), change.fence_after
@@ -43,7 +48,7 @@ def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetE
 
 
 def _data_of(record_set: RecordSet | None) -> tuple[object, ...]:
-    """All but the TTL, in canonical form; unchanged if a value does not fit the type."""
+    """Returns a record set's contents without the TTL, for comparison. Values are normalised if they fit the record type."""
     if record_set is None:
         return ()
     try:

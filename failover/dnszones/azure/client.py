@@ -45,7 +45,10 @@ class AzureResourceMissing(NotFound):
 
 
 class AzureClient(VendorClient):
-    """One management client, such as `azure.mgmt.dns.DnsManagementClient`. `last_check` runs after the token was fetched."""
+    """Wraps one management client, such as `azure.mgmt.dns.DnsManagementClient`.
+
+    `last_check` raises if a change may no longer be sent. It runs right before each write, after the token was fetched.
+    """
 
     extra = "azure"
 

@@ -1,7 +1,8 @@
-"""The adapter for public zones at Azure DNS, which has no atomic batch.
+"""Reads and changes public zones at Azure DNS, which cannot change several record sets atomically.
 
-A change writes one record set at a time under `If-Match`: additions first, removals last, and then the fence. A written fence
-therefore proves that the whole change was applied.
+The *fence* is an application's TXT record with the *epoch*, a number that rises with each new leading controller. A change
+writes one record set at a time under `If-Match`: additions first, removals last, and then the fence. A written fence therefore
+proves that the whole change was applied.
 
 Until the fence has a new leader's epoch, that leader marks the record sets with the epoch in their metadata, and removes the
 mark afterwards. A former leader reads the fence after the record sets, so the mark, the newer fence or a changed ETag stops it.
@@ -197,7 +198,7 @@ class AzureZone(RereadingZone):
             )
 
     async def _submit_with_retries(self, delta: Delta, require_permit: Callable[[], None]) -> str:
-        """Raises OutcomeUnknown if only a part was written: the zone has to be read again."""
+        """Writes the record sets one by one. Raises OutcomeUnknown if only some were written: the zone has to be read again."""
         moves = sorted(old_and_new_rows(delta), key=lambda move: _write_order(*move))
         for written, (old, new) in enumerate(moves):
             one = Delta(deletions=(old,) if old else (), additions=(new,) if new else ())

@@ -118,6 +118,7 @@ class CloudDNSZone(ProviderZone):
     def _grouped(
         self, listed: Sequence[Mapping[str, Any]], names: Collection[str] | None
     ) -> dict[RecordKey, ProviderRecords]:
+        """Converts the API's record sets and keys them by name and type. Keeps only `names`, if given."""
         found = [_records(item) for item in listed if item["type"] in LISTED]
         return {(item.name, item.kind): item for item in found if names is None or item.name in names}
 
@@ -232,6 +233,7 @@ class CloudDNSZone(ProviderZone):
             raise self._unreadable(why_malformed(error)) from None
 
     def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Returns the zone's public name servers, and warnings about quotas. Raises Rejected if the zone has another domain."""
         found = self._ask("GET", self._zone_path)
         if absolute_name(str(found.get("dnsName", "."))) != self._apex:
             raise Rejected(

@@ -1,10 +1,11 @@
-"""Translates a change into one batch of Cloudflare's API, preserving each record's attributes.
+"""Translates a DNS change into one batch of Cloudflare's API, preserving each record's comment, tags and settings.
 
-A record is patched only if its TTL or value changes. The attributes of a removed address are saved in a "note": the TXT record
-`_failover-kept.<name>`, which is deleted when the address returns. The comment and tags become the note's own, so they stay out
-of public DNS.
+When the address of `east` is removed, its attributes are saved in a *note*: the TXT record `_failover-kept.<name>`. When the
+address returns, they are restored and the note is deleted. The comment and tags become the note's own, so they stay out of
+public DNS.
 
-If the record was reused for another address (a "loan"), the note has its id, and the original address returns to that record.
+If the record is instead reused (`lent`) for the address of `west`, the note has its id, and the address of `east` later returns
+to that record. A record is patched only if its TTL or value changes.
 """
 
 import re
@@ -50,7 +51,7 @@ def ttl_seconds(record: ApiRecord) -> int:
 
 
 def batch_of(delta: Delta, listed: Mapping[RecordKey, ProviderRecords], *, salt: str) -> Batch:
-    """The lists `deletes`, `patches` and `posts`. Raises Conflict for records that were not read."""
+    """Builds the batch's lists `deletes`, `patches` and `posts`. Raises Conflict for records that were not read."""
     batch: Batch = {}
     for old, new in old_and_new_rows(delta):
         held = old.held if old else ()
@@ -69,6 +70,7 @@ def batch_of(delta: Delta, listed: Mapping[RecordKey, ProviderRecords], *, salt:
 def _record_operations(
     held: tuple[ApiRecord, ...], new: ProviderRows, kept: tuple[ApiRecord, ...], salt: str
 ) -> Iterator[Operation]:
+    """Yields the operations that turn the existing records (`held`) into `new`. `kept` are the name's existing notes."""
     proxied = {bool(one.get("proxied")) for one in held}
     usual: dict[str, Any] = {"proxied": any(proxied)}
     if new.ttl == AUTO_TTL_S and any(one["ttl"] == AUTO_TTL for one in held):
@@ -125,7 +127,7 @@ def _reuse_marker(record: ApiRecord) -> str:
 
 
 def _capital_bits(record: ApiRecord) -> int:
-    """One bit for each capital letter of a record's content. The bits keep the spelling of a target and do not show it."""
+    """Returns a bit mask of the capital letters in a record's content, to restore a CNAME's spelling without revealing it."""
     return sum(1 << place for place, letter in enumerate(record["content"]) if letter.isupper())
 
 

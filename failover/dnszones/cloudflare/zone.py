@@ -1,4 +1,9 @@
-"""Zones at Cloudflare. One batch, which is one transaction, holds a change and its fence."""
+"""Reads and changes DNS zones at Cloudflare.
+
+A change is sent as one batch, which is one transaction. The batch also replaces the *fence*, the TXT record that names the
+leading controller. Name servers do not show the real values of proxied records and flattened CNAMEs, so those are verified
+through the API.
+"""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
@@ -157,7 +162,7 @@ class CloudflareZone(RereadingZone):
         return (*problems, *as_zone_problems(self.entry, (), [sentence] if why else []))
 
     async def verify(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
-        """The name servers show the records that are not proxied, and the API shows the others."""
+        """Checks that the record sets are in effect: proxied and flattened ones through the API, the others at the name servers."""
         wanted = [canonical_record_set(one) for one in record_sets if not one.unwritable]
         try:
             await self._learn_flattening(wanted)
@@ -185,7 +190,10 @@ class CloudflareZone(RereadingZone):
         return bool(self._proxied.get(held.name)) or (held.record_type is RecordType.CNAME and flattened)
 
     async def _learn_flattening(self, wanted: Sequence[RecordSet]) -> None:
-        """A CNAME is flattened by a setting of its record or of the zone, or because its target is proxied. Raises TargetError."""
+        """Finds out which CNAMEs Cloudflare answers with addresses (flattens). Raises TargetError.
+
+        A CNAME is flattened by a setting of its record or of the zone, or because its target is proxied.
+        """
         aliases = [one for one in wanted if one.record_type is RecordType.CNAME]
         inside = {
             value for one in aliases for value in one.values if absolute_name(value).is_subdomain(self._apex)
@@ -211,6 +219,7 @@ class CloudflareZone(RereadingZone):
         return await super().ask_resolvers(seen) if seen else ()
 
     def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Returns the zone's name servers and setup warnings. Raises Rejected for a partial zone or another domain."""
         answer = self._client.ask(lambda sdk: sdk.zones.with_raw_response.get(zone_id=self.entry.hosted_zone))
         try:
             zone = answer["result"]
@@ -257,7 +266,7 @@ class CloudflareZone(RereadingZone):
         return [fence, [*keys, *(note_key(name) for name, _ in keys)]]
 
     def _delta(self, change: ZoneChange, hints: MovedHints = NO_HINTS) -> Delta:
-        """The batch is made here, while the records are those that were just compared."""
+        """Builds Cloudflare's batch now, while the records last read are still those that were compared with the change."""
         delta = super()._delta(change, hints)
         return Delta(additions=(batch_of(delta, self._last_read, salt=self.entry.hosted_zone),))
 

@@ -1,4 +1,8 @@
-"""Verifies a change through the provider's API, which shows what name servers cannot: weights, routing records and progress."""
+"""Verifies a DNS change through the provider's API, which shows what name servers cannot.
+
+A DNS answer reveals neither the weights of the records, nor whether the provider is still applying the change. The API's result
+is returned as a `ServerAnswer`, as if the API were one more name server.
+"""
 
 from collections.abc import Awaitable, Callable, Sequence
 from enum import Enum
@@ -109,8 +113,10 @@ class ApiReadBack:
 
 
 def _is_listed(wanted: RecordSet, found: RecordSet | None) -> bool:
-    """Whether `found` matches. For a steered DNS name only the records that failover changed count, since the owner may change the
-    others.
+    """Whether the record set that the API shows (`found`) matches `wanted`.
+
+    If another tool owns the records (`steered`), only those that failover changed count, since the owner may change the others.
+    `resting` lists those records with their original weights.
     """
     if found is None or not wanted.steered:
         return wanted.same_data(found)

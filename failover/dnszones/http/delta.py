@@ -1,4 +1,9 @@
-"""Translates one atomic change into the objects that a provider's API deletes and creates."""
+"""Translates one atomic DNS change into the objects that a provider's API must delete and create.
+
+Besides the records themselves, a change replaces two kinds of TXT record. The *fence* names the leading controller. The
+*baseline* record saves the original (`resting`) weights for the failback, for example when a drain sets `east` to 0. A
+`steered` record set belongs to another tool, so only its weights or health checks change.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -39,11 +44,11 @@ class ProviderObjects(ABC):
 
     @abstractmethod
     def objects_of(self, record_set: RecordSet) -> tuple[Any, ...]:
-        """The objects of a record set that we write."""
+        """Returns the provider's objects for a record set that failover writes."""
 
     @abstractmethod
     def with_values(self, held: Any, values: Sequence[str]) -> Any:
-        """The object of a plain record set, with other values."""
+        """Returns a copy of the unweighted record object `held`, with its values replaced."""
 
     @abstractmethod
     def txt_object(self, name: str, values: Sequence[str], ttl: int) -> Any:
@@ -73,10 +78,10 @@ def delta_of(
     checks: HealthCheckIds,
     apex: dns.name.Name,
 ) -> Delta:
-    """The deletions and additions for a change. Deletes the records last read (`listed`), or else those failover would have
-    written.
+    """Returns the deletions and additions for a change, including the address `hints` of HTTPS records.
 
-    Raises Conflict if a record set that is steered or has baseline weights differs from what was last read.
+    A deletion names the records as last read (`listed`), or else as failover would have written them. Raises Conflict if a
+    record set that is steered or has baseline weights differs from what was last read.
     """
     parts = [
         part for item in change.changes for part in _record_set_deltas(item, objects, listed, as_read, checks)

@@ -1,4 +1,8 @@
-"""Checks a change's permit after its credentials were fetched, right before its request is sent (I22)."""
+"""Checks at the last moment before sending a DNS change that this controller may still make it (invariant I22).
+
+A change's *permit* expires before the leader's lease does. A provider's SDK may spend a long time fetching credentials, so the
+permit is checked after that, from a hook inside the SDK.
+"""
 
 import threading
 from collections.abc import Callable, Iterator
@@ -11,19 +15,19 @@ CONNECT_MAX_S = 3.0
 
 
 class PreSendCheck(threading.local):
-    """Calls, in the thread that sends a change, the check of its permit. The SDK has to call it after its last wait."""
+    """The hook that the SDK must call after its last wait. It runs the check that the sending thread has set with `of`."""
 
     _check: Callable[[], None] | None = None
 
     def __call__(self) -> None:
-        """Raises what the check raises, and Rejected for a change that has none: it is then not sent."""
+        """Runs the check and raises what it raises. Raises Rejected if no check is set, so that the change is not sent."""
         if self._check is None:
             raise Rejected("the DNS change was not sent, because the safety checks have not approved it")
         self._check()
 
     @contextmanager
     def of(self, check: Callable[[], None]) -> Iterator[None]:
-        """Check this permit for what the thread sends in the block."""
+        """Sets `check` for all changes that this thread sends inside the `with` block."""
         self._check = check
         try:
             yield
