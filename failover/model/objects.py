@@ -1,6 +1,7 @@
-"""The Kubernetes objects that an application keeps in several clusters: their desired state, live state and ownership.
+"""The Kubernetes objects that failover deploys to an application's clusters: their desired state, live state and ownership.
 
-A cluster's ledger lists the objects that failover manages there.
+A cluster's ledger lists the objects that failover manages there. A registration is a webhook configuration or an APIService.
+`later(x)` declares a field with the default x, which is left out of the JSON while it has that value.
 """
 
 from collections.abc import Mapping
@@ -203,7 +204,7 @@ class Traits:
     webhook: WebhookRole | None = later(None)
     serves: tuple[ObjectRef, ...] = later(())
     template: ObjectRef | None = later(None)
-    """Of a Rollout: the object of its `workloadRef`."""
+    """For an Argo Rollout: the object that its `workloadRef` names."""
     due_once: bool = later(False)
     """Set for a CronJob that must run in only one cluster of the fleet."""
     pauses_in_standby: bool = later(False)
@@ -225,11 +226,11 @@ over.
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Manifest:
-    """One object as its file says, without `status` and without the replicas of a workload.
+    """One object from an application's manifest files, without `status` and without the replicas of a workload.
 
-    `body`: canonical JSON. `varied`: bodies of the clusters for which an override holds. `replicas`: of a workload, over
-    all clusters; None where an autoscaler owns them, and for other kinds. `requests`: of one replica. `place`: file and
-    line. `secret`: the body must never be stored or shown. `withheld`: a pushed Secret, whose bodies hold only their digests.
+    `body` is canonical JSON, and `varied` holds the bodies for clusters with overrides. `replicas` is a workload's total over
+    all clusters; None if it is autoscaled, and for other kinds. `requests` are per replica. `place` is the file and line. A
+    `secret` body must never be stored or shown. `withheld` marks a pushed Secret, whose bodies hold only their digests.
     """
 
     ref: ObjectRef
@@ -282,9 +283,9 @@ class WantedObject:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Release:
-    """One version of an application's objects: for each cluster of its placement, in the order of creation.
+    """One version of an application: the objects that each of its clusters should have, in the order of creation.
 
-    `version`: names it; the same objects give the same version.
+    The same objects always give the same `version`.
     """
 
     application: ApplicationName
@@ -358,12 +359,13 @@ class FieldConflict:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectState:
-    """One object in one cluster as read. `exists` False: the cluster answered that it is not there.
+    """The live state of one object in one cluster. `exists` is False if the cluster answered that the object is absent.
 
-    `digest`, `application`: what our annotation and label say, "" without one. `differs`: fields that an apply would change,
-    by the server's own dry run; None: not asked. `refused`: why the server would refuse it, in its words. `replicas`: of a
-    workload. `owns_replicas`: only our apply has set them, so the next apply must name them. `finalizers`: an object that
-    is being deleted waits for these. `deletes_claims`: the volume claims of a StatefulSet go with it.
+    * `digest`, `application`: the values of failover's annotation and label; "" if absent.
+    * `differs`: the fields that an apply would change, according to the server's dry run; None without a dry run.
+    * `refused`: the server's reason for refusing that apply.
+    * `owns_replicas`: only failover's apply has set a workload's `replicas`, so the next apply must include them.
+    * `finalizers`: a deletion waits for these. `deletes_claims`: deleting this StatefulSet deletes its volume claims.
     """
 
     ref: ObjectRef
@@ -453,13 +455,13 @@ class RemovalFacts:
     claims: tuple[Listing, ...] = ()
     """The volume claims in the namespaces of the objects to be deleted."""
     heirs: Mapping[ObjectRef, ApplicationName] = field(default_factory=dict)
-    """The other application whose manifests name an object."""
+    """For each object that another application's manifests also list: that application, which can take the object over."""
     tenants: Mapping[ObjectRef, ApplicationName] = field(default_factory=dict)
-    """Another application whose manifests have objects in a namespace, or of a definition."""
+    """For each Namespace or CRD in which another application's manifests have objects: that application."""
     unread: tuple[ApplicationName, ...] = ()
     """Other applications whose manifests cannot be read, and may name any object."""
     behind: tuple[tuple[ApplicationName, str], ...] = ()
-    """Of a prune: for each object that is not rolled out in the deployed version, its application and a sentence."""
+    """For a prune: (application, explanation) for each object that has not rolled out in the deployed version."""
     unanswered: tuple[OwnedObject, ...] = ()
     """Objects to be deleted that may exist: their creation got no response, and has not been read back yet."""
 

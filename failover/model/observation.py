@@ -1,4 +1,9 @@
-"""Probes and their results: definitions, outcome classes, observations, and the reports of vantages."""
+"""The probes that vantages run, and the results (`observations`) that they report to the controller.
+
+Besides the health probes that decide whether a cluster is down, there are two kinds of request for an application. A "check"
+goes to one given cluster. A "request by name" resolves the application's DNS name as a client would, and goes wherever that
+leads. `later(x)` declares a field with the default x, which is left out of the JSON while it has that value.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -13,9 +18,11 @@ from failover.model.zones import ZoneServer
 
 
 class Signal(StrEnum):
-    """The measured aspect of a cluster. D and C decide verdicts; W and H add information.
+    """What an observation measures.
 
-    N is a request for an application through public DNS, and A an inferred check of it in one cluster. No verdict depends on them.
+    `DATA_PLANE` (the clients' endpoint) and `CONTROL_PLANE` (the API server) decide verdicts; `WORKLOADS` and `HEARTBEAT` add
+    information. `BY_NAME` is a request for an application through public DNS, and `CHECK` an inferred check of it in one
+    cluster; no verdict depends on these two.
     """
 
     DATA_PLANE = "D"
@@ -31,7 +38,7 @@ class Signal(StrEnum):
 
 
 class ProbeKind(StrEnum):
-    """How a signal is measured. `CLIENT_PROBES` take a client's path (D); `readyz` asks the API server (C)."""
+    """How a signal is measured. The `CLIENT_PROBES` take a client's path to the cluster; `readyz` asks the API server."""
 
     HTTPS = "https"
     HTTP = "http"
@@ -86,12 +93,14 @@ class ByName:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProbeDefinition:
-    """One probe as any vantage can run it; free of secrets.
+    """The instructions for one probe, which any vantage can run. They contain no secrets.
 
-    `address`: IP address that is connected to, or a host name that each probe resolves; `more_addresses`: further ones of the same
-    endpoint, asked at the same time: a client reaches it while one of them answers; `server_name`: SNI and, with `host`,
-    the Host header; `ca_pem`: PEM bundle, "" means the system's; `statuses`: accepted HTTP statuses, empty means
-    200-299; `body_contains`: text the first 64 KiB must contain; `interval_s`, `timeout_s`: seconds.
+    * `address`: the IP address to connect to, or a host name that each probe resolves.
+    * `more_addresses`: further addresses of the same endpoint, asked at the same time. One answer is enough.
+    * `server_name`: the SNI name and, with `host`, the Host header.
+    * `ca_pem`: the trusted certificates as PEM; "" for the system's.
+    * `statuses`: the accepted HTTP statuses; empty means 200-299.
+    * `body_contains`: text that the first 64 KiB must contain.
     """
 
     subject: Subject
@@ -116,7 +125,7 @@ class ProbeDefinition:
     certificate_only: bool = later(False)
     """The vantage reads the certificate, and sends no request."""
     quickest_s: float = later(0.0)
-    """Of a check: its interval for a while after its answer has changed. A large fleet has a longer `interval_s`."""
+    """The interval that a check uses for a while after its answer has changed. In a large fleet, `interval_s` is longer."""
 
     @property
     def definition_hash(self) -> str:
@@ -146,7 +155,7 @@ class ProbeDefinition:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reference:
-    """An address outside the judged region by which a vantage checks itself. `region` "" means outside the fleet."""
+    """An address outside the probed region, with which a vantage tests its own network. `region` "" means outside the fleet."""
 
     name: str
     address: str
@@ -236,9 +245,9 @@ class Received:
 class VantageReport:
     """A vantage's report to the controller.
 
-    `sequence`: number of the report, so that a repeated one counts once. `suspect`: why the vantage abstains, "" if
-    it trusts itself. `journal_head`: the highest journal entry that it was told of; `journal_mark`: that entry's
-    mark. Another mark at the same place means another journal (I28).
+    `sequence` numbers the reports, so that a repeated one counts once. `suspect` says why the vantage abstains; "" if it trusts
+    itself. `journal_head` and `journal_mark` are the number and hash prefix of the latest journal entry that the vantage was
+    told of. A controller whose entry of that number has another hash has a different journal (invariant I28).
     """
 
     vantage: VantageName
@@ -252,7 +261,9 @@ class VantageReport:
     by_name: tuple[Observation, ...] = later(())
     """Requests by name. An earlier release skips this field, and would refuse their signal among `observations`."""
     kept: tuple[Observation, ...] = later(())
-    """Requests on kept connections. An earlier release skips this field, and would count them towards `stopAt` in `by_name`."""
+    """Requests on a drill's keep-alive connections. An older controller skips this field; in `by_name`, it would count them
+    towards the drill's failure limit `stopAt`.
+    """
     checks: tuple[Observation, ...] = later(())
     """Inferred checks. An earlier release skips this field too."""
 

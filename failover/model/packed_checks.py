@@ -1,4 +1,8 @@
-"""Compacts the list of checks that is sent to a vantage, because thousands of checks differ only in application and host."""
+"""Compacts the list of checks that the controller sends to a vantage.
+
+A check is a request that tests one application's host name in one cluster. Thousands of checks differ only in application and
+host, so their common fields are sent once.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -9,13 +13,14 @@ from failover.model.observation import ProbeDefinition
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PackedChecks:
-    """`hosts`: the application and the host name of each check that is otherwise like `shared`."""
+    """A group of checks with the same fields as `shared`, except for the application and host name, which `hosts` lists."""
 
     shared: ProbeDefinition
     hosts: tuple[tuple[ApplicationName, str], ...]
 
 
 def pack(checks: Iterable[ProbeDefinition]) -> tuple[PackedChecks, ...]:
+    """Group the checks that differ only in application and host. `unpack` restores them."""
     found: dict[ProbeDefinition, list[tuple[ApplicationName, str]]] = {}
     for one in checks:
         hosts = found.setdefault(_check_for_host(one, None, ""), [])
@@ -32,5 +37,6 @@ def unpack(packed: Iterable[PackedChecks]) -> tuple[ProbeDefinition, ...]:
 def _check_for_host(
     check: ProbeDefinition, application: ApplicationName | None, host: str
 ) -> ProbeDefinition:
+    """Return a copy of the check for another application and host."""
     subject = Subject(cluster=check.subject.cluster, application=application)
     return replace(check, subject=subject, host=host, server_name=host)

@@ -1,5 +1,6 @@
-"""The proof that one change passed the guards. Only `execution/guards/permits.py` creates it; every method that
-changes something needs it.
+"""A `Permit` is the short-lived proof that one change has passed the safety rules (`guards`).
+
+Every method that changes a cluster, DNS zone or database needs a permit, and only `execution/guards/permits.py` creates them.
 """
 
 from dataclasses import dataclass
@@ -9,10 +10,11 @@ from failover.model.ids import Epoch, IntentId
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Permit:
-    """Allows one intent of one epoch until `expires_mono`.
+    """Allows the leader numbered `epoch` to send one journaled change (`intent`) to `target`, until the monotonic time
+    `expires_mono`.
 
-    A permit expires a margin before the lease ends or, for a removal, when the data that it relies on become stale. Adapters
-    call `is_valid_at(now_mono)` after their last await before each send (I22).
+    A permit expires a margin before the leader's lease ends or, for a removal, when the data that it relies on become stale.
+    Adapters call `is_valid_at(now_mono)` after their last await before each send (invariant I22).
     """
 
     intent: IntentId
@@ -26,5 +28,5 @@ class Permit:
 
     @property
     def field_manager(self) -> str:
-        """The writer's name in Kubernetes; it contains the epoch."""
+        """The field manager name under which the change is written to Kubernetes, for example `failover-e8` in epoch 8."""
         return f"failover-e{int(self.epoch)}"

@@ -1,4 +1,9 @@
-"""A plan as data: its steps, reasons and assumptions, and a hash over everything that decided it."""
+"""A plan as data: its steps, reasons and assumptions, and a hash over everything that decided it.
+
+A plan lists proposed changes, such as "scale `web` in `west` from 4 to 6", and a run executes it. It is divided into `parts`,
+each an `ApplicationPlan` with the changes for one application or database. Baseline replicas are those of normal operation.
+`later(x)` declares a field with the default x, which is left out of the JSON while it has that value.
+"""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -98,7 +103,7 @@ def _grouped(steps: Iterable[Step], key: Callable[[Step], str]) -> Mapping[str, 
 
 
 def releases_stuck(step: Step, plan: "Plan") -> bool:
-    """The step removes added replicas that cannot start. After a loss, nothing else is removed in phase `release`."""
+    """Whether the step removes added replicas that cannot start. After an outage, phase `release` removes nothing else."""
     unplanned = plan.run_kind.answers_loss
     return unplanned and isinstance(step, ScaleStep) and step.phase is Phase.RELEASE
 
@@ -138,9 +143,10 @@ class Shed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectRow:
-    """One object in one cluster, and what the plan does about it (`applied`: it is created or changed, or what `action` says).
+    """How one object in one cluster compares with its manifest (`standing`), and what the plan does about it.
 
-    `digest`: of what the manifests say. `detail`: the fields that differ, who owns them, or why it is refused.
+    If `applied` is set, the plan performs `action` on the object. `digest` identifies the manifest's content. `detail` names
+    the fields that differ, their owners, or the reason for a refusal.
     """
 
     cluster: ClusterName
@@ -158,14 +164,15 @@ class ObjectRow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ApplicationPlan:
-    """One application's part of a plan. If `left_out` is set, nothing of it is done, and no other application waits
-    for it.
+    """One application's part of a plan. If `left_out` is set, none of it is done, and no other application waits for it.
 
-    `sheds`: replicas that applications of later tiers give up for it. `lost`, `replaced`, `unplaced`: replicas.
-    `demand`: replicas wanted; `capacity_after`: replicas ready or added elsewhere. `record_zones`: the zone of each
-    of `records`, because a name may exist at several providers; empty in plans of older versions. `held_back`: why a
-    part of it waits (a single writer, a zone that cannot be read) while the rest goes. `objects`: what the plan creates
-    or changes, and in a deploy everything that differs; `release`: the version that it brings.
+    * `sheds`: replicas that less important applications give up for this one.
+    * `lost`, `replaced`, `unplaced`: how many replicas were lost, get a replacement, and find no cluster.
+    * `demand`: the replicas needed. `capacity_after`: the replicas that are ready or added elsewhere.
+    * `record_zones`: the zone of each of `records`, as a DNS name may exist at several providers; empty in older plans.
+    * `held_back`: why something waits while the rest moves, such as a single writer or an unreadable zone.
+    * `objects`: what the plan creates or changes, and in a deploy everything that differs.
+    * `release`: the application version that the plan deploys.
     """
 
     application: ApplicationName
@@ -187,7 +194,7 @@ class ApplicationPlan:
     objects: tuple[ObjectRow, ...] = later(())
     release: str = later("")
     capacity_lost: int = later(0)
-    """Replicas of workloads that run in each cluster, which leave with the sources and are not replaced."""
+    """Lost replicas that get no replacement, because their workload runs its own count in each cluster."""
     undoes: tuple[RunId, ...] = later(())
     """In a failback: runs that are reverted for this application, while their other applications still await failback."""
     on_new_nodes: int = later(0)

@@ -10,11 +10,14 @@ from failover.model.plan import RunKind
 class PlanRequest:
     """Input of the planner.
 
-    `sources`: the clusters concerned, up to a whole region. `assume_down`: clusters to treat as DOWN (what-if). `by_person`: an
-    operator's command, which needs no automatic evidence. `moves`: the most replicas that a rebalance may move.
-    `failing_percent`: of the sources' requests; below 100 for an intermittent failure. `creates_only`: a deploy that creates
-    pending objects and changes no existing ones. `previous`: a deploy of the version before the last. `replace`: objects, as
-    `KIND/NAME`, that a deploy may delete and create again.
+    * `sources`: the clusters to move away from or back to, up to a whole region.
+    * `assume_down`: clusters to treat as DOWN in a what-if plan.
+    * `by_person`: an operator asked, so no evidence from probes is needed.
+    * `moves`: the most replicas that a rebalance may move.
+    * `failing_percent`: how many of the sources' requests fail; below 100 for an intermittent failure.
+    * `creates_only`: the deploy creates pending objects, and changes no existing ones.
+    * `previous`: deploy the version before the last.
+    * `replace`: objects, as `KIND/NAME`, that a deploy may delete and create again.
     """
 
     run_kind: RunKind

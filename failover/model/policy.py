@@ -1,4 +1,8 @@
-"""The compiled policy: everything that the policy files say, as values. Durations are in seconds (`_s`)."""
+"""The user's YAML policy after parsing and validation: the fleet, its applications and their rules, as immutable values.
+
+Durations are in seconds (`_s`). `later(x)` declares a field with the default x, which is left out of the JSON, and so of the
+policy's hash, while it has that value. I3, I9 and the like are rules in docs/development/invariants.md.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -81,7 +85,7 @@ class FenceMode(StrEnum):
 
 
 class Writers(StrEnum):
-    """Automation never moves a `single` writer."""
+    """Whether a workload may run in several places at once. Automation never moves a `single` writer."""
 
     SINGLE = "single"
     MANY = "many"
@@ -124,7 +128,7 @@ class ClusterEntry:
     """One cluster of the fleet and its place in the failure-domain tree.
 
     `ipv4`, `ipv6`: endpoint addresses that DNS publishes. `hostname`: the target for CNAMEs. `heartbeat_sha256`: hex digest of
-    the cluster's heartbeat token (H), "" without heartbeats. `more_heartbeat_sha256`: of a second token during rotation.
+    the cluster's heartbeat token, "" without heartbeats. `more_heartbeat_sha256`: that of a second token during rotation.
     `labels`: the cluster's own, merged over those of its domains. `price`: hourly price of one core, GiB of memory, pod or unit
     of another resource. `assumed_free`: the extra capacity of nodes that the cluster creates on demand; None if it creates
     none.
@@ -313,7 +317,7 @@ class Workload:
     standby: int = 0
     writers_said: bool = later(False)
     replicas: ReplicaMode | None = later(None)
-    """As the policy says; None leaves it to the manifest."""
+    """How replicas are counted across clusters. None leaves that to the deployed manifest, which `released` summarizes."""
     released: ReleasedWorkload | None = later(None)
     volumes_follow: bool = later(False)
     """Its volumes are shared or replicated between its clusters, so it finds its data in each."""
@@ -423,7 +427,7 @@ class Policy:
 
     @property
     def measures_clients(self) -> bool:
-        """Whether requests by name also measure times, and so are sent at every probe interval."""
+        """Whether requests to applications' DNS names must measure recovery times, and so go out at every probe interval."""
         return bool(self.drills) or any(one.rto_s for one in self.applications)
 
     def database(self, name: DatabaseName) -> Database:

@@ -19,9 +19,10 @@ class UpdateKind(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PolicyUpdate:
-    """`clusters`: those that have the added or renamed workload. `new_name`: of a rename.
+    """One suggested change for a workload of an application.
 
-    `placed_like`: a listed workload whose placement suits the added one; None if it exists only in some of these clusters.
+    `clusters` have the added or renamed workload, and `new_name` is set for a rename. `placed_like` is a workload in the policy
+    whose placement suits the added one; None if the added one exists only in some of that placement's clusters.
     """
 
     application: ApplicationName

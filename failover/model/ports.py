@@ -1,7 +1,10 @@
 """Ports: the interfaces to clusters, DNS zones, the store and clocks. Real adapters and in-memory fakes implement them.
 
-Ports raise only errors of `failover.model.errors`. A method that changes something takes a Permit and never applies partly: it
-raises FencedOff or Conflict if nothing was changed, and OutcomeUnknown if a request was sent and no trustworthy answer came.
+Ports raise only errors of `failover.model.errors`. A method that changes something takes a `Permit`, the proof that the safety
+rules allow it, and never applies partly: it raises FencedOff or Conflict if nothing was changed, and OutcomeUnknown if a
+request was sent and no trustworthy answer came.
+
+A fence is a marker in a cluster or zone that holds the leader's number (`epoch`), so that former leaders' changes are refused.
 """
 
 from collections.abc import Callable, Sequence
@@ -45,7 +48,7 @@ T = TypeVar("T")
 
 
 class Clock(Protocol):
-    """Both clocks of this machine, and waiting."""
+    """Reads the monotonic clock and the wall clock, and sleeps."""
 
     def now(self) -> Now: ...
 
@@ -53,7 +56,7 @@ class Clock(Protocol):
 
 
 class Compute(Protocol):
-    """Runs a pure function without holding up the loop: a process pool in the shell, inline in the simulation."""
+    """Runs a pure function without blocking the event loop: in a process pool in production, inline in the simulation."""
 
     async def run(self, function: Callable[..., T], *arguments: Any) -> T: ...
 
@@ -65,6 +68,8 @@ class Prober(Protocol):
 
 
 class InventoryFreshness(Protocol):
+    """Tells when the cache that a cluster's watches fill is known to be up to date."""
+
     async def wait_for_proof(self, after_mono: float) -> None:
         """Wait until the next inventory is due: the watches were proven current after `after_mono`, have failed, or are overdue
         with that proof.
@@ -164,9 +169,10 @@ class Cluster(Protocol):
         wanted: Sequence[tuple[WantedObject, str]],
         owned: Sequence[OwnedObject] = (),
     ) -> tuple[ObjectState, ...]:
-        """Each object as it is, and by the server's dry run how an apply of this body would change it. Changes nothing.
+        """Return each object's live state, and what an apply would change according to the server's dry run. Changes nothing.
 
-        `wanted`: objects with their bodies. `owned`: the ledger; an object that is as it was applied last needs no dry run.
+        `wanted`: objects with their bodies. `owned`: the managed objects; one that is unchanged since its last apply needs no
+        dry run.
         """
         ...
 
@@ -221,7 +227,7 @@ class Cluster(Protocol):
         ...
 
     async def read_copy(self, key: CopyKey) -> str:
-        """A copy in the fence ConfigMap, "" if there is none. Raises NotFound without the ConfigMap."""
+        """Read a backup of controller state from the fence ConfigMap; "" if there is none. Raises NotFound without the ConfigMap."""
         ...
 
     async def write_copy(self, permit: Permit, uid: str, key: CopyKey, *, before: str, after: str) -> None:
@@ -260,7 +266,7 @@ class DNSZone(Protocol):
     async def read(
         self, names: Sequence[RecordSet | tuple[str, str]], applications: Sequence[ApplicationName]
     ) -> ZoneState:
-        """The record sets of the (name, type) pairs and the applications' fences, whole, at the primary; or an error."""
+        """Read these record sets and the applications' fences at the primary. Raises rather than return a partial result."""
         ...
 
     async def change(self, permit: Permit, change: ZoneChange) -> None:
@@ -404,7 +410,7 @@ class ReplicatedStore(Protocol):
         ...
 
     async def follow(self) -> None:
-        """Keeps the copy up to date. It returns once an attach has replaced the store: the controller then has to start anew."""
+        """Keep the local copy up to date. Returns once `store attach` has replaced the store; the controller must then restart."""
         ...
 
     def leave(self, why: str) -> None:

@@ -14,7 +14,7 @@ from .true_state import TrueState
 
 
 class SimReplica:
-    """One controller process's connection to the simulated etcd. Implements the `Replica` interface.
+    """One controller process's connection to the simulated etcd. Implements the `ReplicatedStore` interface.
 
     `notes` holds the latest note of each controller, and is shared by all processes. `trouble` says why etcd cannot be used, or
     is empty.
