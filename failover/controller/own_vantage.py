@@ -13,13 +13,14 @@ from failover.probes.references import SelfCheck
 from failover.supervision import start_task
 
 SMALL_FLEET = 10
-"""In a larger fleet, probes yield until each cluster has been read once: no failover can be planned without the inventories."""
+"""With more clusters than this, the first read of each cluster has priority over probes: no plan can be made without it."""
 
 
 class OwnVantage:
-    """Probes while the policy names the controller as a vantage. `sink` gets each observation and when it ended.
+    """Probes the clusters from this controller, if the policy lists the controller as a vantage.
 
-    `chosen`: which of several vantages with `controller: true` this is.
+    `sink` gets each probe result and the time when the probe ended. `chosen` says which vantage this is, if several have
+    `controller: true`. `meters` turns on the measurement of event loop lag.
     """
 
     def __init__(
@@ -86,7 +87,7 @@ class OwnVantage:
         self._restart_self_check(policy, mine)
 
     def keep(self, order: KeptOrder | None) -> None:
-        """Keep the connections of a drill, or close them."""
+        """Hold open the long-lived test connections that a drill asks for in `order`, or close them if it is None."""
         if self._probing is not None:
             self._probing.keep(order)
 

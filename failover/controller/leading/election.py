@@ -1,4 +1,9 @@
-"""Leader election: acquires the lease, loads the leader's state, renews the lease, and hands it over."""
+"""Leader election: acquires the lease, loads the leader's state, renews the lease, and hands it over.
+
+Only the controller that holds the lease in the store makes changes. Each new leader takes a higher number, its epoch, and
+writes that into a marker (fence) in the clusters and DNS zones that it changes. A fence at epoch 8 rejects the leader of epoch
+7. A fence above every epoch in the journal means that an unknown leader was at work, so a person must review the fleet.
+"""
 
 import asyncio
 from contextlib import suppress
@@ -39,8 +44,9 @@ class Election:
     service: ServiceRows
 
     async def run(self) -> None:
-        """Leads or stands by until cancelled. First reads the fences of all targets that answer quickly; the others are compared
-        later.
+        """Lead or stand by until cancelled.
+
+        First reads the fences of the clusters and zones that answer quickly; the others are compared later.
         """
         context, ports = self.context, self.context.ports
         with suppress(TimeoutError):
@@ -124,7 +130,7 @@ class Election:
             await self.lead_once(reviewed=True)
 
     def compare_with_fences(self, known: int) -> None:
-        """Require a person if a fence holds an epoch above `known`, the highest in our journal."""
+        """Block changes until a person has reviewed them, if a fence holds an epoch above `known`, the journal's highest."""
         fence = self.context.observed.highest_fence(self.context.policy.fleet.name)
         if fence > known:
             self.context.require_operator_review(

@@ -1,4 +1,9 @@
-"""After `store detach`, raises every fence to this leader's epoch, so that the old store's controllers are refused if they return."""
+"""Locks out the other controllers after `failover store detach` has let this one continue without etcd.
+
+A fence is a marker in a cluster or DNS zone that holds a leader's number (epoch) and rejects leaders with a lower one. Normally
+a leader raises a fence only when it changes something there. A detached controller raises all fences right away, so that the
+controllers on etcd are refused if they return.
+"""
 
 import asyncio
 from collections.abc import Iterator
@@ -63,7 +68,7 @@ class FenceSweep:
         return Fences(raising=raising, unreached=[*clusters, *zones])
 
     def _outdated_fences(self, epoch: Epoch) -> Iterator[tuple[str, Change]]:
-        """The readable fences that no leader of this store has written."""
+        """Yield (name, change that raises it) for each readable fence that no leader of the detached store has written yet."""
         context, low = self._context, epoch - DETACH_EPOCH_GAP // 2
         observed = context.observed
         for entry in context.policy.fleet.clusters:
@@ -102,7 +107,7 @@ class FenceSweep:
                     yield f"{state.zone}/{application.name}", RecordsChange(change=change)
 
     def _is_managed(self, state: ZoneState, standing: FenceRecord | None) -> bool:
-        """Whether this fleet manages the records. Records without a fence are managed only if their zone sets `adopt`."""
+        """Return whether this fleet manages the records whose current fence is `standing`. Without one, the zone needs `adopt`."""
         policy = self._context.policy
         return (
             standing.owner == policy.fleet.name

@@ -1,7 +1,8 @@
-"""Checks, before this controller has to lead, whether it can use every zone, cluster, database and notifier. Changes nothing.
+"""Checks that this controller could do the leader's work, before it has to. Changes nothing.
 
-Every controller reads zones and clusters anyway. This module adds checks of permissions, test updates and files. A `UnusableTarget`
-describes a target that the controller cannot use.
+For example, a standby controller with a wrong DNS key should be noticed before an outage. Every controller reads zones and
+clusters anyway; this module adds checks of permissions, test updates and credential files. A "target" is a zone, cluster,
+database or notifier, given as (kind, name). `peers.py` shares the results with the other controllers.
 """
 
 import asyncio
@@ -32,7 +33,7 @@ RETRY_FIRST_S, RETRY_MAX_S = 3.0, 15.0
 CHECKS_AT_ONCE = 4
 WORKLOADS_TRIED = 20
 SENTENCE_MAX, SENTENCES_MAX = 300, 8
-"""Size limits, because a controller writes its note to etcd five times a second. Further unusable targets are only named."""
+"""Size limits for problem texts, which are written to etcd five times a second. Further unusable targets are only named."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -76,6 +77,7 @@ class Fitness:
             await cancel_and_wait(*self._tasks.values())
 
     def _tick(self) -> None:
+        """Start the checks that are due, and update `lacks`, `checked` and `zones` from the latest results."""
         observed, targets = self._context.observed, list(self._targets())
         unread = {target: why for target in targets if (why := self._why_unread(target))}
         ready = [one for one in targets if one not in unread and self._was_read(one)]
@@ -158,7 +160,7 @@ class Fitness:
                     break
 
     def _expiring_credentials(self) -> Iterator[tuple[UsedTarget, str, bool]]:
-        """Credentials that work now, and soon will not. The last item says whether that pages."""
+        """Yield (target, message, whether to page) for credentials that work now but soon will not."""
         context = self._context
         for cause in self._listener_causes(context.now().wall):
             if cause.code == "certificate":

@@ -40,10 +40,13 @@ TURNS_KEPT = 100
 class Note:
     """One controller's status message to the others.
 
-    `turn`: the note's sequence number. `heard`: the latest turn read from each other controller. `vantages`: how many vantages
-    with a token report to this controller. `clusters`: how many clusters it can read. `unfit`: why it cannot lead.
+    `holder` names the controller, and `acting` says whether it leads. `turn` is the note's sequence number, and `heard` the
+    latest turn read from each other controller. `vantages` counts the vantages with a token that report to this controller, and
+    `clusters` those that it can read. `unfit` says why it cannot lead. `reads_kept` means that its version can read a drill's
+    results for long-lived connections.
 
-    `lacks`, `checked`, `zones`: as in `Fitness`. A note from an earlier release omits these three, and so proves nothing.
+    `lacks` lists what it cannot use, `checked` says whether it has tried everything, and `zones` lists the zones with an
+    up-to-date check. An older version of `failover` omits these three, so its note proves nothing.
     """
 
     holder: str
@@ -60,7 +63,10 @@ class Note:
     reads_kept: bool = False
     volume: Space | None = None
     sealed_until: int | None = None
-    """The last journal entry in the controller's verified segments. None from a release that needs the whole journal in etcd."""
+    """The last journal entry that the controller has archived in verified local segments.
+
+    None from an older version of `failover`, which needs the whole journal in etcd.
+    """
 
     @property
     def vantage(self) -> str:
@@ -89,9 +95,10 @@ class Note:
 
 
 class Peers:
-    """`unfit`: why this controller cannot lead. `own_report`: the self-check of its vantage.
+    """Exchanges notes with the other controllers, and knows which of them are alive and able to lead.
 
-    `on_vote`: gets each observation that is taken from a note.
+    `unfit` says why this controller cannot lead. `own_report` is its vantage's network self-check. `on_vote` is called with
+    each probe result that is taken from another controller's note.
     """
 
     def __init__(
@@ -112,7 +119,7 @@ class Peers:
         self._written_at: dict[int, float] = {}
         self._notes: dict[str, Note] = {}
         self._taken: dict[str, frozenset[str]] = {}
-        """The observations in the last note of each controller that counted. Notes repeat each of them for `VOTES_KEPT_S`."""
+        """The ids of the probe results in each controller's last accepted note. Notes repeat a result for `VOTES_KEPT_S`."""
         self._alive_at: dict[str, float] = {}
         self._better_since: dict[str, float] = {}
         self._lacking_since: dict[tuple[str, UsedTarget], float] = {}
@@ -232,7 +239,10 @@ class Peers:
         )
 
     def sealed_by_two(self) -> int:
-        """The last entry that etcd may drop. 0 until every controller of the policy has shown that it reads segments."""
+        """Return the last journal entry that two live controllers have archived, so that etcd may drop it.
+
+        Returns 0 until every controller of the policy has shown that it can read such archives.
+        """
         living = [self._own_note(), *self._live_peers()]
         able = {one.vantage for one in (*living, *self._notes.values()) if one.sealed_until is not None}
         expected = {one.name for one in self._context.policy.fleet.vantages if one.controller}

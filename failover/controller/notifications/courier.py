@@ -1,6 +1,7 @@
-"""Delivers the messages of one notifier, one at a time, with back-off.
+"""Delivers the messages of one notifier, such as a Slack channel, one at a time and with back-off after failures.
 
-A `PagingAlert` is an alert, and a `Thread` tracks that alert's messages from firing to resolution.
+The messages come from the outbox, the stored record of alerts and their deliveries. A `Thread` there tracks one alert (`topic`)
+from firing to resolution. If the notifier keeps failing, its messages are routed to its fallback notifier.
 """
 
 import asyncio
@@ -37,14 +38,17 @@ HEARTBEAT = ("", None, MessageEvent.HEARTBEAT)
 
 @dataclass(frozen=True, slots=True)
 class SendAttempts:
-    """`due`: monotonic seconds."""
+    """How often a message has failed in a row, and when it may next be sent (`due`, in monotonic seconds)."""
 
     failures: int = 0
     due: float = float("-inf")
 
 
 class Courier:
-    """`file_problem`: why the notifier's files cannot be used. `warning`: about files that are used all the same."""
+    """Sends one notifier's pending messages from the outbox (`kept`), and its heartbeats.
+
+    `file_problem` says why the notifier's credential files cannot be used. `warning` is about files that are used all the same.
+    """
 
     def __init__(self, context: Context, sender: Sender, kept: StoredOutbox, notifier: Notifier) -> None:
         self._context, self._sender, self._kept = context, sender, kept
@@ -57,7 +61,7 @@ class Courier:
         self._checking: asyncio.Task[None] | None = None
 
     def follow(self, notifier: Notifier) -> None:
-        """A changed notifier is tried at once."""
+        """Take the notifier's current settings from the policy. If they have changed, retry its messages at once."""
         if notifier != self.notifier:
             self.notifier = notifier
             self._checked_at = float("-inf")
@@ -67,7 +71,7 @@ class Courier:
         self._attempts.clear()
 
     def turn(self, holding: Mapping[str, PagingAlert], *, beats: bool) -> None:
-        """Starts sending the most urgent message that is due. `holding`: the currently active alerts."""
+        """Start sending the most urgent message that is due, or else a heartbeat if `beats`. `holding`: the active alerts."""
         now, report = self._context.now(), self._context.report_defect
         if self._failing_since is not None and now.mono - self._failing_since >= FALLBACK_AFTER_S:
             self._kept.outbox = route_to_fallback(self._kept.outbox, self.notifier)
@@ -120,9 +124,9 @@ class Courier:
             )
 
     def _needs_repeat(self, thread: Thread, holding: Mapping[str, PagingAlert]) -> bool:
-        """Whether to resend a page that was recovered from a cluster's copy.
+        """Return whether to resend a page that the store had lost, and that was restored from its backup in a cluster.
 
-        Such a page is resent once while its alert is active. That wakes somebody only if the copy was outdated.
+        Such a page is resent once while its alert is active. That wakes somebody only if the backup was outdated.
         """
         delivery, alert = thread.at(self.notifier.name), holding.get(thread.topic.key)
         holds = alert is not None and alert.begins_after_s is not None and CLEARING_NOTE not in alert.details
@@ -189,6 +193,7 @@ class Courier:
         self._kept.outbox = outbox
 
     async def _check(self) -> None:
+        """Check that the notifier's files can be used, without sending anything."""
         try:
             self.warning, self.file_problem = await self._sender.check(self.notifier), ""
         except LocalFault as error:

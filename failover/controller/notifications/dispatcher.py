@@ -1,6 +1,7 @@
 """Opens and resolves alerts as conditions come and go, without ever blocking the controller.
 
-A `PagingAlert` is an alert, a `Thread` tracks the alert's messages, and a `Courier` delivers them for one notifier.
+A condition is one finding, such as "region east is down". Its alert is recorded in the outbox, where a `Thread` tracks the
+alert's messages, and a `Courier` for each notifier delivers them.
 
 The leader does this work. While no controller can lead, a standby controller reports that fact and any incidents, but resolves
 nothing.
@@ -43,7 +44,7 @@ KNOWN_AT_ONCE = frozenset(
 NO_LEADER_PAGE_S = 10.0
 """How long there must be no leader before a page is sent."""
 STEADY_S = 3600.0
-"""How long after a warm-up no undelivered message is dropped: a jump of the clock makes messages look old."""
+"""Undelivered messages are not dropped for this long after a start or clock jump, which can make them look old."""
 CONDITIONS_MAX_AGE_S = 30.0
 """A controller whose loop has not looked at the conditions for so long sends no heartbeat."""
 
@@ -112,7 +113,7 @@ class Dispatcher:
         self.unled = ""
 
     def observe(self, status: Status, conditions: Sequence[Condition]) -> None:
-        """Takes the latest conditions. The task starts with the first notifier."""
+        """Take the latest conditions. The background task starts once the policy has a notifier."""
         if self._sender is not None and (self._context.policy.notifiers or self._task is not None):
             self._seen, self._seen_at = (status, conditions), self._context.now().mono
             self._task = self._task or start_task(self._run, self._context.report_defect, restart=True)
@@ -121,7 +122,7 @@ class Dispatcher:
                 self._extra_turn = start_task(self._send_now, self._context.report_defect)
 
     async def _send_now(self) -> None:
-        """The first turn stores the new page, and the second sends it."""
+        """Page without waiting for the loop: one tick stores the new alert, and a second one sends it."""
         self._tick()
         await self._kept.wait_for_store()
         self._tick()
@@ -132,6 +133,7 @@ class Dispatcher:
             await self._context.ports.clock.sleep(self._every_s)
 
     def _tick(self) -> None:
+        """Update the alerts and start their deliveries if this controller is responsible for them, then save the outbox."""
         context, now = self._context, self._context.now()
         acting = context.leadership.acting(now)
         unled = self.unled and not context.leadership.barred  # a detach has taken the outbox along
@@ -151,6 +153,7 @@ class Dispatcher:
             self._copies.keep_up()
 
     def _follow_policy(self) -> list[Courier]:
+        """Return one courier for each notifier in the policy, creating and cancelling couriers as needed."""
         assert self._sender is not None
         notifiers = {one.name: one for one in self._context.policy.notifiers}
         for name in self._couriers.keys() - notifiers.keys():
@@ -162,6 +165,7 @@ class Dispatcher:
         return list(self._couriers.values())
 
     def _follow_conditions(self, status: Status, conditions: Sequence[Condition], *, acting: bool) -> None:
+        """Open the alerts whose conditions have lasted long enough, and resolve those whose conditions are gone."""
         policy, now, outbox = self._context.policy, self._context.now(), self._kept.outbox
         opened = {one.key: one for one in outbox.open_alerts}
         alerts = active_alerts(status, conditions, opened.values(), stable_s=policy.fleet.timing.stable_s)

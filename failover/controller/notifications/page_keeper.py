@@ -1,4 +1,8 @@
-"""Backs up the unresolved pages in a few clusters, and restores any that are missing from the leader's outbox."""
+"""Backs up the unresolved paging alerts ("pages") in a few clusters, and restores those that the store has lost.
+
+The outbox in the store records which pages were sent. If the store is lost or restored, a page could otherwise stay open at its
+receiver forever. The leader reads each cluster's backup (`copy`) and adopts the missing pages: it adds them to its outbox.
+"""
 
 from collections.abc import Iterable
 
@@ -27,7 +31,10 @@ Pages = CopyContent[OpenPage]
 
 
 class PageKeeper(CopyKeeper[OpenPage]):
-    """Every controller that pages adds to the copy. Only a leader that has read the stored outbox adopts and removes pages."""
+    """Keeps the clusters' backups of the unresolved pages up to date.
+
+    Every controller that pages adds to the backup. Only a leader that has read the stored outbox adopts and removes pages.
+    """
 
     key, about, item = CopyKey.PAGES, "the unresolved pages", "page"
     bytes_max, read_every_s = PAGES_BYTES_MAX, READ_EVERY_S
@@ -38,7 +45,7 @@ class PageKeeper(CopyKeeper[OpenPage]):
         self._computed: tuple[object, Pages] = (None, ((), 0))
 
     def _term(self) -> Epoch | None:
-        """The epoch in which this controller adopts pages; None while it may not."""
+        """Return the number of this leader's term (epoch), or None while this controller may not adopt pages."""
         leadership = self._context.leadership
         return leadership.epoch if leadership.acting(self._context.now()) and self._kept.is_read else None
 
@@ -47,6 +54,7 @@ class PageKeeper(CopyKeeper[OpenPage]):
         return page_backup_clusters(policy.fleet) if policy.notifiers else ()
 
     async def _take(self, name: ClusterName, text: str) -> Pages | None:
+        """Parse a cluster's backup and, as leader, adopt its missing pages. Returns its content, or None if it is invalid."""
         context, before = self._context, self._kept.outbox
         if (copy := parse_page_copy(text)) is None:
             return None
@@ -64,6 +72,7 @@ class PageKeeper(CopyKeeper[OpenPage]):
         return (copy.pages, copy.left_out)
 
     def _wanted(self, name: ClusterName, held: Pages | None) -> Pages:
+        """Return what the cluster's backup should contain, given what it contains now (`held`)."""
         others = held[0] if held is not None and self._term() is None else ()
         if self._computed[0] != (inputs := (others, self._kept.outbox.threads)):
             self._computed = (inputs, pages_that_fit((*others, *open_pages(self._kept.outbox))))

@@ -1,4 +1,9 @@
-"""Keeps the outbox in memory, and merges it with the store's as soon as the store answers."""
+"""Keeps the outbox in memory, and synchronises it with the copy in the store.
+
+The outbox records each alert (as a `Thread`) and which of its messages were delivered. It is stored so that the next leader can
+resolve the alerts. Paging must also work while the store is down, so changes are made in memory and merged once the store
+answers.
+"""
 
 import asyncio
 from dataclasses import replace
@@ -17,8 +22,9 @@ READ_EVERY_S = 5.0
 
 
 def with_new_pages(managed: str, theirs: str, shared: str) -> str:
-    """Returns the outbox `managed`, plus the alerts opened in `theirs` since their common version `shared`. A damaged outbox counts
-    as empty.
+    """Return the outbox `managed`, plus the alerts opened in `theirs` since their common ancestor `shared`.
+
+    All three are JSON texts. A damaged outbox counts as empty.
     """
     own, other, base = map(_decode_or_empty, (managed, theirs, shared))
     old = {one.id for one in (*base.threads, *own.threads)}
@@ -34,7 +40,10 @@ def _decode_or_empty(text: str) -> Outbox:
 
 
 class StoredOutbox:
-    """Writes carry no epoch: a controller that has lost the lease must still record what it has sent."""
+    """The outbox in memory (`outbox`), which is saved in the background.
+
+    Saving does not require leadership: a controller that has lost the lease must still record what it has sent.
+    """
 
     def __init__(self, context: Context) -> None:
         self._context = context

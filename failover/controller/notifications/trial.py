@@ -1,4 +1,4 @@
-"""Carries out `failover notify test`: sends a test to notifiers, and resolves it."""
+"""Carries out `failover notify test`: sends a test alert to the notifiers, and then its resolution."""
 
 import asyncio
 from dataclasses import replace
@@ -15,7 +15,7 @@ THROTTLED_MAX_S = 10.0
 
 
 class TrialResult(TypedDict):
-    """`error`: "" if the receiver has accepted both messages."""
+    """The result of testing one notifier. `error` is empty if the receiver accepted both the alert and its resolution."""
 
     notifier: str
     type: str
@@ -28,7 +28,7 @@ class TrialResult(TypedDict):
 async def send_trials(
     policy: Policy, sender: Sender, clock: Clock, *, name: str, actor: str, hold_s: float
 ) -> list[TrialResult]:
-    """`name`: "" for all notifiers. `hold_s`: between a test and its resolution. Raises UsageError."""
+    """Send a test alert to the notifier `name`, or to all if that is empty, and resolve it after `hold_s`. Raises UsageError."""
     chosen = [one for one in policy.notifiers if name in ("", one.name)]
     if not policy.notifiers:
         raise UsageError(
@@ -67,7 +67,7 @@ async def send_trials(
 
 
 async def _send(sender: Sender, clock: Clock, notifier: Notifier, message: Message) -> None:
-    """A receiver that asks for a short wait gets one more attempt."""
+    """Send a message, and retry once if the receiver asks for a short wait."""
     try:
         await sender.send(notifier, message)
     except Throttled as error:

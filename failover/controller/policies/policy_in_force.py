@@ -1,4 +1,9 @@
-"""Activates new policies and manifests as their source changes, and updates the probes and inventory reads to match."""
+"""Activates a changed policy or changed manifests in the running controller, without a restart.
+
+The `source` is a folder or the store. When cluster `west` is added there, this module has a client opened for `west`, and
+starts probing and reading it. A `release` is one version of an application's manifests. `duties` say which clusters should
+serve each application now, and so where the application is checked.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
@@ -24,7 +29,10 @@ OpenTargets = Callable[[Policy], Awaitable[bool]]
 
 
 class ActivePolicy:
-    """Raises at once if the context's policy cannot be put in force. The `follow` loops run until they are cancelled."""
+    """Keeps the controller's policy, manifests and probes in step with the source. Its loops run until cancelled.
+
+    The constructor raises if the initial policy cannot be activated.
+    """
 
     def __init__(
         self, context: Context, source: PolicySource, vantage: OwnVantage, open_targets: OpenTargets
@@ -69,7 +77,7 @@ class ActivePolicy:
         self._merge_releases()
 
     def _merge_releases(self) -> None:
-        """Complete the policy with the releases, and read the workloads that these add."""
+        """Add the workloads from the applications' manifests to the policy, and start reading any new ones."""
         before = [len(one.workloads) for one in self._context.policy.applications]
         self._context.use_policy()
         if before != [len(one.workloads) for one in self._context.policy.applications]:
@@ -88,6 +96,7 @@ class ActivePolicy:
             self._context.observed.start(self._context.policy)
 
     def _send_probes(self) -> None:
+        """Pass the current probe definitions to the application checks and to the controller's own vantage."""
         policy = self._context.policy
         self._context.checks.follow(policy, self.probes.duties, self.probes.all)
         if self._observing:
@@ -100,8 +109,9 @@ class ActivePolicy:
             self._send_probes()
 
     def checks_at(self, name: ApplicationName, cluster: ClusterName) -> list[ProbeDefinition]:
-        """Returns the application's probe in a cluster, or else its inferred checks. Both are sent as checks, which affect no
-        verdict.
+        """Return the requests that test an application in a cluster: its own probe, or else the checks inferred for it.
+
+        Their results affect no health verdict.
         """
         context, subject = self._context, Subject(cluster=cluster, application=name)
         if name not in self.probes.duties:  # a command without a controller has no turns
@@ -164,6 +174,7 @@ class ActivePolicy:
         self._context.releases.problems = self.source.not_deployable()
 
     async def _adopt(self, changed: Policy) -> None:
+        """Open the clusters and zones of a changed policy, then activate it."""
         known = changed.generation == self._context.policy.generation
         async with self._opening:  # of two pushes in quick succession, the later one must be adopted last
             await self._open_targets(changed)
