@@ -1,4 +1,8 @@
-"""Applies `journalRetentionDays`: the leader journals which entries go, and then every controller deletes them from its own file."""
+"""Deletes the entries of the journal, the log of all changes, that are older than the policy's `journalRetentionDays`.
+
+The leader records up to which entry the journal is deleted, and every controller then deletes those entries from its own file.
+Entries go in whole blocks (segments), and only if a checkpoint, a saved state from which a controller can start, covers them.
+"""
 
 import asyncio
 from datetime import datetime, timedelta
@@ -18,14 +22,17 @@ class Deletable(Protocol):
     """Journal storage from which old entries can be deleted. Its methods raise StoreError."""
 
     async def expired_until(self, before: datetime, at_most: int) -> int:
-        """The end of the next few segments that are older than this time; 0 if there is none."""
+        """Return the last entry number of the next few segments older than `before`, up to entry `at_most`; 0 if none."""
         ...
 
     async def delete_until(self, until: int) -> None: ...
 
 
 async def apply_retention(context: Context, files: Deletable, at_most: int) -> None:
-    """`at_most`: the last entry that etcd no longer needs. Raises StoreError, Conflict."""
+    """Delete the entries that the leader has declared expired. On the leader, also declare further ones.
+
+    `at_most` is the last entry that etcd no longer needs. Raises StoreError, Conflict.
+    """
     store, days = context.ports.store, context.policy.fleet.journal_retention_days
     version, text = await store.get(DELETED_KEY) or (0, "0")
     if until := int(text):

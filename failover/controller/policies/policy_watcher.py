@@ -1,4 +1,9 @@
-"""Watches the policy directory: a changed file is validated whole, then swapped; an invalid one changes nothing (I29)."""
+"""Watches the policy directory, and reloads the policy and the applications' manifests when a file changes.
+
+The files are validated together before they replace the active policy, so an invalid edit changes nothing (invariant I29). Helm
+charts and Kustomize folders are rendered in the background; an `order` is a request to render one. A `bundle` here is a file of
+CA certificates that a probe uses.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
@@ -41,14 +46,14 @@ def bundles_of(policy: Policy) -> frozenset[str]:
 
 
 class PolicySource:
-    """The policy in force, and the problems of the files on disk.
+    """Loads the policy files, and keeps the last valid result together with the problems of the latest attempt.
 
-    `problems`: those of the last attempt to load; empty if the files are the policy in force. CA bundles are read with the
-    policy and kept, so that they exist as long as the policy. `manifests`: of each application, the last ones without a
-    problem; `manifest_problems`: why the files of an application are not in force.
+    `problems` is empty if the files on disk are the active policy. `manifests` holds each application's last valid manifests,
+    and `manifest_problems` says why newer ones are not used. CA bundles are kept in memory, so that they last as long as the
+    policy.
 
-    Loading starts no program. A chart or Kustomize folder that has changed keeps its last good manifests until `renderings`
-    has its output; then the files are loaded again.
+    Loading never runs Helm or Kustomize. A changed chart or folder keeps its last valid manifests until `renderings` has its
+    output; then the files are loaded again.
     """
 
     def __init__(
@@ -113,7 +118,7 @@ class PolicySource:
         return load(self.directory, manifests_before=self.manifests, render=render)
 
     def certificates_of(self, policy: Policy) -> dict[str, str]:
-        """Raises PolicyError if a CA bundle that it names cannot be read."""
+        """Return the contents of the policy's CA bundles by path. Raises PolicyError if one cannot be read."""
         return self._read(map(Path, sorted(bundles_of(policy))))
 
     def read_ca(self, path: str) -> str:
@@ -121,7 +126,7 @@ class PolicySource:
         return self._certificates[path] if path in self._certificates else read_certificates(path)
 
     def latest_manifests(self) -> Mapping[ApplicationName, Manifests]:
-        """The same object until a file changes."""
+        """Return the last valid manifests. The object stays the same until a file changes, so callers can compare with `is`."""
         return self.manifests
 
     def require_valid(self) -> None:
@@ -154,7 +159,7 @@ class PolicySource:
         return self._fingerprints() != self._seen
 
     def _fingerprints(self) -> tuple[Fingerprint, Fingerprint, Fingerprint]:
-        """The policies, the CA bundles and the manifests as they are now."""
+        """Return fingerprints of the policy files, CA bundles and manifests, for detecting changes."""
         return (
             fingerprint(_files(self.directory, self._folders)),
             fingerprint(self._bundles),

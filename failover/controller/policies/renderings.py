@@ -30,7 +30,11 @@ def ongoing_incident(context: Context) -> str:
 
 
 class Renderings:
-    """The renderings under way. `incident`: see `ongoing_incident`. `news`: one has ended since this was last cleared."""
+    """Runs Helm and Kustomize in the background. An `order` is a request to render one chart or folder.
+
+    Nothing starts while `incident()` describes an outage. `news` is set when a rendering has a new result; the caller clears
+    it.
+    """
 
     def __init__(self, renderer: Renderer) -> None:
         self.renderer = renderer
@@ -54,7 +58,7 @@ class Renderings:
             await asyncio.wait(tasks, timeout=within_s)
 
     def stop(self) -> None:
-        """End all programs."""
+        """Cancel all renderings, which ends their Helm and Kustomize processes."""
         for task in self._tasks.values():
             task.cancel()
 

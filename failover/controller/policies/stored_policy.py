@@ -1,4 +1,9 @@
-"""Keeps pushed policies in the store, and follows the latest."""
+"""Stores the policies that `failover policy push` uploads, and loads the latest for a controller with `--policies store:`.
+
+Each push is a numbered revision. Its content is a `Bundle`: the packed policy files and manifests. Applications that teams have
+pushed separately are merged in when it is loaded. A `Confinement` limits what a pushed policy may refer to on the controller's
+machine.
+"""
 
 import asyncio
 import json
@@ -32,7 +37,11 @@ REVISIONS_KEY = "policy"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PolicyRevision:
-    """One push. `request`: its id, "" for a local one. `revoked`: the digests of users' tokens that it has removed."""
+    """The record of one policy push.
+
+    `request` is the remote request's id, or "" for a local push. `revoked` holds the digests of the user tokens that it
+    removed.
+    """
 
     number: int
     by: str
@@ -42,11 +51,11 @@ class PolicyRevision:
     request: str = ""
     revoked: tuple[str, ...] = ()
     has_teams: bool = later(False)
-    """Whether an application is open to team pushes."""
+    """Whether any application accepts team pushes. `later` gives the default of a field that older stored records lack."""
 
 
 async def revisions_in(store: Store) -> tuple[int, list[PolicyRevision]]:
-    """(version of their document, the revisions that are kept, oldest first). Raises StoreError."""
+    """Return the store's version number of the revision list, and the kept revisions, oldest first. Raises StoreError."""
     version, text = await store.get(REVISIONS_KEY) or (0, "[]")
     try:
         return version, msgspec.json.decode(text, type=list[PolicyRevision])
@@ -71,7 +80,7 @@ async def read_bundle(store: Store, number: int) -> Bundle:
 
 
 async def save_revision(store: Store, bundle: Bundle, revision: PolicyRevision, epoch: Epoch | None) -> None:
-    """Raises StoreError, and UsageError if the store's latest revision is not the one before."""
+    """Store the bundle as the next revision. Raises StoreError, and UsageError if another push came first."""
     version, known = await revisions_in(store)
     if (known[-1].number if known else 0) != revision.number - 1:
         raise UsageError("another policy was stored at the same time")
@@ -89,7 +98,7 @@ def stored_policy(reader: StoreReader, confinement: Confinement) -> LoadResult:
 
 
 def saved_confinement(state: Path) -> Confinement | None:
-    """None if the policy of this state directory is a folder."""
+    """Return the confinement saved in the state directory, or None if its controller reads the policy from a folder."""
     try:
         return msgspec.json.decode((state / CONFINEMENT_FILE).read_bytes(), type=Confinement)
     except (OSError, msgspec.DecodeError):
@@ -108,9 +117,9 @@ def save_confinement(state: Path, confinement: Confinement | None) -> None:
 
 
 class StoredPolicySource(PolicySource):
-    """Follows the store's latest revision; before the first one, the folder, if there is one.
+    """Provides the store's latest policy revision. Until the first push, it provides the policy in `folder`, if given.
 
-    `on_revision`: is called for each new revision.
+    `on_revision` is called for each new revision.
     """
 
     def __init__(self, confinement: Confinement, folder: Path | None = None) -> None:
@@ -157,7 +166,7 @@ class StoredPolicySource(PolicySource):
         return known[1]
 
     async def refresh(self, *, again: bool = False) -> Policy | None:
-        """While the store does not answer, the policy in force stays."""
+        """Return the stored policy if it has changed and is valid. While the store does not answer, the active policy stays."""
         try:
             await self.fetch()
         except StoreError:

@@ -1,4 +1,7 @@
-"""Keeps teams' pushes in the store. Each application counts its own revisions, apart from those of the platform's policy.
+"""Stores the applications that teams upload with `failover app deploy`.
+
+Administrators push the fleet's policy, and a team pushes only its own application, such as `shop`. Each application's pushes
+are numbered revisions, counted separately from the policy's.
 
 The document `team-pushes` holds the latest revision number of each application. Writing that number commits a push.
 """
@@ -22,7 +25,7 @@ REVISIONS_KEPT = 20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TeamRevision:
-    """`request` is the id of the request that made it. `undone` marks an administrator's `--undo-team-push`."""
+    """The record of one team push. `request` is the request's id. `undone` marks an administrator's `--undo-team-push`."""
 
     number: int
     by: str
@@ -31,7 +34,7 @@ class TeamRevision:
     request: str = ""
     undone: bool = False
     version: str = ""
-    """The version of the manifests under the platform's policy at the time of the push."""
+    """The version of the application's manifests, as computed with the fleet's policy at the time of the push."""
 
     def __str__(self) -> str:
         return f"revision {self.number}, which {self.by} pushed at {self.at:%Y-%m-%d %H:%M:%S} UTC"
@@ -39,7 +42,7 @@ class TeamRevision:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoredPush:
-    """`history` ends with the revision of this push. `push` is None before the first one, and after an undo."""
+    """One revision's content (`push`), and the `history` up to it. `push` is None before the first push, and after an undo."""
 
     history: tuple[TeamRevision, ...] = ()
     push: TeamPush | None = None
@@ -50,7 +53,7 @@ class StoredPush:
 
 
 def _key_of(application: str, number: int) -> str:
-    """Revisions reuse keys. One key is spare, so an interrupted push destroys no revision."""
+    """Return a revision's key in the store. Keys are reused, with one spare, so an interrupted push destroys no revision."""
     return f"{INDEX_KEY}/{application}/{number % (REVISIONS_KEPT + 1)}"
 
 
@@ -100,7 +103,7 @@ class TeamStore:
     async def save(
         self, application: str, push: TeamPush | None, revision: TeamRevision, epoch: Epoch | None
     ) -> None:
-        """Raises UsageError unless the application's latest revision is the one before."""
+        """Store the push as the application's next revision. Raises UsageError if another push came first."""
         version, index = await self._index()
         last = (await self.latest()).get(application, StoredPush())
         if last.number != revision.number - 1:

@@ -1,4 +1,8 @@
-"""Computes how many replicas an application's clients need and where DNS sends them, so that the guards can judge a removal."""
+"""Computes how many replicas an application's clients need, and to which clusters DNS sends those clients.
+
+The safety rules use this before a run removes replicas or traffic: `shop` may leave `east` only if enough replicas are ready
+where its clients go.
+"""
 
 from dataclasses import replace
 
@@ -21,8 +25,9 @@ from failover.planner.target.cluster_replicas import replicas_by_cluster
 def with_needs(
     context: Context, run: Run, name: ApplicationName, reading: ReadinessSnapshot
 ) -> ReadinessSnapshot:
-    """Returns `reading` with the demand and the clients' distribution added. That follows from the zones and this run's DNS
-    changes.
+    """Return the ready replica counts in `reading`, with the application's demand and its clients' distribution added.
+
+    The distribution comes from the DNS zones as last read, plus the changes that this run has made since.
     """
     application = next((one for one in context.policy.applications if one.name == name), None)
     if application is None:
@@ -65,6 +70,7 @@ def with_needs(
 
 
 def _need(context: Context, application: Application, workload: Workload) -> Need:
+    """Return how many replicas of the workload clients need, and each cluster's count in normal operation (`resting`)."""
     inventories, moves, now = context.observed.inventories, context.history.moves, context.now()
     rows = replicas_by_cluster(moves, application.name, workload, inventories, now)
     read = (

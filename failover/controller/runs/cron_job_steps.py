@@ -1,6 +1,8 @@
-"""Suspends and resumes CronJobs. A CronJob is `due` in a cluster where it exists and is not suspended.
+"""Carries out the steps that move a CronJob between clusters: suspend it in `east`, then resume it in `west`.
 
-Before resuming a CronJob, checks all other clusters and copies their last schedule time (I53).
+A CronJob is `due` in a cluster where it exists and is not suspended. Before a CronJob is resumed, all other clusters are
+checked and their last schedule time is copied, so that no scheduled Job runs twice (invariant I53). `step.despite` names the
+clusters that need not answer for that.
 """
 
 import asyncio
@@ -30,6 +32,7 @@ class CronJobSteps:
         self._context, self._fences = context, fences
 
     async def change(self, run: Run, step: CronJobStep) -> None:
+        """Make one attempt to suspend or resume the step's CronJob, unless it already is in that state."""
         context, progress = self._context, run.steps[step.id]
         state = await self._read(step.cluster, step.object)
         if isinstance(state, TargetError):
@@ -106,9 +109,9 @@ class CronJobSteps:
     async def _read_other_clusters(
         self, step: CronJobStep
     ) -> dict[ClusterName, tuple[CronJobState | None, bool]]:
-        """The state in each other cluster, or the last one known, and whether its API server is alive.
+        """Return, for each other cluster, the CronJob's current or last known state, and whether the API server is alive.
 
-        A cluster may have joined the policy since the plan was made.
+        This includes clusters that have joined the policy since the plan was made.
         """
         observed = self._context.observed
         joined = (name for name in observed.inventories if observed.cron_job(name, step.object) is not None)
@@ -122,7 +125,7 @@ class CronJobSteps:
         }
 
     def _is_alive(self, cluster: ClusterName, error: TargetError) -> bool:
-        """A cluster that answers 429, or that the vantages reach, still starts its Jobs although our read has failed."""
+        """Return whether a cluster that could not be read still starts Jobs: it answered 429, or vantages reach its API server."""
         verdict = self._context.judgement.of_cluster(cluster)
         return isinstance(error, Throttled) or (
             verdict is not None and verdict.control.state is SignalState.UP
@@ -147,6 +150,7 @@ class CronJobSteps:
             )
 
     async def observe(self, run: Run, step: WaitCronJobStep) -> None:
+        """Check once whether a suspended CronJob may be resumed elsewhere, or must still wait for its running Job."""
         context = self._context
         waited_s = (context.now().wall - wait_began(run, step)).total_seconds()
         state = await self._read(step.cluster, step.object, with_jobs=True)

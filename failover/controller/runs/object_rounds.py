@@ -1,4 +1,8 @@
-"""The base class for creating, changing and removing Kubernetes objects. A round is one batch of steps in one cluster."""
+"""The base class for the steps of a run that create, change or remove Kubernetes objects.
+
+A round handles one batch of steps in one cluster: it reads the objects, records the steps that need no change, and sends the
+others. `object_steps.py` and `removal_steps.py` contain the subclasses.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
@@ -75,8 +79,10 @@ class ObjectRounds(ABC):
     async def _classify_steps(
         self, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep], unsettled: set[StepId]
     ) -> tuple[Wanted, list[Entry]]:
-        """The steps that need a change, and journal entries for the others. Raises TargetError and TimeoutError while the cluster
-        does not answer.
+        """Read the objects, and return the changes to send and the journal entries for the other steps.
+
+        `unsettled` names the steps whose earlier request has an unknown outcome. Raises TargetError and TimeoutError while the
+        cluster does not answer.
         """
 
     @abstractmethod

@@ -1,4 +1,9 @@
-"""Creates and changes Kubernetes objects in clusters: reads each, sends what is needed, and records steps that are done."""
+"""Carries out the steps of a run that create or update Kubernetes objects, for example in a deploy.
+
+Each object is compared with its manifest, and applied only if needed. A step is `unsettled` if its earlier request has an
+unknown outcome, as after a crash; the live object then shows whether it was applied. The `ledger` lists the objects that
+`failover` manages.
+"""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -30,9 +35,9 @@ class ObjectSteps(ObjectRounds):
     async def _read(
         self, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep]
     ) -> Mapping[ObjectRef, ObjectState]:
-        """The objects as they are now.
+        """Read the current state of the steps' objects.
 
-        An object that the plan found absent is not read again before its first attempt: that only creates.
+        An object that the plan found absent is not read before its first attempt, because that request can only create it.
         """
         context = self._context
         known = [
@@ -95,7 +100,7 @@ class ObjectSteps(ObjectRounds):
         return wanted, events
 
     def _completed(self, run: Run, intent: Intent, effect: Effect) -> list[Entry]:
-        """An apply is done with its answer, which shows the object as it is now."""
+        """Mark the step as done once the API server accepts the apply, since its response shows the resulting object."""
         change = intent.change
         if isinstance(change, ObjectChange) and run.plan.run_kind is not RunKind.DEPLOY:
             key = (ClusterName(change.cluster), change.object)
@@ -132,12 +137,12 @@ class ObjectSteps(ObjectRounds):
 
 
 def _was_created_by(step: ObjectStep, state: ObjectState) -> bool:
-    """Whether an object that was not there before carries the marks of the change whose outcome is unknown."""
+    """Return whether the object is marked with this step's application and digest, so that its unanswered request created it."""
     return (state.application, state.digest) == (step.application, step.digest)
 
 
 def _why_impossible(step: ObjectStep, state: ObjectState, *, ours: bool) -> Refusal | None:
-    """Why a step cannot be done as planned; None if it can."""
+    """Return why a step cannot be done as planned, or None. `ours` says whether `failover` manages the object."""
     if state.refused:
         return Refusal(
             code="target-rejects", sentence=f"{step.cluster} refuses {step.object}: {state.refused}"

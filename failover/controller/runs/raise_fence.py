@@ -1,4 +1,8 @@
-"""Raises the fence of a cluster to our epoch, before our first change there."""
+"""Locks former leaders out of a cluster, before the current leader makes its first change there.
+
+Each leader has a higher number (epoch) than the one before. The fence is a marker in the cluster that holds an epoch. Once it
+is raised to 8, the cluster's admission policy rejects changes from the leader of epoch 7.
+"""
 
 from collections.abc import Iterable
 
@@ -16,7 +20,7 @@ RETRY_S = 0.5
 
 
 class FenceRaiser:
-    """Remembers which fences hold our epoch already. All steps of one controller share it."""
+    """Raises each cluster's fence once per epoch. All steps of one controller share one instance."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -24,7 +28,10 @@ class FenceRaiser:
         self._tries: dict[tuple[RunId, ClusterName], int] = {}
 
     async def raise_fence(self, run: Run, cluster: ClusterName, blocked: Iterable[StepId]) -> bool:
-        """Write our epoch into the cluster's fence. False: not yet, and the steps `blocked` wait. Clusters without a fence pass."""
+        """Write this leader's epoch into the cluster's fence, and return whether changes may be sent there now.
+
+        If the write fails, the steps in `blocked` are marked as waiting. Returns True for a cluster that uses no fence.
+        """
         context = self._context
         epoch = context.leadership.epoch
         entry = next((one for one in context.policy.fleet.clusters if one.name == cluster), None)
