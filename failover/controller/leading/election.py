@@ -130,7 +130,7 @@ class Election:
             await self.lead_once(reviewed=True)
 
     def compare_with_fences(self, known: int) -> None:
-        """Block changes until a person has reviewed them, if a fence holds an epoch above `known`, the journal's highest."""
+        """Block changes until a person has reviewed the fleet, if a fence holds an epoch above `known`, the journal's highest."""
         fence = self.context.observed.highest_fence(self.context.policy.fleet.name)
         if fence > known:
             self.context.require_operator_review(

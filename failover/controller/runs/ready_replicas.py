@@ -1,5 +1,8 @@
 """Reads workloads for the steps of runs, above all their ready replica counts.
 
+Before a step takes replicas or traffic away from `east` (a "removal"), a fresh read must show enough ready replicas in the
+remaining clusters. Names with `mono` are seconds on the monotonic clock.
+
 All steps share one cache and one back-off. After a 429 or a timeout, all reads of that cluster pause. After any other error,
 only the same query pauses.
 """
@@ -99,7 +102,7 @@ class ReadinessReader:
             return None
 
     def latest(self, cluster: ClusterName, ref: WorkloadRef, *, since_mono: float) -> WorkloadState | None:
-        """The last state that was read, if it was asked for at or after a monotonic second."""
+        """Return the workload's cached state if its read was sent at or after `since_mono`, else None."""
         asked, state = self._seen.get((cluster, ref), (float("-inf"), None))
         return state if asked >= since_mono else None
 
@@ -185,6 +188,7 @@ class ReadinessReader:
     async def _ask(
         self, run: Run, cluster: ClusterName, refs: Sequence[WorkloadRef], within_s: float
     ) -> WorkloadReading:
+        """Read the workloads from the API server and cache them. After an error, start the back-off."""
         asked, whole = self._now(), WorkloadQuery(cluster)
         error: TargetError
         try:

@@ -1,6 +1,8 @@
-"""Carries out the DNS steps of runs.
+"""Carries out the DNS steps of runs: reads the zone, sends one atomic change, and verifies it at every authoritative server.
 
-Each step reads the zone, sends one atomic change that includes the fence, and verifies it at every authoritative name server.
+Each change also writes the fence, a TXT record that identifies the leader and plan, and blocks older changes. An `intent` is
+the journal's record of a change about to be sent. If the response is lost, the fence shows whether the change was applied
+(`landed`).
 """
 
 from collections.abc import Sequence
@@ -70,7 +72,7 @@ class RecordSteps:
         self._lags: dict[tuple[RunId, StepId], dict[str, float]] = {}
 
     async def round(self, run: Run, actions: Sequence[Attempt | ReadBack | Observe]) -> None:
-        """Carry out one action. Each zone and application has one writer."""
+        """Carry out the first action only, since an application's changes to one zone are made one at a time."""
         with urgently():
             await self._act(run, actions[0])
 
@@ -92,6 +94,7 @@ class RecordSteps:
             await self._context.ports.clock.sleep(PAUSE_S)
 
     async def _attempt(self, run: Run, step: ChangeRecordsStep, zone: DNSZone, *, settling: bool) -> None:
+        """Send the step's change if it is still needed and valid. With `settling`, find out if an earlier one was applied."""
         context, state = (
             self._context,
             self._reusable_zone_state(run, step) or await self._read(run, step, zone),

@@ -1,4 +1,9 @@
-"""Repeats the plan's safety checks right before deleting objects, because the cluster and the manifests may have changed."""
+"""Repeats the plan's safety checks right before Kubernetes objects are deleted, since the cluster or manifests may have changed.
+
+A `Refusal` fails the step: for example, PersistentVolumeClaims would be deleted too, or another application (the `heir`) now
+has the object in its manifests. A `Hold` only delays the step, for example until a finalizer has finished. `orphans` are
+objects whose Kubernetes owner is already gone.
+"""
 
 from collections.abc import Mapping, Sequence
 
@@ -24,7 +29,7 @@ Obstacles = Mapping[StepId, Refusal | Hold]
 
 
 def ledger_row_of(step: ObjectStep) -> OwnedObject:
-    """The ledger row that a step was planned for."""
+    """Return the step's object as a row of the ledger, the list of objects that `failover` manages."""
     return OwnedObject(ref=step.object, uid=step.uid, application=step.application, digest="")
 
 
@@ -65,7 +70,10 @@ def _shared_object_refusals(
 async def _data_loss_refusals(
     context: Context, run: Run, cluster: ClusterName, found: Sequence[tuple[ObjectStep, ObjectState]]
 ) -> Obstacles:
-    """Refuses objects whose volume claims would go with them. A replacement never loses data, whatever a person overrides."""
+    """Refuse to delete objects whose PersistentVolumeClaims would be deleted with them.
+
+    `--override data` lifts this for a deletion, but never for an object that is deleted to be replaced.
+    """
     guarded = [
         (step, state)
         for step, state in found
@@ -91,8 +99,9 @@ async def _data_loss_refusals(
 async def _operator_holds(
     context: Context, run: Run, cluster: ClusterName, steps: Sequence[ObjectStep]
 ) -> Obstacles:
-    """Delays deleting workloads while finalizers hold custom resources whose owners this run deleted: a workload may be their
-    operator.
+    """Delay deleting workloads while custom resources still wait for finalizers, after this run deleted their owners.
+
+    One of the workloads may be the Kubernetes operator that has to remove those finalizers.
     """
     if not steps:
         return {}

@@ -1,4 +1,8 @@
-"""Removes Kubernetes objects from clusters. A deletion is done when its object is gone, so the next stage begins only then."""
+"""Carries out the steps of a run that remove Kubernetes objects, as in `failover delete` and `failover prune`.
+
+A deletion is done only when its object is gone, so the run's next stage begins only then. A `RELEASE` step deletes nothing: the
+object stays, but no longer belongs to its application. A step is `unsettled` if its earlier request has an unknown outcome.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -106,7 +110,7 @@ class RemovalSteps(ObjectRounds):
         return None
 
     def _completed(self, run: Run, intent: Intent, effect: Effect) -> list[Entry]:
-        """Completes a release as soon as the API server answers. A deletion stays open until a read shows that the object is gone."""
+        """Complete a `RELEASE` step once the API server answers. A deletion stays open until a read shows the object gone."""
         step = run.plan.by_id[intent.step]
         assert isinstance(step, ObjectStep)
         if step.action is not ObjectAction.RELEASE:

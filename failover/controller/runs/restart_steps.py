@@ -32,6 +32,7 @@ class RestartSteps:
         self._context, self._reader, self._fences, self._definitions = context, reader, fences, definitions
 
     async def restart(self, run: Run, step: RestartStep) -> None:
+        """Start a rolling restart by annotating the workload, unless it already has this step's annotation."""
         context, progress = self._context, run.steps[step.id]
         reading = await self._reader.read(run, step.cluster, [step.workload])
         if reading.error:
@@ -81,6 +82,7 @@ class RestartSteps:
             )
 
     async def observe(self, run: Run, step: WaitServedStep) -> None:
+        """Check once whether the application serves again, and end the step on success or at its deadline."""
         context = self._context
         waited_s = (context.now().wall - wait_began(run, step)).total_seconds()
         lacks, note = await self._lacks(run, step, waited_s)

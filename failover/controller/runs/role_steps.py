@@ -1,6 +1,9 @@
-"""Fences, demotes and promotes database members.
+"""Carries out the steps of a database failover or switchover that change a member's role.
 
-Reads each member's state (a `look`) before and after every change, because an accepted request does not prove that the role
+A member is the database's instance in one cluster. A step promotes it to primary (`WRITER`), demotes it to a standby database
+(`COPY`), or fences it, which stops it. `FenceRaiser` is unrelated to that: it locks former controllers out of a cluster.
+
+The member's state (a `look`) is read before and after every change, because an accepted request does not prove that the role
 changed.
 """
 
@@ -28,6 +31,7 @@ class RoleSteps:
         self._context, self._fences, self._checks = context, fences, checks
 
     async def round(self, run: Run, step: DatabaseStep) -> None:
+        """Make one attempt at the step. With the `manual` driver, only record what the person has declared."""
         context = self._context
         database = next((one for one in context.policy.databases if one.name == step.database), None)
         if database is None or step.cluster not in database.clusters:

@@ -1,6 +1,7 @@
-"""Waits until a database member reports a required state, such as caught up or demoted.
+"""Carries out the steps of a database failover or switchover that wait for a member, the database's instance in one cluster.
 
-Neither a missing answer nor an answer from before the wait counts.
+For example, before `west` is promoted in a switchover, it must have replayed the log up to the final position of `east` (the
+`handover`). A `look` is a member's report of its state. Neither a missing report nor one from before the wait counts.
 """
 
 from failover.controller.state.context import Context
@@ -25,6 +26,7 @@ class RoleWaits:
         self._since: dict[tuple[RunId, StepId], float] = {}
 
     async def observe(self, run: Run, step: WaitDatabaseStep) -> None:
+        """Poll the member once, and journal the step's result if the wait has ended."""
         context = self._context
         waited_s = (context.now().wall - wait_began(run, step)).total_seconds()
         database = next((one for one in context.policy.databases if one.name == step.database), None)

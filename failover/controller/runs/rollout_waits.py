@@ -1,4 +1,8 @@
-"""Checks the steps that wait until a version is rolled out and has stayed healthy for the soak time."""
+"""Checks the steps of a deploy that wait until a new version is rolled out and healthy.
+
+A deploy can update the clusters in waves, such as `east` before `west`. The soak time is how long the version must stay healthy
+in one wave before the next begins. If the wait fails, the later clusters do not get the version.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -19,14 +23,19 @@ UNREAD = Readiness(progress=Progress.PENDING, detail="it could not be read")
 FAILURE_GRACE_S = 3.0
 """How long an object must be failed, paused or gone before the wait ends: a status lags behind the change that mends it."""
 SLOW_STATUS_GRACE_S = 15.0
-"""Replaces `SETTLE_S` and `FAILURE_GRACE_S` for objects with `needs_patience`. If the object's controller is missing, a deploy waits this
-long.
+"""Replaces `SETTLE_S` and `FAILURE_GRACE_S` for objects whose status may be slow to appear (`needs_patience`).
+
+If the object's Kubernetes controller is missing, a deploy waits this long.
 """
 
 
 @dataclass(slots=True)
 class _RolloutProgress:
-    """The progress of one wait, in monotonic seconds. `states`: every pod state seen so far; each new state counts as progress."""
+    """The progress of one wait, with times in monotonic seconds.
+
+    Everything has been ready since `well_since`, or some object has been failed, paused or gone since `lost_since`. `states`
+    holds every pod state seen so far. Each new state counts as progress, and sets `moved_at`.
+    """
 
     well_since: float | None = None
     lost_since: float | None = None
@@ -137,7 +146,7 @@ def _failed(step: WaitReadyStep, sentence: str) -> StepFailed:
 
 
 def _completion_note(step: WaitReadyStep, seen: SeenReadiness) -> str:
-    """Claims that a version has served only where pods were seen to run it."""
+    """Return the note for a finished wait. It says that the version has served only if pods were seen to run it."""
     where = join_abbreviated(step.clusters)
     old = [f"{ref} ({found.detail})" for (_, ref), found in seen.items() if found.keeps_old_pods]
     waiting = [

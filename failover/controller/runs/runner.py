@@ -1,7 +1,8 @@
-"""Drives all unfinished runs: asks the step machine for the next actions and hands them to workers.
+"""Executes all unfinished runs. A run is the execution of one plan, such as the evacuation of `east`.
 
-Each run has one worker per cluster and one per zone, so that a slow target delays no other. After a restart, runs continue from
-the journal.
+Each run has a driver: a task that asks `next_actions` which steps can proceed (the `agenda`), and hands them to worker tasks.
+There is one worker per cluster and one per zone, so that a slow one delays no other. A worker handles one batch of actions,
+called a round. After a restart, runs continue from the journal.
 """
 
 import asyncio
@@ -60,7 +61,7 @@ DEFECT_PAUSE_S = 10.0
 
 LONG_PASS_S = 0.002
 PAUSE_FACTOR = 3.0
-"""A pass over all steps of a run that took longer than `LONG_PASS_S` is followed by a pause of this many times as long, `IDLE_S` at most."""
+"""If scanning a run's steps takes longer than `LONG_PASS_S`, the driver pauses for this multiple of that time, up to `IDLE_S`."""
 
 
 class Runner:
@@ -150,8 +151,9 @@ class Runner:
         )
 
     async def _restart_writers(self, run: Run) -> bool:
-        """Adds steps that restart single writers in their old cluster if they cannot start elsewhere. Returns whether any were
-        added.
+        """Add steps that restart a stopped single writer in its old cluster, if it cannot start elsewhere.
+
+        A single writer is a workload that must never run in two places. Returns whether steps were added.
         """
         plan = with_restarts(run) if not self._context.doubt else None
         if plan is None:
@@ -182,6 +184,7 @@ class Runner:
         return bool(simple)
 
     async def _append_simple(self, run: Run, actions: Sequence[Action]) -> None:
+        """Journal the actions that need no worker: ending a timed wait, failing a step, and closing the run."""
         events: list[StepDone | StepFailed | RunClosed] = []
         for action in actions:
             if isinstance(action, FinishWait):
@@ -212,6 +215,7 @@ class Runner:
             self._context.journal_changed.set()
 
     def _round(self, run: Run, actions: list[Attempt | ReadBack | Observe]) -> Coroutine[Any, Any, None]:
+        """Pass the actions to the handler for their kind of step."""
         step = actions[0].step
         if isinstance(step, WriterMoveStep):
             return self._writer_move_round(run, step)
