@@ -51,7 +51,7 @@ class PolicyRevision:
     request: str = ""
     revoked: tuple[str, ...] = ()
     has_teams: bool = later(False)
-    """Whether any application accepts team pushes. `later` gives the default of a field that older stored records lack."""
+    """Whether any application accepts team pushes. `later(False)` defaults it to False, and leaves that value out of the JSON."""
 
 
 async def revisions_in(store: Store) -> tuple[int, list[PolicyRevision]]:
