@@ -25,7 +25,7 @@ Question = tuple[dns.name.Name, dns.rdatatype.RdataType]
 
 
 def check_names(zone: Zone, names: Sequence[tuple[str, str]]) -> tuple[list[Question], list[str]]:
-    """(the names that this zone can hold, a sentence for each of the others)."""
+    """Returns the DNS names that this zone can hold, and an error message for each of the others."""
     good: list[Question] = []
     problems: list[str] = []
     for name, kind in dict.fromkeys(names):
@@ -84,7 +84,7 @@ async def _check_server(zone: Zone, server: ZoneServer, serial: int | None) -> l
 def as_zone_problems(
     zone: Zone, problems: Sequence[str], warnings: Sequence[str] = ()
 ) -> tuple[PermissionProblem, ...]:
-    """Wraps problem and warning messages as `RightProblem`s."""
+    """Wraps problem and warning messages as `PermissionProblem`s."""
     return tuple(PermissionProblem(target=zone.name, sentence=item) for item in problems) + tuple(
         PermissionProblem(target=zone.name, sentence=item, warning=True) for item in warnings
     )

@@ -1,4 +1,9 @@
-"""Turns the records that a provider's API lists into record sets, and marks those that failover cannot write."""
+"""Turns the records that a provider's API lists into record sets, and marks those that failover cannot write.
+
+A *steered* DNS name (`steer: true`) has one *routing record* per cluster, which another tool owns: for example weighted records
+for `east` and `west` from Terraform. When failover changes a weight, it saves the original, the *baseline*, in a TXT record.
+`endpoints` maps each address or host name to the clusters behind it.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -34,7 +39,10 @@ def saved_baseline(key: RecordKey, listed: Listed) -> Memory:
 
 
 def obstacles_of(names: Mapping[RecordKey, DNSName], zone: Listed, apex: str) -> dict[str, str]:
-    """Why each blocked steered DNS name cannot be changed, for reasons that only a listing of the whole `zone` reveals."""
+    """Returns the steered DNS names that failover cannot change, each with the reason.
+
+    Covers what only a listing of the whole `zone` reveals: a tool's ownership record, nested routing records, or a delegation.
+    """
     steered = {one.name: one for one in names.values() if one.steered}
     values = {key: item.values for key, item in zone.items()}
     found = owner_sentences(steered, values, [name for name, one in steered.items() if one.create_only])

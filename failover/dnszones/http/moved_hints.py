@@ -1,4 +1,7 @@
-"""Updates the address hints of HTTPS records when the A or AAAA records of the same DNS name change."""
+"""Updates the address hints (`ipv4hint`, `ipv6hint`) of HTTPS records when the name's A or AAAA records change.
+
+Clients may connect to a hinted address directly, so an outdated hint would keep them at a lost cluster.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -29,7 +32,7 @@ class MovedHints:
 
     @property
     def after(self) -> dict[RecordKey, ProviderRecords]:
-        """All of them after the change."""
+        """Returns all of these HTTPS records as they will be after the change."""
         return {**self.held, **self.moved}
 
 

@@ -26,11 +26,13 @@ LISTED = frozenset({*WIRE_TYPES, "TXT", HTTPS, "SVCB", "NS"})
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProviderRecords:
-    """The records of one name and type. `raw`: the provider's objects, which a deletion must repeat exactly; `values`:
-    in its text.
+    """The records of one name and type.
 
-    `described`: failover cannot write such records anew, as an alias or a geographic policy, and their values are
-    descriptions. `routed`: each record as a possible member of a steered name. `named`, `unwritable`: see `RecordSet`.
+    `raw` holds the provider's objects, which a deletion must repeat exactly. `values` are spelled as the provider spells them.
+    If `described`, failover cannot recreate the records (an alias, a geographic policy), and `values` only describe them.
+
+    `routed` has the same records as routing records, for a name with `steer: true`. `unwritable` says why failover must not
+    change them. For `named`, see `RecordSet`.
     """
 
     name: str
@@ -76,7 +78,7 @@ class ProviderRecords:
         return f"the existing record is {'an' if first[0] in 'aeiou' else 'a'} {first}, which failover never replaces: {remedy}"
 
     def fence(self, application: ApplicationName) -> FenceRecord:
-        """The fence in a TXT record. One with the owner UNREADABLE_OWNER if failover did not write it."""
+        """Parses this TXT record as a fence, which names the leading controller. Foreign text gives the owner UNREADABLE_OWNER."""
         rrset = dns.rrset.RRset(absolute_name(self.name), dns.rdataclass.IN, dns.rdatatype.TXT)
         for value in self.values:
             try:
@@ -87,6 +89,7 @@ class ProviderRecords:
 
 
 def _text(record_set: RecordSet, index: int) -> str:
+    """Returns one value in canonical form, or unchanged if it is invalid."""
     try:
         return canonical_value(record_set, index)
     except TargetError:

@@ -1,4 +1,8 @@
-"""The base class for providers without compare-and-swap. The adapter rereads and compares the records before each change."""
+"""The base class for DNS providers that cannot make a whole change conditional on the old values (Azure DNS, Cloudflare).
+
+Right before each change, the adapter reads the records again and refuses the change if they differ from what the plan saw. It
+does the same for the *fence*, the TXT record that names the leading controller and that every change rewrites.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -39,7 +43,7 @@ class ProviderRows:
 
 
 def old_and_new_rows(delta: Delta) -> Iterator[tuple[ProviderRows | None, ProviderRows | None]]:
-    """(old, new) for each name and type. Raises Conflict for an old one that was not read."""
+    """Yields (old records, new records) for each name and type. Raises Conflict if the old records were not read."""
     old, new = ({(one.name, one.kind): one for one in side} for side in (delta.deletions, delta.additions))
     for key in {**new, **old}:
         if key in old and not old[key].held:
@@ -73,8 +77,9 @@ class RereadingZone(ProviderZone):
         return [[fence_key(change.application, self._apex)], records]
 
     def _compared(self, change: ZoneChange) -> ZoneChange:
-        """The change from the records as they were read last. Raises Conflict if they differ in more than their TTL,
-        and Rejected if they have become unwritable.
+        """Compares the change with the records read last, and returns it with those records as its `before`.
+
+        Raises Conflict if they differ in more than their TTL, and Rejected if they have become unwritable.
         """
         fence = next(iter(fences_of(self._last_read, [change.application], self._apex)), None)
         if fence_text(fence) != fence_text(change.fence_before):

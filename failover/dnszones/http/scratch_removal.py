@@ -1,4 +1,4 @@
-"""Deletes the records of a selftest at a provider with an HTTP API."""
+"""Deletes the temporary (`scratch`) records with which a DNS selftest tries out changes, at a provider with an HTTP API."""
 
 from abc import abstractmethod
 from collections.abc import Callable, Sequence
@@ -24,6 +24,7 @@ class ScratchRemoval(ZoneAdapter):
     async def _submit_with_retries(self, delta: Delta, require_permit: Callable[[], None]) -> str: ...
 
     async def _remove(self, permit: Permit, keys: Sequence[RecordKey], fence: FenceRecord | None) -> int:
+        """Deletes the records and returns how many existed. Raises Conflict if the selftest's marker record is not `fence`."""
         held: dict[RecordKey, ProviderRecords] = {}
         for key in (*keys, fence_key(SCRATCH, self._apex)):
             if found := (await self._fetch([key], urgent=False)).get(key):

@@ -1,4 +1,7 @@
-"""The base class of adapters for providers with an HTTP API: reads, one change at a time, request budgets, read-back.
+"""The base class of adapters for DNS providers with an HTTP API: reads records, sends one change at a time, and verifies it.
+
+Each change also replaces the application's *fence*, the TXT record that names the leading controller. A *steered* name has
+records that another tool owns. An `urgent` request may use the part of the rate limit that is reserved for failovers.
 
 The vendors' SDKs are synchronous. They run in a few threads that belong to the zone, each request with its own time limit, so
 that a provider that hangs delays nothing else.
@@ -128,7 +131,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
     def _grouped(
         self, listed: Sequence[Mapping[str, Any]], names: Collection[str] | None
     ) -> dict[RecordKey, ProviderRecords]:
-        """The listed objects of these names, or of all, by name and type: those of the types in LISTED."""
+        """Groups the API's objects by name and type. Keeps only the types in LISTED, and only `names` if given."""
 
     async def _read_checks_of(self, records: Sequence[RoutingRecord], *, urgent: bool) -> None:
         """Bring `_checks_read` up to date for the records of steered names. Never raises TargetError."""
@@ -164,7 +167,10 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
 
     @abstractmethod
     def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
-        """(names of the zone's name servers, warnings about quotas and credentials). Sets `private`. Raises TargetError if there is no zone."""
+        """Returns the zone's name servers, and warnings about quotas and credentials.
+
+        Sets `private`. Raises TargetError if there is no zone.
+        """
 
     # -- the DNSZone port ----------------------------------------------------------------------------------------------
 
@@ -482,7 +488,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         )
 
     def _as_read(self, key: RecordKey, listed: Listed | None = None) -> RecordSet | None:
-        """A record set among these records, or those that were read last."""
+        """Builds the record set for `key` from `listed`, by default from the records read last. None if it does not exist."""
         obstacle = self._obstacles.get(key[0], "")
         return self._listing.record_set(
             key, self._last_read if listed is None else listed, self._checks_read, obstacle

@@ -1,4 +1,8 @@
-"""Verifies changed records at one authoritative server (I15). Queries like a resolver: UDP, then TCP, without recursion or key."""
+"""Verifies that one authoritative name server gives the new answers after a DNS change (invariant I15).
+
+Queries like a resolver: UDP, then TCP, without recursion or key. The zone's serial shows whether the server has caught up.
+Where serials say nothing, the *fence* does: a TXT record that each change rewrites, with the leader's term number (`epoch`).
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -104,7 +108,7 @@ async def _verify(
 
 
 async def _lags_behind(asker: "NameServerClient", expected: FenceRecord, apex: dns.name.Name) -> str:
-    """How the server lags behind the change that left this fence, or "". Raises Silent, TargetError."""
+    """Says how the server lags behind the change that wrote this fence, or "". Raises NameServerSilent, TargetError."""
     name, kind = fence_name(expected.application, apex), dns.rdatatype.TXT
     answer = await asker.ask(name, kind)
     rrset = parse_rrset_answer(answer, name, kind, apex, target=asker.target).rrset
@@ -120,7 +124,7 @@ async def _lags_behind(asker: "NameServerClient", expected: FenceRecord, apex: d
 async def _compare_all(
     asker: "NameServerClient", wanted: Sequence[RecordSet], apex: dns.name.Name
 ) -> tuple[list[str], list[str]]:
-    """(differences, unanswered questions) for these record sets, in sentences."""
+    """Queries the record sets, and returns messages about those that differ and about those that got no answer."""
     bound = asyncio.Semaphore(PARALLEL_PER_SERVER)
     gone: list[NameServerSilent] = []
 
@@ -179,7 +183,7 @@ async def _compare_once(
 
 
 async def read_serial(asker: "NameServerClient", apex: dns.name.Name) -> int:
-    """The zone's serial at a server. Raises Silent, or TargetError if the server answers without serving the zone."""
+    """Reads the zone's serial. Raises NameServerSilent, or TargetError if the server answers without serving the zone."""
     found = parse_rrset_answer(
         await asker.ask(apex, dns.rdatatype.SOA), apex, dns.rdatatype.SOA, apex, target=asker.target
     )
@@ -208,7 +212,7 @@ class NameServerClient:
     async def ask(
         self, name: dns.name.Name, kind: dns.rdatatype.RdataType, *, by_udp: bool = True
     ) -> dns.message.Message:
-        """One answer over UDP, or over TCP if UDP gave none or a truncated one. Raises Silent."""
+        """Asks over UDP, and over TCP if UDP gave no answer or a truncated one. Raises NameServerSilent."""
         question = dns.message.make_query(name, kind, flags=dns.flags.Flag(0), use_edns=0, payload=1232)
         until = self._query_deadline()
         answer = await self._by_udp(question) if by_udp else None
