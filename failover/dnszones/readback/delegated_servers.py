@@ -1,8 +1,8 @@
-"""Verifies changes at name servers that the zone is delegated to but that `authoritative` does not list.
+"""Verifies DNS changes at name servers that the zone is delegated to, but that the policy does not list under `authoritative`.
 
 They count like listed servers: stale records delay a change, and a server that is silent or has no known address is reported as
-unknown. Two kinds are reported but cause no delay: lame servers, which resolvers ignore, and servers whose provider is unknown
-because several providers serve the zone.
+unknown. Two kinds are reported but cause no delay: lame servers (which do not serve the zone, so resolvers ignore them), and
+servers whose provider is unknown because several providers serve the zone. The code calls the latter `foreign`.
 """
 
 import asyncio
@@ -27,9 +27,10 @@ SEARCH_TIMEOUTS = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PublishedServers:
-    """The zone's own name servers, with those of their addresses that the zone itself holds.
+    """The name servers that the zone's DNS provider publishes.
 
-    `own`: they all belong to this provider, as its API says. NS records may name several providers' servers.
+    `addresses` maps each server's host name to the addresses that the zone itself holds for it. `own` is True if the provider's
+    API says that all the servers are its own; NS records may name several providers' servers.
     """
 
     addresses: Mapping[str, frozenset[str]]
@@ -44,7 +45,7 @@ class _Target:
 
 
 class DelegatedServers:
-    """The unlisted servers of one zone. `port`: where they and the parent's servers are asked."""
+    """Finds, caches and queries the unlisted name servers of one zone. They and the parent zone's servers are asked at `port`."""
 
     def __init__(
         self, zone: Zone, *, mono: Callable[[], float], published: Callable[[], Awaitable[PublishedServers]]
@@ -63,8 +64,8 @@ class DelegatedServers:
         self._searching = asyncio.Lock()
 
     def beside(self, zones: tuple[Zone, ...]) -> None:
-        """Follow the policy's other zones with the same apex. Their `authoritative` servers belong to other
-        providers.
+        """Takes note of the policy's other zones with the same apex. Their `authoritative` servers belong to other providers, and
+        are not queried here.
         """
         self._several = bool(zones)
         self._of_other_providers = frozenset(item.address for zone in zones for item in zone.authoritative)
@@ -72,7 +73,10 @@ class DelegatedServers:
     async def answers(
         self, ask: Callable[[ZoneServer, bool], Awaitable[ServerAnswer]]
     ) -> tuple[ServerAnswer, ...]:
-        """Their answers, by name. `ask(server, own)`: `own` is False for a server that may be another provider's."""
+        """Calls `ask(server, own)` for each unlisted server, and returns the answers in the order of the servers' names.
+
+        `own` is False for a server that may be another provider's.
+        """
         await self._search()
         answers = await asyncio.gather(*(self._answer(target, ask) for target in self._targets()))
         if self._complete or not self._zone.resolvers:
@@ -120,7 +124,9 @@ class DelegatedServers:
         return replace(found, addresses=addresses)
 
     def _targets(self) -> tuple[_Target, ...]:
-        """Each address once. A server without a known address is included only if resolvers could have told it."""
+        """Lists the unlisted servers to query, each address once. A server without a known address is included only if the
+        policy's resolvers were asked for it.
+        """
         listed = {item.address for item in self._zone.authoritative}
         targets: dict[tuple[str, str], _Target] = {}
         for name, addresses in sorted(self._found.addresses.items()):
@@ -134,6 +140,7 @@ class DelegatedServers:
     async def _answer(
         self, target: _Target, ask: Callable[[ZoneServer, bool], Awaitable[ServerAnswer]]
     ) -> ServerAnswer:
+        """Queries one server. A lame server, or a `foreign` one with different records, counts as not having answered."""
         if not target.address:
             return _unknown(
                 target.name,

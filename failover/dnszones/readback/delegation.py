@@ -1,5 +1,7 @@
-"""Finds the name servers that clients are sent to, from the parent's NS records and the zone's own, and compares them
-with `authoritative`.
+"""Finds the name servers that clients of a DNS zone are sent to, from the parent zone's NS records and the zone's own.
+
+Also reports how they differ from the policy's `authoritative` list, which names the servers at which failover verifies its DNS
+changes.
 """
 
 import asyncio
@@ -29,8 +31,10 @@ PARENTS_MAX = 4
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Delegation:
-    """`addresses`: by name server; empty if its addresses are unknown. `problems`: sentences. `unknown`: why the search
-    failed, or "".
+    """The result of a search for a zone's name servers.
+
+    `addresses` maps each server's host name to its addresses, which are empty if unknown. `problems` holds messages for the
+    user. `unknown` says why the search failed, or is empty.
     """
 
     addresses: Mapping[str, frozenset[str]] = field(default_factory=dict)
@@ -39,9 +43,10 @@ class Delegation:
 
 
 async def servers_of(zone: Zone, *, also: Iterable[str] = (), port: int = DNS_PORT) -> Delegation:
-    """Ask the parent and the zone, through the policy's resolvers. Empty if the policy names no resolvers.
+    """Finds the zone's name servers by asking the parent zone and the zone itself, through the policy's resolvers.
 
-    `also`: further names that the provider publishes. `port`: of the parent's servers.
+    The result is empty if the policy names no resolvers. `also` adds name servers that the provider publishes. The parent's
+    servers are asked at `port`.
     """
     if not zone.resolvers:
         return Delegation()
@@ -76,11 +81,11 @@ async def servers_of(zone: Zone, *, also: Iterable[str] = (), port: int = DNS_PO
 async def compare_name_servers(
     zone: Zone, published: Sequence[str], address_of: Callable[[str], Awaitable[set[str]]]
 ) -> list[str]:
-    """Differences between `authoritative` and the servers that clients are sent to, in sentences.
+    """Describes how `authoritative` differs from the name servers that clients are sent to.
 
-    With resolvers in the policy, parent and zone are asked. Without them, the provider's `published` names count, with
-    the addresses that the zone itself holds (`address_of`, empty if none). If some addresses stay unknown, only the
-    numbers are compared.
+    With resolvers in the policy, the parent zone and the zone are asked. Otherwise the servers that the provider has
+    `published` are used, and `address_of` gives the addresses that the zone itself holds for each (empty if none). If some
+    addresses stay unknown, only the numbers of servers are compared.
     """
     if zone.resolvers:
         return list((await servers_of(zone)).problems)

@@ -1,7 +1,8 @@
-"""Detects name servers that still answer with a routing record ("member") that should get no traffic.
+"""Detects name servers that still send clients to a cluster that should get no traffic.
 
-Route 53 falls back to such a record while it considers the others unhealthy. The answer for an alias contains its target's
-addresses, so the target is resolved for comparison.
+A steered DNS name has weighted, latency or failover records for each cluster ("members"), which failover turns on and off.
+After `east` is turned off, Route 53 still falls back to it while it considers the other members unhealthy. The answer for an
+alias record contains its target's addresses, so the target is resolved for comparison.
 """
 
 import asyncio
@@ -82,14 +83,14 @@ async def _fallbacks_of_name(zone: Zone, servers: Sequence[ZoneServer], held: Re
 
 
 async def _answers(zone: Zone, server: ZoneServer, name: str, kind: str, times: int) -> AnsweredValues | None:
-    """Every value of several answers; None without any."""
+    """Asks the server `times` times, and returns all the values seen. None if it never answered."""
     found = await asyncio.gather(*(_ask(zone, server, name, kind) for _ in range(times)))
     given = [one for one in found if one is not None]
     return frozenset().union(*given) if given else None
 
 
 async def _values(zone: Zone, record: MemberRecord) -> AnsweredValues | None:
-    """The values by which an answer shows this record; None if an alias's target cannot be resolved."""
+    """Returns the values that a DNS answer from this record would contain; None if an alias's target cannot be resolved."""
     if not record.alias:
         return frozenset(map(endpoint_key, record.targets))
     for resolver in zone.resolvers:

@@ -1,7 +1,7 @@
-"""Checks the common answer of a read-back without a parser: exactly the wanted addresses, with the wanted TTL.
+"""Checks, without a DNS parser, whether a name server's answer has exactly the wanted addresses and TTL.
 
-A thousand names at several servers give thousands of answers, and parsing one takes half a millisecond. Only an exact
-match counts here. For every other answer the caller asks again and parses it.
+failover verifies each DNS change at every name server. A thousand names give thousands of answers, and parsing one takes half a
+millisecond. Only an exact match counts here. For every other answer the caller asks again and parses it.
 """
 
 from ipaddress import ip_address
@@ -33,11 +33,11 @@ class QuickQuestion:
 
     @staticmethod
     def fits(wanted: RecordSet) -> bool:
-        """True for addresses without weights."""
+        """Whether this shortcut can check the record set: only addresses without weights qualify."""
         return wanted.record_type is not RecordType.CNAME and not wanted.weights
 
     def wire(self, number: int) -> bytes:
-        """The question with this id, without recursion."""
+        """Encodes the query, with `number` as its message id and without asking for recursion."""
         return _HEADER.pack(number, _NO_EDNS_FLAGS, 1, 0, 0, 1) + self._section + _EDNS
 
     def is_answer(self, wire: bytes) -> bool:

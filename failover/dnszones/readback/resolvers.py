@@ -1,4 +1,6 @@
-"""Asks the recursive servers under `resolvers` for changed records, once the old TTL is over."""
+"""Checks that clients see a DNS change: once the old TTL is over, asks the recursive servers that the zone's policy lists under
+`resolvers`.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -38,6 +40,7 @@ async def _ask_all(zone: Zone, resolver: ZoneServer, wanted: Sequence[RecordSet]
 
 
 async def _ask(zone: Zone, resolver: ZoneServer, wanted: RecordSet) -> str:
+    """Describes how the resolver's answer differs from `wanted`. Empty if it matches."""
     name = absolute_name(wanted.name)
     kind = rdata_type(wanted.members[0].records[0].record_type if wanted.steered else wanted.record_type)
     question = dns.message.make_query(name, kind)

@@ -32,7 +32,7 @@ AskMany = Callable[[Sequence[Question]], Awaitable[Sequence[RRsetAnswer | Target
 Exchange = Callable[[dns.message.Message], Awaitable[dns.message.Message]]
 
 NAMED_MAX = 20
-"""Refused names that are asked about and listed one by one."""
+"""After a refused test update, at most this many DNS names are tested and reported one by one."""
 
 FEW, ABSENT_AT_ONCE = 4, 400
 """Up to `FEW` records are queried individually. One message tests at most `ABSENT_AT_ONCE`."""
@@ -56,9 +56,11 @@ async def check_zone(
     delegated: DelegatedServers,
     around: ZonePolicyContext,
 ) -> tuple[PermissionProblem, ...]:
-    """Every problem that can be found now. Never raises TargetError.
+    """Returns every problem that would now hinder changing `names`, which are pairs of DNS name and type. Never raises
+    TargetError.
 
-    `ask`, `look_up` and `exchange` talk to the primary, signed. `look_up` gives a name's own records, not a wildcard's.
+    `ask`, `look_up` and `exchange` send signed messages to the primary name server. `look_up` gives a name's own records, not a
+    wildcard's. `around` is what the rest of the policy says about the zone.
     """
     apex = absolute_name(zone.apex)
     try:
@@ -169,7 +171,9 @@ async def _check_name_servers(zone: Zone, apex: dns.name.Name, ask: AskServer) -
 async def _neighbours(
     names: Sequence[RecordKey], apex: dns.name.Name, look_up: AskMany, exchange: Exchange
 ) -> RecordValues:
-    """The records around these names. What cannot be read is left out: `_check_name_conflicts` tells why."""
+    """Reads the other records that affect where clients of these names go, such as HTTPS records. What cannot be read is left out:
+    `_check_name_conflicts` tells why.
+    """
     asked = [
         (absolute_name(name), dns.rdatatype.from_text(kind))
         for name, kind in neighbour_queries(names, apex.to_text())
@@ -206,7 +210,7 @@ async def _existing(asked: Sequence[Question], apex: dns.name.Name, exchange: Ex
 async def _check_hints(
     names: Sequence[RecordKey], records: RecordValues, apex: dns.name.Name, exchange: Exchange
 ) -> list[str]:
-    """Address hints that a failover cannot take along, because the key may not change HTTPS records."""
+    """Reports HTTPS records whose address hints would keep pointing to a lost region, because the TSIG key may not change them."""
     hinted = [name for name in dict(names) if "hint=" in " ".join(records.get((name, HTTPS), ()))]
     try:
         if not hinted or await _may_update(

@@ -29,7 +29,7 @@ class OwnRecords:
         self._known: set[Question] = set()
 
     async def among(self, answered: Collection[Question]) -> frozenset[Question]:
-        """Those of the answered RRsets that exist at their own name."""
+        """Returns the RRsets in `answered` that really exist, leaving out those that a wildcard produced."""
         new = [key for key in dict.fromkeys(answered) if key not in self._known and key[0] != self._apex]
         for start in range(0, len(new), AT_ONCE):
             some = new[start : start + AT_ONCE]
@@ -40,7 +40,7 @@ class OwnRecords:
         return frozenset(key for key in answered if key in self._known or key[0] == self._apex)
 
     def forget(self) -> None:
-        """Ask again: somebody has changed records."""
+        """Clears the cache, because somebody has changed records."""
         self._known.clear()
 
     async def _exist(self, keys: Sequence[Question]) -> bool:

@@ -1,6 +1,7 @@
-"""Sends the updates of several applications as one message: 100 applications would otherwise wait for 100 round trips.
+"""Sends the DNS updates of several applications as one message: 100 applications would otherwise wait for 100 round trips.
 
-Each update keeps its own prerequisites, fence and permit. The server applies all of a message or none (RFC 2136 3.4).
+Each update keeps its own prerequisites, fence (the TXT record that rejects a former leader) and permit (the leader's
+time-limited authorization to send this change). The server applies all of a message or none (RFC 2136 3.4).
 """
 
 import asyncio
@@ -53,7 +54,7 @@ class SharedUpdates:
     async def exchange(
         self, message: dns.update.UpdateMessage, permit: Permit | None = None
     ) -> dns.rcode.Rcode:
-        """The answer to this update. Raises what `send` raises."""
+        """Sends the update in the next shared message, and returns the response code for it. Raises what `send` raises."""
         result = await self._batcher.submit((message, permit))
         if isinstance(result, Exception):
             raise result

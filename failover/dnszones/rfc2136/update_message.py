@@ -1,5 +1,8 @@
-"""Builds the RFC 2136 message of a change: all preconditions and all new records, applied together or not at all (I15,
-I18).
+"""Builds the RFC 2136 messages that change a DNS zone.
+
+One message holds all preconditions and all new records of a change, so they are applied together or not at all (invariants I15,
+I18). It also checks and replaces the application's fence, the TXT record that rejects changes from a former leader. "Hints" are
+the addresses in an HTTPS record's `ipv4hint` and `ipv6hint`, which must follow the A and AAAA records.
 """
 
 from collections.abc import Sequence
@@ -40,7 +43,9 @@ class HintUpdate(NamedTuple):
 
 
 def build_assertion(zone: Zone, change: ZoneChange) -> dns.update.UpdateMessage:
-    """An update with prerequisites only. It succeeds if all record sets of a change and its fence are as intended."""
+    """Builds a message that has only prerequisites, and so changes nothing. It succeeds if the zone has the change's new record
+    sets and fence.
+    """
     apex = absolute_name(zone.apex)
     message = dns.update.UpdateMessage(apex)
     for item in change.changes:
@@ -50,7 +55,7 @@ def build_assertion(zone: Zone, change: ZoneChange) -> dns.update.UpdateMessage:
 
 
 def moved_hints(change: ZoneChange, held: Sequence[dns.rrset.RRset]) -> tuple[HintUpdate, ...]:
-    """Those of the HTTPS RRsets whose address hints change with the addresses beside them."""
+    """Computes new address hints for the zone's HTTPS RRsets (`held`), and returns the RRsets that `change` affects."""
     moved = []
     for rrset in held:
         before = after = [item.to_text() for item in rrset]
@@ -68,11 +73,12 @@ def moved_hints(change: ZoneChange, held: Sequence[dns.rrset.RRset]) -> tuple[Hi
 def build_update(
     zone: Zone, change: ZoneChange, hints: Sequence[HintUpdate] = ()
 ) -> dns.update.UpdateMessage:
-    """The unsigned message of a change.
+    """Builds the unsigned message that makes a change. Its prerequisites are:
 
-    Its prerequisites are the whole old RRset of every name, or its absence (RFC 2136 2.4.2, which compares no TTLs); no
-    CNAME where an address is created, and no record at all where a CNAME is created, because servers answer NOERROR and
-    ignore such additions; and the fence as it was read, or its absence.
+    * Every name still has its whole old RRset, or still has none (RFC 2136 2.4.2, which compares no TTLs).
+    * There is no CNAME where an address is created, and no record at all where a CNAME is created. Servers would answer NOERROR
+    and ignore such additions.
+    * The fence is as it was read, or is still absent.
     """
     apex = absolute_name(zone.apex)
     message = dns.update.UpdateMessage(apex)

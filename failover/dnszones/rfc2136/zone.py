@@ -1,4 +1,8 @@
-"""Zones on name servers that take RFC 2136 updates signed with TSIG, such as BIND, Knot and PowerDNS."""
+"""Reads and changes zones on name servers that take RFC 2136 updates signed with TSIG, such as BIND, Knot and PowerDNS.
+
+Each update also checks and replaces the application's fence, a TXT record that rejects changes from a former leader. An update
+is sent only while its permit, the leader's time-limited authorization, is valid.
+"""
 
 import asyncio
 import contextlib
@@ -110,10 +114,10 @@ class RFC2136Zone(ZoneAdapter):
     async def read(
         self, names: Sequence[RecordSet | tuple[str, str]], applications: Sequence[ApplicationName]
     ) -> ZoneState:
-        """The record sets and fences asked for, each complete, and any CNAME in their place.
+        """Reads the record sets of `names`, or any CNAME in their place, and the fences of `applications`.
 
-        Reads again, a few times, if the zone's serial changes meanwhile. In a zone that changes all the time the fences
-        are the older part, so that a compare-and-swap built on them fails. Raises Unavailable, Rejected, LocalFault;
+        Reads again, a few times, if the zone's serial changes meanwhile. Fences are read before records, so even in a zone that
+        changes all the time, a compare-and-swap built on an outdated fence fails. Raises Unavailable, Rejected, LocalFault;
         never returns a partial state.
         """
         for _ in range(READS_MAX):
@@ -330,10 +334,10 @@ class RFC2136Zone(ZoneAdapter):
     # -- changing ------------------------------------------------------------------------------------------------------
 
     async def _send(self, permit: Permit, change: ZoneChange) -> dns.rcode.Rcode:
-        """Send the change with the address hints that belong to it.
+        """Sends the change, together with new address hints for the HTTPS records of its names.
 
-        Without them if both are too much for one message, or if our key may not change HTTPS records: hints must not hold
-        up a failover.
+        The hints are left out if the message would be too large, or if the TSIG key may not change HTTPS records: hints must
+        not hold up a failover.
         """
         if hints := moved_hints(change, await self._read_bindings(change)):
             with contextlib.suppress(Rejected):
@@ -343,7 +347,9 @@ class RFC2136Zone(ZoneAdapter):
         return await self._send_update(permit, change)
 
     async def _read_bindings(self, change: ZoneChange) -> list[dns.rrset.RRset]:
-        """The HTTPS records beside the addresses that change; none where they cannot be read, which holds up no failover."""
+        """Reads the HTTPS records of the names whose addresses change. Returns none if the read fails, so that the failover goes
+        on.
+        """
         names = dict.fromkeys(
             absolute_name(item.after.name)
             for item in change.changes
@@ -367,6 +373,7 @@ class RFC2136Zone(ZoneAdapter):
     async def _remove(
         self, permit: Permit, keys: Sequence[tuple[str, str]], fence: FenceRecord | None
     ) -> int:
+        """Deletes a DNS selftest's temporary records and their fence. Returns the number of record sets deleted."""
         self._own.forget()
         found = await self._ask_all(
             [(absolute_name(name), dns.rdatatype.from_text(kind)) for name, kind in keys]

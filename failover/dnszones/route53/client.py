@@ -1,5 +1,6 @@
-"""Creates the boto3 client for a hosted zone. Selects the credentials and AWS partition, and checks the permit just before each
-change is sent.
+"""Creates the boto3 client for a Route 53 hosted zone, and selects its credentials and AWS partition.
+
+A hook lets the caller check, just before each change is sent, that it may still make the change.
 """
 
 import codecs
@@ -78,7 +79,7 @@ def _api_descriptions() -> Any:
 
 
 def _region(session: Any) -> str:
-    """The signing region: `HOME`, or the configured region in a partition with its own endpoints and keys, such as China."""
+    """Returns `SIGNING_REGION`, or the configured region if that is in a partition with its own endpoints and keys, such as China."""
     from botocore.exceptions import UnknownRegionError
 
     region = session.get_config_variable("region")

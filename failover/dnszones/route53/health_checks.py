@@ -30,8 +30,9 @@ ApiCall = Callable[..., Mapping[str, Any]]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedEndpoint:
-    """An address and its health check. `reference`: the same for the same configuration, so that a check is created
-    once.
+    """An address (`value`) and the configuration of its health check.
+
+    `reference` is Route 53's CallerReference. Equal configurations have the same one, so that a check is created only once.
     """
 
     value: str
@@ -87,7 +88,7 @@ def _reference(zone: str, config: Mapping[str, Any]) -> str:
 
 
 def checked_clusters(policy: Policy, zone: ZoneName) -> tuple[ClusterEntry, ...]:
-    """The clusters in weighted names of a zone: only weighted records have health checks beside them."""
+    """Lists the clusters that appear in the zone's weighted DNS names: only weighted records get health checks."""
     published = {
         cluster
         for application in policy.applications
@@ -129,6 +130,9 @@ class ListedChecks:
         return any(row.id == number and not row.reference.startswith(f"{PREFIX}:") for row in self.rows)
 
     def for_steering(self) -> HealthCheckIds:
+        """Groups the check ids that matter for turning routing records off: failover's always-failing check (`off`), all
+        always-failing checks, and ARC routing controls.
+        """
         off = self.unedited(ALWAYS_FAILS)
         return HealthCheckIds(
             every=frozenset(row.id for row in self.rows),

@@ -12,7 +12,9 @@ from failover.model.members import Routing
 from failover.model.records import WIRE_TYPES
 
 IDENTIFIER, IDENTIFIER_MAX = "failover:", 128
-"""Start and greatest length of the SetIdentifier of our weighted records; the value follows, or a digest of a long one."""
+"""The prefix and maximum length of the SetIdentifier of failover's weighted records. The record's value follows the prefix, or a
+digest if the value is too long.
+"""
 
 OCTAL = re.compile(r"\\([0-3][0-7]{2})")
 _ROUTINGS = {"Weight": Routing.WEIGHTED, "Region": Routing.LATENCY, "Failover": Routing.FAILOVER}

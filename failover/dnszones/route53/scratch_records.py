@@ -1,4 +1,6 @@
-"""Builds the temporary latency records of a selftest. failover creates no other latency records."""
+"""Builds the temporary latency records with which a DNS selftest tries out a Route 53 zone. They exist only under the selftest's
+own "scratch" DNS names; failover creates no other latency records.
+"""
 
 from typing import Any
 
@@ -16,7 +18,7 @@ REGIONS = {
 
 
 def latency_items(zone: Zone, record_set: RecordSet, partition: str) -> tuple[Any, ...]:
-    """A record for each of two values. Raises Rejected for any name but a scratch name."""
+    """Builds one latency record for each of the record set's two values. Raises Rejected for any name but a scratch name."""
     if not is_scratch(record_set.name, zone.apex):
         raise Rejected(
             f"zone {zone.name}: refusing to create latency records for {record_set.name}: a DNS "
