@@ -1,7 +1,6 @@
-"""The Kubernetes objects that failover deploys to an application's clusters: their desired state, live state and ownership.
+"""The Kubernetes objects that failover deploys: their desired state, live state and ownership.
 
-A cluster's ledger lists the objects that failover manages there. A registration is a webhook configuration or an APIService.
-`later(x)` declares a field with the default x, which is left out of the JSON while it has that value.
+A cluster's ledger lists the objects that failover manages there. `later(x)` is a field whose default x is left out of the JSON.
 """
 
 from collections.abc import Mapping
@@ -283,10 +282,7 @@ class WantedObject:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Release:
-    """One version of an application: the objects that each of its clusters should have, in the order of creation.
-
-    The same objects always give the same `version`.
-    """
+    """One version of an application: each cluster's objects, in creation order. Equal objects give an equal `version`."""
 
     application: ApplicationName
     version: str

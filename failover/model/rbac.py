@@ -1,7 +1,8 @@
 """Models Kubernetes RBAC rules, and works out which permissions failover needs to apply an application's roles and bindings.
 
 An API server lets a user write a role only if they hold its rules or may `escalate` it, and a binding only if they hold the
-role's rules or may `bind` it.
+role's rules or may `bind` it. For example, to deploy a Role that reads Secrets in `shop`, failover must itself be allowed to
+read them. Such a requirement is called a `delegation` here.
 """
 
 import json
@@ -62,7 +63,7 @@ class RbacRule:
             yield verb, "", "/*" if path == "*" else path, "", "", ""
 
     def document(self) -> dict[str, Any]:
-        """The rule as a role spells it."""
+        """Return the rule in the format of a Role's `rules` list."""
         return {key: list(getattr(self, name)) for name, key in _KEYS.items() if getattr(self, name)}
 
 
@@ -76,7 +77,7 @@ _KEYS = {
 
 
 def rules_of(documents: object) -> tuple[RbacRule, ...]:
-    """The valid ones among the `rules` of a role. The API server refuses the others when that role is tried."""
+    """Parse a role's `rules`, skipping invalid ones. The API server refuses those when the role is applied."""
     found = []
     for item in documents if isinstance(documents, list) else ():
         lists = {name: item.get(key) or [] for name, key in _KEYS.items()} if isinstance(item, dict) else {}
@@ -125,7 +126,9 @@ def delegations(objects: Iterable[Manifest]) -> list[DelegatedRules]:
 
 
 def delegated_rules(applications: Iterable[Iterable[Manifest]]) -> dict[str, list[RbacRule]]:
-    """The rules that the roles and bindings of applications make failover hold, by namespace; "" for the whole cluster."""
+    """Return the rules that failover needs to apply these applications' roles and bindings, by namespace ("" for the whole
+    cluster).
+    """
     found: dict[str, dict[RbacRule, None]] = {}
     for one in (one for each in applications for one in delegations(each)):
         if one.rules and (one.opaque or one.source.kind in ROLES):
@@ -144,7 +147,9 @@ def _role_delegation(ref: ObjectRef, body: dict[str, Any]) -> DelegatedRules:
 def _binding_delegation(
     ref: ObjectRef, body: dict[str, Any], known: dict[ObjectRef, tuple[RbacRule, ...]]
 ) -> DelegatedRules | None:
-    """None for a binding that names no role."""
+    """Return the rules that failover needs to apply a binding; None if it names no role. `known` holds the rules of the manifests'
+    own roles.
+    """
     target = body.get("roleRef")
     if not isinstance(target, dict) or target.get("kind") not in ROLES or not target.get("name"):
         return None

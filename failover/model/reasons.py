@@ -1,20 +1,24 @@
-"""Refusals with their reasons, and problems in policy files."""
+"""The explanations that failover gives when it says no.
+
+A `Refusal` tells why a safety rule blocks a change, and a `Problem` points to a mistake in a policy file. Most constants are
+values of `Refusal.code`.
+"""
 
 from dataclasses import dataclass
 
 from failover.model.codec import later
 
 KEEPS_WRITER = "keep-running"
-"""The code of an application that `drain --keep-running` cannot move, because it is served only beside a writer that stays."""
+"""Refusal code: `drain --keep-running` cannot move an application that must be served beside a writer which stays."""
 STARTS_EMPTY = "starts-empty"
-"""The code of the refusal that keeps a workload with its volumes."""
+"""Refusal code: a workload is not moved, because it would start without the data on its volumes."""
 SUGGEST_COMMAND = "failover policy suggest"
-"""Offered wherever the policy has fallen behind the clusters."""
+"""The command that messages suggest when the policy no longer matches the workloads in the clusters."""
 FAILING_CHECK = "failing-check"
 """The code of the refusal that keeps clients away from a cluster where the application fails its check."""
 
 WORKLOAD_MISSING = "workload-missing"
-"""The code of a workload that the policy lists and that exists in no cluster. It holds back nothing else."""
+"""Refusal code: a workload in the policy exists in no cluster. This does not block other workloads."""
 SHELL_PROMPT = "$ "
 """Begins a line of a refusal's evidence that is a command to copy. It is never wrapped."""
 

@@ -1,4 +1,9 @@
-"""DNS record sets, changes of them, the fence record that protects them, and the limits of each DNS provider."""
+"""DNS record sets, changes of them, the fence record that protects them, and the limits of each DNS provider.
+
+The fence is a TXT record with the leader's number (`epoch`), which blocks changes by former leaders. A "steered" DNS name has
+routing records (`members`) whose owner is another tool: failover only turns them off and on, and later restores the owner's
+weights (the `baseline`). `later(x)` declares a field with the default x, which is left out of the JSON while it has that value.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -135,7 +140,10 @@ class RecordSet:
         return bool(self.weights) and value in self.values and not self.baseline_weight(value)
 
     def shares(self, replicas: Mapping[str, int] | None = None) -> dict[str, Fraction]:
-        """The share of clients that each answered value gets. Under latency routing, that of its `replicas`, or an equal one."""
+        """Return the share of clients that each value in DNS answers gets.
+
+        Under latency routing, the shares are assumed to follow each value's `replicas`, or to be equal without those.
+        """
         parts = {value: Fraction(self.weight_of(value) if self.weights else 1) for value in self.answered}
         if self.routing is Routing.LATENCY and replicas and any(replicas.get(value) for value in parts):
             parts = {value: Fraction(replicas.get(value, 0)) for value in parts}
@@ -243,6 +251,7 @@ def with_owners_edits(change: RecordChange, found: RecordSet | None) -> RecordCh
     }
 
     def edit(held: RecordSet) -> RecordSet:
+        """Return the record set with the owner's new weights for the edited values."""
         sources = [found if index in edited else held for index in range(len(held.values))]
         return replace(
             held,

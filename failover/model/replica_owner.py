@@ -1,11 +1,13 @@
-"""Decides who set a replica count, or an autoscaler's minimum, from the evidence of the API server and the journal.
+"""Decides who set a replica count, or an autoscaler's minimum (the `number`): failover, a person or an autoscaler.
+
+If a person scales `west` from 4 to 6, then 6 is the new normal (`baseline`). If failover did, a failback returns to 4.
 
 The API server gives two pieces of evidence:
 
-* `metadata.managedFields` names the field managers that own the number. A write that changes the number makes its sender the only
-  owner. A write of the same number changes nothing, except that a server-side apply becomes a further owner.
+* `metadata.managedFields` names the field managers that own the number. A write that changes the number makes its sender the
+only owner. A write of the same number changes nothing, except that a server-side apply becomes a further owner.
 * `metadata.resourceVersion` grows with every write, also when an object is deleted and created again. It shows whether an
-  inventory is older than a write of failover.
+inventory is older than a write of failover.
 
 A number often has no owner. A write of 0 through the `scale` subresource removes all owners, and later writes through that
 subresource add none. The journal decides then: failover records every number before it sends it.

@@ -1,8 +1,12 @@
-"""The state of a database: what its members report, how far each standby has replicated, and the journal's record of the writer.
+"""The state of a replicated database, from which failover decides whether a standby can be promoted, and what would be lost.
 
-A `Look` is one status response from a member, and a "copy" is a standby database. A `Sample` pairs the writer's log position
-with a time, which gives a standby its recovery point. A `DeposedWriter` member is an old primary that was replaced without being
-demoted.
+A member is the database's instances in one cluster: either the writer (primary) or a standby (`copy`). A `MemberReport` is one
+status response from a member. A `Sample` pairs the writer's log position with a time: a standby that has reached the position
+has all writes up to that time, its recovery point.
+
+A "deposed" writer was replaced without being demoted, and the `fork` is the position at which its log and its successor's
+diverge. A fenced member is kept stopped. Times named `_mono` are monotonic seconds. `later(x)` declares a field with the
+default x, which is left out of the JSON while it has that value.
 """
 
 from dataclasses import dataclass
@@ -52,7 +56,7 @@ class MemberReport:
     system: str = ""
     """The database system identifier, which is equal in all members that were cloned from each other."""
     history: str = ""
-    """Of a writer: it changes whenever the log may have forked, as with another instance or timeline."""
+    """For a writer: an identifier that changes whenever the log may have forked, as with another instance or timeline."""
     position: int | None = None
     """How far a writer has written, or a standby database has replayed."""
     received: int | None = None
@@ -76,7 +80,7 @@ class MemberReport:
     read_only: bool = False
     """Its role is unknown, but every instance answers, and none takes writes."""
     version: str = ""
-    """The precondition of a change."""
+    """The version of the member's settings, which a change names as its precondition."""
     own_name: str = later("")
     """Its name in the other members' settings."""
     timeline: int | None = later(None)
@@ -194,7 +198,7 @@ class DeposedWriter:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WriterRecord:
-    """The journal's facts about a database. `writer`: the member that a run has promoted last, from the intent on."""
+    """What the journal says about a database's writer. `writer` is the member that a run last promoted, or began to promote."""
 
     database: DatabaseName
     writer: ClusterName | None = None
@@ -301,6 +305,9 @@ class DatabaseState:
         """
 
         def is_held(deposed: DeposedWriter) -> bool:
+            """True if the old writer is fenced, or has reported since its replacement that it is configured as a standby and not
+            writing.
+            """
             member = self.member(deposed.cluster)
             since = member.asked_mono is not None and now.wall_of(member.asked_mono) > deposed.at
             copy = member.look.configured is MemberRole.COPY and member.look.role is not MemberRole.WRITER

@@ -1,4 +1,4 @@
-"""Calendar entries of the policy: which job starts when, and when a time window holds."""
+"""The timed entries of the policy: schedules, which start jobs, and time windows, which change where replicas are placed."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -39,7 +39,11 @@ class Schedule:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Window:
-    """A time of day in which other weights or groups hold: from each time that `cron` comes due, for `duration_s` seconds."""
+    """A recurring period with a different placement, for example more replicas in `east` during its business hours.
+
+    The window opens whenever `cron` is due, and lasts `duration_s` seconds. Meanwhile, `weights` and `groups` replace those of
+    the named clusters. Clusters of a later group get only the replicas that earlier groups cannot take.
+    """
 
     name: str
     cron: str

@@ -19,9 +19,10 @@ class QuotaAllowance:
 class Scheduling:
     """Where Kubernetes lets the new replicas of one workload run.
 
-    `pool`: the nodes that the workload's rules select (`NodeState.pools`); None for all that no taint reserves. `apart`: how
-    many more replicas can get a node or zone to themselves; None if they may share one. `because`: the template fields that set
-    these rules.
+    * `pool`: the ID of the set of nodes that the workload's rules select (see `NodeState.pools`); None for all nodes that no
+    taint reserves.
+    * `apart`: if replicas must not share a node or zone, how many more can get their own; otherwise None.
+    * `because`: the fields of the pod template that set these rules.
     """
 
     pool: int | None = None
@@ -31,7 +32,9 @@ class Scheduling:
     nodes: frozenset[str] | None = later(None)
     """In place of `pool`, for a workload that does not exist yet: the names of the nodes that its rules allow."""
     at_most: int | None = later(None)
-    """How many more its `DoNotSchedule` topology spread constraints allow on the nodes that exist; None without any."""
+    """How many more replicas the `DoNotSchedule` topology spread constraints allow on the existing nodes; None without such
+    constraints.
+    """
 
 
 ANYWHERE = Scheduling()

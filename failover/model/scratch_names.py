@@ -1,10 +1,16 @@
-"""The scratch DNS names on which `failover dns selftest` works. No application may publish such a name (I14)."""
+"""The temporary (`scratch`) DNS names with which `failover dns selftest` tests a DNS provider.
+
+In the zone `example.com`, they lie under `failover-selftest.example.com`. No application may publish such a name (invariant
+I14).
+"""
 
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
 
 SCRATCH = ApplicationName("failover-selftest")
-"""The label below a zone's apex, and the application of its fence. It has no underscore: BIND refuses addresses under one."""
+"""The DNS label of the test names, which also serves as the application name in the test's fence (a TXT record that blocks former
+leaders). It has no underscore, because BIND refuses address records under one.
+"""
 
 
 def scratch_root(apex: str) -> str:

@@ -1,4 +1,9 @@
-"""Everything that a plan may depend on, frozen at one moment: verdicts, inventories, record sets, cordons and earlier runs."""
+"""The `Snapshot`: everything about the fleet that a plan may depend on, frozen at one moment.
+
+The planner works from a snapshot, the policy and a request. The snapshot holds the clusters' health verdicts (`judgement`),
+their nodes and workloads (`inventories`), DNS records, cordons, and the effects of earlier runs. Baseline replicas are those
+that a cluster runs in normal operation.
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -24,12 +29,12 @@ from failover.model.time import Now
 from failover.model.verdict import Judgement
 
 VANTAGE = "vantage/"
-"""How the target of a cordon names a vantage."""
+"""The prefix of `Cordon.target` for a vantage."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cordon:
-    """A domain that may not be a target, or a vantage that may not vote (`vantage/NAME`)."""
+    """A person's exclusion of a failure domain from getting new replicas, or of a vantage (`vantage/NAME`) from voting."""
 
     target: str
     by: str
@@ -133,7 +138,7 @@ class Snapshot:
     owned: frozenset[OwnedName] = frozenset()
     """The DNS names that failover has written, and therefore manages."""
     hosting: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
-    """Clusters that hold workloads which failover has created for an application. Only the comparison of `status` gets them."""
+    """Clusters that hold workloads which failover has created for an application. Set only when `status` looks for drift."""
     left_running: frozenset[tuple[ClusterName, WorkloadRef]] = frozenset()
     """Workloads without manifests that have replicas in a cluster outside their placement. Like `hosting`, set only for `status`."""
     usual: Mapping[tuple[ApplicationName, WorkloadRef], Mapping[ClusterName, int]] = field(
@@ -157,7 +162,7 @@ class Snapshot:
     needed: tuple[NeededObject, ...] = ()
     """Objects to be removed that other applications still need."""
     jobs: tuple[tuple[ClusterName, OwnedObject], ...] = ()
-    """For a deploy: the ledger's Jobs, also of clusters that have left the placement."""
+    """For a deploy: the Jobs that failover manages, including those in clusters that have left the application's placement."""
     databases: Mapping[DatabaseName, DatabaseState] = field(default_factory=dict)
     throttling: frozenset[ClusterName] = frozenset()
     """Clusters whose API server answers the controller with 429. They are alive, and take no changes."""

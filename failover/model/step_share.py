@@ -1,4 +1,7 @@
-"""How many of a workload's replicas one scale step may move: the policy's `sharePerStep` (I12)."""
+"""Computes how many of a workload's replicas one step of a plan may add or remove (invariant I12).
+
+The policy's `sharePerStep` sets the limit: with a share of 0.25 and 12 replicas across all clusters, a step may move 3.
+"""
 
 from collections.abc import Iterable
 from fractions import Fraction
@@ -12,7 +15,8 @@ from failover.model.policy import WorkloadRef
 def running_replicas(parts: Iterable[ApplicationPlan], workload: WorkloadRef) -> int:
     """Return the workload's fleet-wide replicas before the plan, or after the plan if none run yet.
 
-    For a workload that is only shed or restored, the count covers just the affected clusters.
+    `parts` are the plan's sections, one per application. If the workload only gives up capacity for another application (is
+    `shed`) or gets it back, the count covers just the affected clusters.
     """
     parts = tuple(parts)
     rows = [row for part in parts for row in part.placements if row.workload == workload]
@@ -25,7 +29,7 @@ def running_replicas(parts: Iterable[ApplicationPlan], workload: WorkloadRef) ->
 
 
 def movable_replicas(replicas: int, share: float) -> int:
-    """The share of these replicas, rounded down, but at least 1: a small share must not pin small workloads."""
+    """Return this share of the replicas, rounded down, but at least 1 so that small workloads can still be scaled."""
     exact = _exact_fraction(share)
     return max(1, replicas * exact.numerator // exact.denominator)
 

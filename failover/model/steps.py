@@ -1,4 +1,9 @@
-"""The kinds of step in a plan, which cluster or zone each step needs (its target), and which worker executes it."""
+"""The kinds of step in a plan, which cluster or zone each step needs (its target), and which worker executes it.
+
+A step either changes something or waits, and starts once the steps in its `needs` are done. For example, an evacuation scales
+up `west`, waits for ready replicas, and then changes DNS. `later(x)` declares a field with the default x, which is left out of
+the JSON while it has that value. I9, I18 and the like are rules in docs/development/invariants.md.
+"""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -159,7 +164,7 @@ class ObjectStep:
     reason: str = ""
     action: ObjectAction = later(ObjectAction.APPLY)
     heir: ApplicationName | None = later(None)
-    """The application that takes over the object when this application releases it."""
+    """The application that takes over the object when this application stops managing it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -254,5 +259,5 @@ def is_change(step: Step) -> TypeGuard[ChangeStep]:
 
 
 def is_shed(step: Step) -> TypeGuard[ScaleStep]:
-    """The step takes replicas away from an application of a later tier."""
+    """Whether the step scales down a less important application to free capacity."""
     return isinstance(step, ScaleStep) and step.phase is Phase.SHED

@@ -1,4 +1,8 @@
-"""A member of etcd, as one controller sees it."""
+"""The health and disk usage of one server (`member`) of the etcd cluster in which the controllers store their state.
+
+`LEFT_BEHIND` is the message of a controller that still uses etcd after `failover store detach` has made another controller
+continue alone, on its local copy of the store.
+"""
 
 from dataclasses import dataclass
 
