@@ -51,7 +51,9 @@ def use_sts_in(session: Any, region: str) -> None:
 
 
 def _configured_region(session: Any, home: str) -> str:
-    """The first region of the partition of `home` that is configured. botocore itself does not read AWS_REGION."""
+    """Returns the region from AWS_REGION or the profile if it is in the same AWS partition as `home`, and otherwise `home`.
+    botocore itself does not read AWS_REGION.
+    """
     from botocore.exceptions import UnknownRegionError
 
     for region in (os.environ.get("AWS_REGION"), session.get_config_variable("region")):

@@ -77,7 +77,7 @@ class Route53Zone(ProviderZone):
         self.stored_checks.store = store
 
     def follow(self, policy: Policy) -> None:
-        """Also follow the endpoints whose weighted records get a health check."""
+        """Takes over a new policy, including the endpoints whose weighted records get a health check."""
         super().follow(policy)
         self.use_checks_of(checked_clusters(policy, self.name))
 
@@ -86,7 +86,7 @@ class Route53Zone(ProviderZone):
         self._endpoints = endpoints_of(self.name, clusters) if self.entry.prepare else ()
 
     async def find_checks(self, clusters: Sequence[ClusterEntry]) -> tuple[tuple[str, str], ...]:
-        """(address, id) for each address of the clusters, and for `OFF` if steered names need the check that always fails.
+        """Returns (address, health check id) pairs; the address `OFF` stands for the always-failing check, if one is needed.
 
         The id is "" where `prepare` would create a check. Changes nothing. Raises TargetError.
         """
@@ -212,10 +212,10 @@ class Route53Zone(ProviderZone):
                 await self.stored_checks.keep(self._checks_read)
 
     def _check_of(self, value: str, held: str) -> str:
-        """The id of the health check for a value's record, or "". `held`: the one that it has.
+        """Chooses the health check id, or "", for the record of the address `value`, which now has the check `held`.
 
-        It is the check that matches the present probe. If there is none, the record keeps the check that it has, unless
-        the account's list shows that this one was deleted. A check of the record's owner always stays.
+        The check that matches the present probe is preferred. Without one, the record keeps `held`, unless the account's list
+        shows that it was deleted. A check that failover did not create always stays.
         """
         for endpoint in self._endpoints if not self._checks.is_foreign(held) else ():
             if endpoint.value == value and (number := self._checks.of(endpoint)):
@@ -389,6 +389,7 @@ class Route53Zone(ProviderZone):
         )
 
     def _describe(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Returns the hosted zone's name servers, and warnings about its health checks."""
         answer = self._ask("get_hosted_zone", Id=self.entry.hosted_zone)
         found, servers = answer.get("HostedZone", {}), answer.get("DelegationSet", {}).get("NameServers", ())
         if absolute_name(str(found.get("Name", "."))) != self._apex:

@@ -1,7 +1,9 @@
-"""Reads and writes the TXT record ("memory") that saves the baseline (`resting`) weight or health check of each routing record
-that failover has changed.
+"""Reads and writes the TXT record in which failover saves the original weights or health checks of a DNS name's routing records,
+so that a failback can restore them.
 
-Each such record has one readable line: `v=1 member=north type=A resting-weight=50 set-weight=0 cluster=north-1`.
+The code calls the TXT record's content `memory`, and an original (baseline) value `resting`. Each changed routing record has
+one line. This one says that failover set the weight of the record `north` from 50 to 0:
+`v=1 member=north type=A resting-weight=50 set-weight=0 cluster=north-1`.
 """
 
 import math
@@ -21,9 +23,10 @@ STRING_MAX = 255
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedBaseline:
-    """One record's value as its owner wrote it (`resting`) and as failover set it: weights, or ids of health checks.
+    """One line of the TXT record: a weight or health check id as the routing record's owner wrote it (`resting`), and as failover
+    set it (`set_to`).
 
-    `cluster`: of its member, by which the line is found after the owner has renamed the record or changed its addresses.
+    `cluster` is where the record leads. It identifies the line after the owner has renamed the record or changed its addresses.
     """
 
     record_type: str
@@ -44,7 +47,7 @@ class SavedBaseline:
 
 
 Memory: TypeAlias = Mapping[tuple[str, str], SavedBaseline]
-"""By the type and identifier of a record."""
+"""The lines of one TXT record, keyed by the type and set identifier of their routing records."""
 
 
 def baseline_txt_key(name: str, record_type: str) -> tuple[str, str]:
@@ -122,7 +125,9 @@ def baseline_values(held: RecordSet, memory: Memory) -> tuple[BaselineWeight, ..
 
 
 def lines_of_values(after: RecordSet, memory: Memory) -> tuple[SavedBaseline, ...]:
-    """The lines of a name with `weights: true` after a change. Those of overwritten values stay."""
+    """Builds the TXT lines to save with a change of a DNS name that has `weights: true`. Where somebody else has overwritten a
+    weight, its old line stays.
+    """
     kind = after.record_type.value
     return tuple(
         memory[kind, one.value]

@@ -1,4 +1,8 @@
-"""A provider's routing records and health checks, in terms that all providers share."""
+"""Provider-independent types for routing records and health checks.
+
+A routing record is one of several weighted, latency or failover records of a DNS name, for example one for `east` and one for
+`west`. failover turns a record off by setting its weight to 0, or by attaching a health check that always fails.
+"""
 
 from dataclasses import dataclass
 from ipaddress import ip_address
@@ -12,10 +16,11 @@ ALIAS_TTL_S = 60
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RoutingRecord:
-    """One A, AAAA or CNAME record of a name, as it is now.
+    """One A, AAAA or CNAME record of a DNS name, as the provider has it now.
 
-    `routing`: None for a plain record, and for one that failover cannot switch; `other` then says what it is, as in
-    `routed by geography`. `in_zone`: an alias of another name of the same zone.
+    `routing` is None for a plain record, and for a routing policy that failover cannot steer, which `other` describes, as in
+    "routed by geography". `check` is a health check id. `in_zone` marks an alias of another name in the same zone, and
+    `watches_target` an alias that follows its target's health.
     """
 
     record_type: str
@@ -53,7 +58,7 @@ class HealthCheckIds:
 
 
 def endpoint_key(target: str) -> str:
-    """One spelling of an address or a host name: without case, and without the `dualstack.` of AWS."""
+    """Normalizes an address or host name for comparison: ignores case, and AWS's prefix `dualstack.`."""
     try:
         return str(ip_address(target))
     except ValueError:

@@ -1,7 +1,8 @@
 """Combines a steered DNS name's routing records into one `RecordSet`, or says why the name cannot be steered.
 
-A "member" is the routing record of one cluster. `resting` is the baseline that the record's owner set, and the "memory" is the
-TXT record that saves this baseline.
+With `steer`, another tool such as Terraform owns a weighted, latency or failover record for each cluster, and failover only
+turns these records off and on. A "member" is the records of one cluster; a `foreign` member leads to no cluster. `resting` is
+the baseline that the owner set, and `memory` is the TXT record that saves this baseline for the failback.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -164,6 +165,7 @@ def _foreign_value(record: RoutingRecord) -> str:
 def _record_state(
     record: RoutingRecord, line: SavedBaseline | None, checks: HealthCheckIds
 ) -> _RoutingRecordState:
+    """Works out a record's baseline from its saved TXT `line`, and whether somebody has overwritten failover's change."""
     by_check = record.routing in (Routing.LATENCY, Routing.FAILOVER)
     off = by_check and record.check in checks.failing
     weight, check, overwritten = 0 if off else record.weight, record.check, line is not None

@@ -1,5 +1,8 @@
-"""Translates a change of a steered DNS name into each routing record's weight or health check, and the TXT lines that save the
-baseline (`resting`) values.
+"""Computes the routing records to write when traffic of a DNS name with `steer` moves.
+
+To take `east` out, failover sets the weight of its record to 0, or gives a latency or failover record a health check that
+always fails (`off_check`). The owner's original value, the baseline (`resting`), is saved for the failback as a line of a TXT
+record (`memory`).
 """
 
 from collections.abc import Sequence
@@ -13,8 +16,10 @@ from failover.model.records import RecordSet
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SteeredRecords:
-    """`records`: the desired routing records of all clusters, changed or not, by type and identifier. `lines`: the new content of
-    the baseline TXT record.
+    """What a steered DNS name should contain after a change.
+
+    `records` has the routing records of all clusters, changed or not, by type and identifier. `lines` is the new content of the
+    baseline TXT record.
     """
 
     records: dict[tuple[str, str], RoutingRecord]

@@ -1,6 +1,7 @@
-"""The routing controls of one control panel of Amazon Application Recovery Controller, through boto3.
+"""Moves traffic by turning the routing controls of Amazon Application Recovery Controller (ARC) on and off, through boto3.
 
-Only the cluster's own regional endpoints are asked, never Route 53's API or ARC's control plane.
+A DNSZone stands for one control panel (`board`). Only the ARC cluster's own regional endpoints are asked, never Route 53's API
+or ARC's control plane.
 """
 
 import threading
@@ -57,6 +58,7 @@ class RoutingControls(BalancerVendor):
         self._rules_wait_until = 0.0
 
     def boards(self, remembered: Mapping[str, TargetBaselines]) -> dict[str, GlobalBalancer]:
+        """Reads the control panel, which serves all DNS names, with the state of each routing control."""
         positions = self._call_any_region(self._list, changes=False)
         names = [one.name for one in positions]
         twice = next((name for name in names if names.count(name) > 1), "")
@@ -79,7 +81,9 @@ class RoutingControls(BalancerVendor):
             self._update(states)
 
     def touch(self, board: GlobalBalancer, keys: Sequence[str]) -> None:
-        """Rewrites the current states. Never waits for a safety rule, because the states would become stale."""
+        """Tests write access by rewriting the current states. Never waits for a safety rule, because the states would become
+        stale.
+        """
         self._update({key: board.states[key] for key in keys})
 
     def _update(self, states: Mapping[str, Weight]) -> None:
@@ -134,6 +138,7 @@ class RoutingControls(BalancerVendor):
         raise failures[-1]
 
     def _at(self, region: str, call: Callable[[Any], Answer], *, changes: bool) -> Answer:
+        """Makes the call at one region's endpoint, and translates its errors into TargetError."""
         try:
             return call(self._client(region))
         except known_errors() as error:

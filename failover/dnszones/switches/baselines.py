@@ -1,5 +1,8 @@
-"""Keeps the baseline states and fences of a global load balancer or routing control in the store, since there is no TXT record to
-hold them.
+"""Saves how a global load balancer or control panel (`board`) was set before failover changed it, so that a failback can restore
+these "baselines".
+
+Each application's fence, the marker that rejects a former leader, is saved with them. A DNS zone keeps both in TXT records. A
+load balancer has none, so they go into the controllers' state store.
 """
 
 import json
@@ -19,7 +22,7 @@ Documents = Callable[[str], Awaitable[Any]]
 
 
 async def no_documents(key: str) -> Any:
-    """For a command that has no store."""
+    """The `Documents` reader of a command that has no store: always raises StoreError."""
     raise StoreError("this command has no access to the controllers' state store")
 
 
@@ -33,7 +36,7 @@ class BalancerBaselines:
     fences: dict[str, str] = field(default_factory=dict)
 
     def of(self, board: GlobalBalancer) -> TargetBaselines:
-        """The board's saved baseline, with the current keys of recreated members."""
+        """Returns one load balancer's saved baselines. Targets that were deleted and recreated appear under their new keys."""
         return self.boards.get(board.key, TargetBaselines()).under(board.successors)
 
 
@@ -81,7 +84,10 @@ class BalancerBaselineStore:
         return found
 
     async def write(self, version: int, memory: BalancerBaselines, epoch: Epoch) -> int:
-        """Returns the new version. Raises FencedOff once another controller leads, Conflict, Unavailable, LocalFault."""
+        """Saves `memory` if the document still has `version`, and returns the new version.
+
+        Raises FencedOff once another controller leads, Conflict, Unavailable, LocalFault.
+        """
         if self.store is None:
             raise LocalFault(
                 f"zone {self._zone}: cannot change the load balancer or routing control: the state store is unavailable",

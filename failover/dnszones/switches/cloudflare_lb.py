@@ -1,5 +1,8 @@
-"""Steers the load balancers of one Cloudflare zone. Pools belong to the whole account and are never edited: failover disables a
-pool by removing it from one load balancer's lists.
+"""Moves traffic between the pools of Cloudflare load balancers in one Cloudflare zone.
+
+Pools belong to the whole account and are never edited: failover disables a pool by removing it from one load balancer's lists.
+A "layout" is those lists, with the fallback pool and the weights. The owner's original layout, the baseline, is saved for the
+failback as JSON in `remembered.note`. A `board` is a load balancer in vendor-independent form.
 """
 
 import json
@@ -49,7 +52,7 @@ def _pool_problem(pool: Json) -> str:
 
 @dataclass(frozen=True, slots=True)
 class _Balancer:
-    """One balancer as it is now, and the account's pools by id."""
+    """One load balancer as Cloudflare's API returned it (`held`), and the account's pools by id."""
 
     held: Json
     pools: Mapping[str, Json]
@@ -74,6 +77,7 @@ class _Balancer:
         ]
 
     def with_states(self, baseline: Layout, states: Mapping[str, bool], unable: Collection[str]) -> Layout:
+        """Returns the baseline layout with pools turned on or off as `states` says. The pools in `unable` cannot serve."""
         rests_on = self.on(baseline)
         off = [pool for pool in rests_on if not states.get(pool, True)]
         raised = sorted(pool for pool, on in states.items() if on and pool not in rests_on)
@@ -136,6 +140,7 @@ class _Balancer:
         )
 
     def board(self, remembered: TargetBaselines) -> GlobalBalancer:
+        """Converts the load balancer to the vendor-independent form, including the pools that failover has removed."""
         successors = self.successors(remembered)
         remembered = remembered.under(successors)
         baseline, on = self.resting(remembered), self.on(self.live)
@@ -167,6 +172,7 @@ class _Balancer:
         )
 
     def _obstacle(self) -> str:
+        """Says why failover cannot steer this load balancer. Empty if it can."""
         steers = {DEFAULT, FALLBACK, WEIGHTS, "steering_policy", *pool_layout.MAPS}
         for rule in self.held.get("rules") or ():
             if not rule.get("disabled") and any((rule.get("overrides") or {}).get(one) for one in steers):
@@ -235,7 +241,7 @@ class LoadBalancers(BalancerVendor):
                 self._patch(board, idle)
 
     def touch(self, board: GlobalBalancer, keys: Sequence[str]) -> None:
-        """Rewrites only the description, because rewriting a pool list could undo a concurrent change."""
+        """Tests write access. Rewrites only the description, because rewriting a pool list could undo a concurrent change."""
         self._patch(board, {"description": board.raw.held.get("description") or ""})
 
     def _patch(self, board: GlobalBalancer, fields: Json) -> None:

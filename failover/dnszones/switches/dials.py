@@ -1,4 +1,8 @@
-"""Keeps the owner's value of a traffic dial while failover has set another, such as 0 in an outage or 10 in a failback."""
+"""Plans changes of traffic dials, and tracks each dial's original value (baseline) for the failback.
+
+A dial is the percentage of traffic that a target of a global load balancer (`position`) accepts, as in AWS Global Accelerator.
+For example, the owner set `east` to 80. failover sets 0 in an outage and 10 early in the failback, and remembers 80 throughout.
+"""
 
 from dataclasses import replace
 
@@ -8,7 +12,9 @@ from failover.model.records import RecordSet
 
 
 def baseline_dial(value: str, position: BalancerTarget, remembered: TargetBaselines) -> BaselineWeight | None:
-    """A changed dial's baseline, or None. A value that failover did not write becomes the new baseline."""
+    """Returns the baseline of the cluster `value` if failover has changed its dial, else None. A setting that failover did not
+    write becomes the new baseline.
+    """
     dial = next((one for one in remembered.dials if one.key == position.key), None)
     if dial is None or position.dial is None or not position.weight:
         return None

@@ -1,4 +1,7 @@
-"""The endpoint groups of one listener of AWS Global Accelerator. A change sets one group's traffic dial, and nothing else."""
+"""Moves traffic between the endpoint groups of one listener (`board`) of AWS Global Accelerator.
+
+A change sets one group's traffic dial, the percentage of traffic that the group accepts, and nothing else.
+"""
 
 import re
 import threading
@@ -46,6 +49,7 @@ class Accelerator(BalancerVendor):
         self._opening = threading.Lock()
 
     def boards(self, remembered: Mapping[str, TargetBaselines]) -> dict[str, GlobalBalancer]:
+        """Reads the listener, which serves all DNS names, with all its endpoint groups."""
         groups: list[Mapping[str, Any]] = []
         page: dict[str, str] = {}
         for _ in range(PAGES_MAX):
@@ -68,7 +72,9 @@ class Accelerator(BalancerVendor):
         )
 
     def touch(self, board: GlobalBalancer, keys: Sequence[str]) -> None:
-        """Rewrites the current traffic dial. The value must be sent, because the API documents a default of 100 if it is omitted."""
+        """Tests write access by rewriting the current traffic dial. The value must be sent, because the API documents a default of
+        100 if it is omitted.
+        """
         self.set(board, {key: board.states[key] for key in keys})
 
     def _ask(self, operation: str, **parameters: object) -> Any:

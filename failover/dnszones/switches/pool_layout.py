@@ -1,6 +1,7 @@
 """Pure functions that remove pools from a Cloudflare load balancer's configuration ("layout") and restore them.
 
-`resting` is the baseline layout. A "place" is a region, country or point of presence with its own pool list.
+`baseline` is the owner's layout before failover changed it, and `live` is the layout at Cloudflare now. A "place" is a region,
+country or point of presence with its own pool list.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -28,7 +29,9 @@ def changed_fields(before: Layout, after: Layout) -> dict[str, Any]:
 
 
 def with_keys_of(live: Layout, wanted: Layout) -> Layout:
-    """`wanted`, with its defaults spelled out for the places and weights that only `live` has."""
+    """Adds to `wanted` the places and weights that only `live` has, set to the defaults of `wanted`. A PATCH then overwrites them
+    even if it cannot remove them.
+    """
     weights = {pool: weight_of(wanted, pool) for pool in _own_weights(live)}
     return dict.fromkeys(_lists(live), wanted[DEFAULT]) | wanted | {WEIGHTS: _with_weights(wanted, weights)}
 
@@ -52,7 +55,7 @@ def listed_pools(layout: Layout) -> list[str]:
 
 
 def fields_with(layout: Layout, pools: Collection[str]) -> list[str]:
-    """The keys of the lists that hold one of these pools, and that of the fallback pool if it is one."""
+    """Lists the layout's keys that mention one of `pools`, in a pool list or as the fallback pool."""
     held = _lists(layout) | {FALLBACK: [layout[FALLBACK]]}
     return [key for key, own in held.items() if not set(own).isdisjoint(pools)]
 
@@ -73,10 +76,10 @@ def _with_weights(layout: Layout, weights: Mapping[str, float]) -> Any:
 def steered_layout(
     baseline: Layout, off: Collection[str], raised: Sequence[str], serving: Sequence[str], *, weighted: bool
 ) -> Layout:
-    """The owner's layout without the pools that are `off`, and with the `raised` standbys among the default pools.
+    """Returns the baseline without the pools in `off`, and with the standby pools in `raised` added to the default pools.
 
-    A place without pools gets the default ones, since a PATCH may not be able to drop it. Cloudflare uses the fallback pool
-    whatever its health, so one that is off gives way to the last of the pools that are `serving` afterwards.
+    A place left without pools gets the default ones, since a PATCH may not be able to drop it. Cloudflare uses the fallback
+    pool whatever its health, so if that pool is off, the last pool in `serving` replaces it.
     """
     kept = {key: [pool for pool in pools if pool not in off] for key, pools in _lists(baseline).items()}
     default = list(dict.fromkeys([*kept[DEFAULT], *raised]))
@@ -115,6 +118,7 @@ def failback_layout(live: Layout, baseline: Layout, expected: Layout, managed: C
 
 
 def _merged(live: Sequence[str], baseline: Sequence[str], managed: Collection[str]) -> list[str]:
+    """Undoes failover's changes to the `managed` pools in a list that the owner has edited since."""
     pools = [pool for pool in live if pool in baseline or pool not in managed]
     for index, pool in enumerate(baseline):
         if pool in managed and pool not in pools:

@@ -1,7 +1,9 @@
-"""The interface that each vendor of global load balancers or routing controls ("switches") implements.
+"""The interface through which failover moves traffic at a global load balancer or with routing controls, instead of in DNS
+records. Each vendor implements `BalancerVendor`.
 
-A `GlobalBalancer` is one load balancer, profile or control panel. Its "members" are pools, endpoints or routing controls, each described
-by a `BalancerTarget`.
+A "board" (`GlobalBalancer`) is one load balancer, profile or control panel. Its "members" (`BalancerTarget`, in `positions`)
+are the pools, endpoints or routing controls that lead to clusters. A "baseline" is how the owner had set a member before
+failover changed it; a failback restores it.
 """
 
 from abc import ABC, abstractmethod
@@ -58,7 +60,7 @@ class GlobalBalancer:
 
     @property
     def states(self) -> dict[str, Weight]:
-        """By member, its dial, or else whether it is on."""
+        """Maps each member's key to its traffic dial or, if it has none, to whether it is on."""
         return {one.key: one.on if one.dial is None else one.dial for one in self.positions}
 
     @property
@@ -124,7 +126,7 @@ class BalancerVendor(ABC):
     hosts: Collection[str] = ()
     """The addresses and host names of the fleet's clusters, for a vendor whose members name their targets otherwise."""
     terraform = ("", "")
-    """Terraform's resource unless each member names one, and the attributes that a run changes."""
+    """The Terraform resource type (unless each member names its own), and its attributes that failover changes."""
 
     def __init__(self, entry: Zone, before_change: Callable[[], None]) -> None:
         self._entry, self._before_change = entry, before_change
@@ -132,11 +134,11 @@ class BalancerVendor(ABC):
 
     @abstractmethod
     def boards(self, remembered: Mapping[str, TargetBaselines]) -> dict[str, GlobalBalancer]:
-        """Every board, by its absolute DNS name or `ANY_NAME`. `remembered`: by the key of a board."""
+        """Reads all boards, keyed by absolute DNS name or `ANY_NAME`. `remembered` has the saved baselines, by board key."""
 
     @abstractmethod
     def set(self, board: GlobalBalancer, states: Mapping[str, Weight]) -> None:
-        """Switch these members of a board that was just listed: at most `per_call`."""
+        """Sets the members in `states`, at most `per_call`, on a board that was just read."""
 
     @abstractmethod
     def touch(self, board: GlobalBalancer, keys: Sequence[str]) -> None:
