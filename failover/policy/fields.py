@@ -1,4 +1,7 @@
-"""Field types of the documents: names, durations, addresses, host names, lines of text."""
+"""Defines the base class of policy documents and the types of their fields, such as names, durations and addresses.
+
+Each type validates what the user wrote in YAML and converts it. For example, a `Duration` of `1h30m` becomes 5400 seconds.
+"""
 
 import difflib
 import ipaddress
@@ -51,7 +54,7 @@ DURATION_MAX_S = 366 * 86400.0
 
 
 def parse_duration(value: Any) -> float:
-    """Seconds of `5s`, `250ms`, `1h30m`. Raises ValueError."""
+    """Converts a duration such as `5s`, `250ms` or `1h30m` to seconds. Raises ValueError."""
     if not isinstance(value, str):
         raise ValueError(
             f"write a duration with its unit, such as 5s, 250ms, 30m or 1h30m, not {quote_value(value)}"
@@ -98,7 +101,7 @@ def _address_or_name(value: str) -> str:
 
 
 WILDCARD = "*."
-"""Start of a name that answers for every missing name below the next label (RFC 4592)."""
+"""The prefix of a wildcard name: `*.example.com` answers for every missing name below `example.com` (RFC 4592)."""
 
 
 def _published_name(value: str) -> str:
@@ -142,7 +145,7 @@ _RESOURCE = re.compile(r"[a-z0-9]([-a-z0-9./]{0,251}[a-z0-9])?")
 
 
 def parse_quantity(value: Any) -> Decimal:
-    """`500m`, `2`, `1.5Gi` as a number of cores, bytes or units. Raises ValueError."""
+    """Converts a Kubernetes quantity such as `500m`, `2` or `1.5Gi` to a number of cores, bytes or units. Raises ValueError."""
     text = str(value) if isinstance(value, int | float) and not isinstance(value, bool) else value
     match = _QUANTITY.fullmatch(text) if isinstance(text, str) and len(text) <= 40 else None
     try:
@@ -159,7 +162,7 @@ def parse_quantity(value: Any) -> Decimal:
 
 
 def smallest_units(resource: str, quantity: Decimal) -> int:
-    """CPU in millicores, everything else in whole units; rounded up as Kubernetes does."""
+    """Converts CPU to millicores and any other resource to whole units, rounding up as Kubernetes does."""
     factor = 1000 if resource == "cpu" else 1
     return int((quantity * factor).to_integral_value(ROUND_CEILING))
 
@@ -242,6 +245,7 @@ Port = Annotated[int, Field(ge=1, le=65535)]
 
 
 def _parse_steer(value: object) -> bool | dict[str, str]:
+    """Validates the `steer` field of a DNS name: a boolean, or the set identifier of each cluster's routing record."""
     if isinstance(value, bool):
         return value
     if not isinstance(value, dict) or not value:

@@ -133,7 +133,7 @@ def _skip_reason(path: Path) -> str:
 
 
 def read_head(path: Path) -> bytes | None:
-    """The beginning of a regular file, without the zeros of UTF-16; None where it cannot be read."""
+    """Returns the first bytes of a regular file, or None if it cannot be read. Drops zero bytes so that UTF-16 text is searchable."""
     try:
         if not path.is_file():
             return None
@@ -187,9 +187,9 @@ def _holds_fleet(path: Path) -> bool:
 
 
 def _walk_files(directory: Path, *, without_sources: bool = False) -> Iterator[Path]:
-    """Files of a directory and its folders, without hidden folders (`.git`, and `..data` of a mounted ConfigMap).
+    """Yields the files in and below a directory. Skips hidden folders, such as `.git` and the `..data` of a mounted ConfigMap.
 
-    `without_sources`: of a chart or a Kustomize folder, only the files that say they are policies.
+    With `without_sources`, also skips the files of Helm charts and Kustomize folders, unless they have a policy's `apiVersion`.
     """
     sources: set[Path] = set()
     for name, folders, names in islice(os.walk(directory), ENTRIES_MAX):

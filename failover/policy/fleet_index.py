@@ -28,9 +28,9 @@ class ResolvedPlacement:
 
 
 class FleetIndex:
-    """Cached lookups in `fleet`, which thousands of applications repeat. Results keep the fleet's order of clusters.
+    """Caches the lookups in `fleet` that thousands of applications repeat. Results keep the fleet's order of clusters.
 
-    `placed` caches the results of `placing.resolve_placement`, which many workloads share.
+    `placed` caches the results of `resolve_placement`, which many workloads share.
     """
 
     def __init__(self, fleet: Fleet) -> None:
@@ -61,7 +61,7 @@ class FleetIndex:
         return self._members.get(domain, ()) if domain is not None else ()
 
     def clusters_with_labels(self, labels: Mapping[str, str]) -> Iterable[ClusterEntry]:
-        """Clusters that have all of these labels; none for no label."""
+        """Returns the clusters that have all of these labels. An empty `labels` selects no cluster."""
         fewest = min((self._labelled.get(label, []) for label in labels.items()), key=len, default=[])
         return [entry for entry in fewest if set(labels.items()) <= set(entry.labels)]
 

@@ -23,11 +23,12 @@ def generation_of(policy: Policy) -> str:
 
 
 def _json_chunks(policy: Policy) -> Iterator[bytes]:
-    """The canonical JSON of a policy in pieces."""
+    """Yields the canonical JSON of a policy in pieces, reusing the encoded text of placements that workloads share."""
     numbers: dict[int, int] = {}
     placements: list[tuple[PlacementRule, ...]] = []
 
     def level(value: Any) -> Any:
+        """Converts one object to plain data for JSON, replacing a workload's placement with a numbered placeholder."""
         plain = one_level(value)
         if isinstance(value, Workload):
             number = numbers.setdefault(id(value.placement), len(placements))

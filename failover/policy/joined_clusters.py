@@ -1,6 +1,8 @@
 """Merges separate Cluster documents into the Fleet's tree of providers, regions and datacenters, so other code sees one tree.
 
-A merged cluster's problems are reported in its own file, and its relative paths are resolved from that file.
+`failover join` writes such documents, hence "joined" clusters. A merged cluster's validation problems are reported in its own
+file, and its relative paths are resolved from that file. A "marked" document is parsed YAML that remembers the line and column
+of each value.
 """
 
 from collections.abc import Iterable, Sequence
@@ -43,7 +45,7 @@ class MarkedTree(MarkedDocument):
 
 
 def with_joined_clusters(parsed: Sequence[Parsed]) -> list[Parsed]:
-    """The documents, with every Cluster in the Fleet's tree. Without a Fleet or a Cluster they stay as they are."""
+    """Returns the documents with every Cluster merged into the Fleet's tree. Changes nothing if there is no Fleet or no Cluster."""
     joined, fleets = documents_of(parsed, JoinedClusterDocument), documents_of(parsed, FleetDocument)
     if not joined or not fleets:
         return list(parsed)
@@ -52,7 +54,7 @@ def with_joined_clusters(parsed: Sequence[Parsed]) -> list[Parsed]:
 
 
 def _merge_into_fleet(fleet: Parsed, joined: Iterable[Parsed]) -> Parsed:
-    """The Fleet with these clusters in its tree."""
+    """Returns a copy of the Fleet document that also contains the `joined` clusters and their allowed probe ranges."""
     marked, spec = fleet.marked, fleet.document.spec
     origins: dict[Path_, MarkedDocument] = {}
     providers = list(spec.providers)
@@ -77,6 +79,7 @@ def _merge_into_fleet(fleet: Parsed, joined: Iterable[Parsed]) -> Parsed:
 
 
 def _levels(item: Parsed) -> list[Level]:
+    """Returns the provider, region and datacenter under which a Cluster document belongs in the tree."""
     spec = item.document.spec
     return [
         (spec.provider, Provider, "regions"),
@@ -109,7 +112,7 @@ def _insert_cluster(
 
 
 def _cluster_document(item: Parsed) -> ClusterDocument:
-    """The cluster as the tree holds it, with absolute paths."""
+    """Converts a Cluster document to an entry of the Fleet's tree, and makes its file paths absolute."""
     spec = item.document.spec
     access = spec.access.model_copy(update={"kubeconfig": path_of(item, spec.access.kubeconfig)})
     probe = spec.probe.model_copy(update={"ca_file": path_of(item, spec.probe.ca_file)})

@@ -1,4 +1,9 @@
-"""Checks Application documents: names exist, no DNS name or workload has two owners, and `auto` has the fences it needs."""
+"""Checks Application documents for mistakes that the schema cannot catch.
+
+For example, every cluster and zone that an application names must exist, and no DNS name or workload may belong to two
+applications. In mode `auto`, each of the application's clusters needs a `fence` setting, which says how the cluster rejects
+changes from a former leader.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -14,7 +19,7 @@ from failover.policy.lint.windows import check_windows
 
 
 def check_applications(items: Sequence[Parsed], known: KnownNames) -> Iterator[Problem]:
-    """Every problem of all applications."""
+    """Yields the errors and warnings of all Application documents. `known` holds the names that the policy defines."""
     last = max((item.document.spec.tier for item in items), default=0)
     owners: dict[tuple[str, str], tuple[str, str]] = {}
     workloads: dict[tuple[str, str, str], str] = {}
@@ -41,6 +46,7 @@ def check_applications(items: Sequence[Parsed], known: KnownNames) -> Iterator[P
 
 
 def _check_spec(item: Parsed) -> Iterator[Problem]:
+    """Checks that the application has something to protect, and that `onShortage`, `rto` and `failbackSteps` are usable."""
     spec = item.document.spec
     if not spec.workloads and not spec.dns and not spec.has_manifests:
         sentence = "has neither manifests nor workloads nor dns: there is nothing to protect"
@@ -81,6 +87,7 @@ def _check_auto_fences(item: Parsed, known: KnownNames) -> Iterator[Problem]:
 def _check_workload(
     item: Parsed, number: int, one: Any, known: KnownNames, seen: dict[tuple[str, str, str], str]
 ) -> Iterator[Problem]:
+    """Checks entry `number` of `workloads`. `seen` maps each workload checked so far to its application, and is updated."""
     path = ("spec", "workloads", number)
     owner = item.document.metadata.name
     if not one.name and not one.names:
