@@ -1,5 +1,9 @@
-"""Presents a load balancer or control panel (`GlobalBalancer`) and its saved baseline as the record set of a steered DNS name. A "member"
-is a pool, endpoint or routing control.
+"""Presents a global load balancer or routing control panel (`board`) as a weighted DNS record set, so that planning can treat both
+alike.
+
+Each "member" (`position`) of the board, which is a pool, endpoint or routing control, becomes one value. For example, a
+disabled pool of cluster `east` becomes the value `east` with weight 0. `remembered` holds the baselines: how the owner had set
+the members before failover changed them.
 """
 
 from collections.abc import Collection
@@ -13,7 +17,7 @@ from failover.model.members import BaselineWeight, Routing
 from failover.model.records import RecordSet
 
 KIND = "switch"
-"""In the place of a member's record type."""
+"""A placeholder for the record type, since a member is not a DNS record."""
 
 
 def with_cluster_names(steering: Steering, clusters: Collection[str]) -> Steering:

@@ -1,4 +1,7 @@
-"""The endpoints of one profile of Azure Traffic Manager. A change sets `endpointStatus` of one endpoint, and nothing else."""
+"""Moves traffic between the endpoints of one Azure Traffic Manager profile (`board`).
+
+A change sets `endpointStatus` of one endpoint, and nothing else. `touch` tests write access with an empty update.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -40,6 +43,7 @@ class TrafficManager(BalancerVendor):
         self._profile = (entry.resource_group, entry.hosted_zone)
 
     def boards(self, remembered: Mapping[str, TargetBaselines]) -> dict[str, GlobalBalancer]:
+        """Reads the profile, which serves all DNS names, with its endpoints."""
         answer = self._client.ask(
             lambda sdk, **options: sdk.profiles.get(*self._profile, **options).as_dict()
         )
@@ -77,6 +81,7 @@ class TrafficManager(BalancerVendor):
 
 
 def _position(endpoint: Mapping[str, Any], method: str) -> BalancerTarget:
+    """Converts an endpoint from Azure's JSON. `method` is the profile's routing method."""
     own, kind = endpoint["properties"], endpoint["type"].rpartition("/")[2]
     monitored = own.get("endpointMonitorStatus")
     return BalancerTarget(
@@ -92,6 +97,7 @@ def _position(endpoint: Mapping[str, Any], method: str) -> BalancerTarget:
 
 
 def _obstacle(profile: Mapping[str, Any]) -> str:
+    """Says why failover cannot steer this profile. Empty if it can."""
     if (method := profile["trafficRoutingMethod"]) not in REROUTING_METHODS:
         return (
             f"the Traffic Manager profile routes by the method {method}, which does not send the "

@@ -1,8 +1,11 @@
-"""Implements DNSZone for any global load balancer or routing control ("switch"). See `port.py` for the terms.
+"""Lets the controller move traffic at a global load balancer or routing control panel ("switch") as if it were a DNS zone.
 
-No vendor has compare-and-swap, so fencing is best effort. A change reads and compares, stores the baseline under its epoch,
-checks its permit, writes, reads again, and stores its fence. The store rejects a former leader, but one that stalls between its
-last check and its request can still make that write.
+A "board" is one load balancer or panel, and its "members" are pools, endpoints or routing controls. `memory` keeps their
+baselines, the owner's settings that a failback restores, in the store.
+
+No vendor has compare-and-swap, so fencing is best effort. A change reads and compares, stores the baseline under the leader's
+epoch, checks its permit, writes, reads again, and stores its fence. The store rejects a former leader, but one that stalls
+between its last check and its request can still make that write.
 """
 
 import asyncio
@@ -55,7 +58,7 @@ Boards = Mapping[str, GlobalBalancer]
 
 
 def vendor_of(zone: Zone) -> type[BalancerVendor]:
-    """`SWITCHES` in the module that has the provider's name."""
+    """Returns the provider's adapter class: `SWITCHES` in the module that has the provider's name."""
     vendor: type[BalancerVendor] = import_module(f"{__package__}.{zone.provider.replace('-', '_')}").SWITCHES
     return vendor
 
@@ -78,7 +81,7 @@ class SwitchZone(ZoneAdapter):
         self.memory.store, self.memory.documents = store, documents
 
     def follow(self, policy: Policy) -> None:
-        """Also follow its steered names."""
+        """Takes over a new policy, including this zone's DNS names and the clusters' endpoints."""
         super().follow(policy)
         self._steerings = steerings_of(policy, self.name)
         self._others = Steering(zone=self.name, endpoints=endpoints_of(policy))
@@ -94,7 +97,7 @@ class SwitchZone(ZoneAdapter):
     async def read(
         self, names: Sequence[RecordSet | tuple[str, str]], applications: Sequence[ApplicationName]
     ) -> ZoneState:
-        """The steered names among these, and the fences that the store holds."""
+        """Reads the record sets of those `names` that have `steer`, and the applications' fences from the store."""
         began = self._mono()
         keys = [one.key if isinstance(one, RecordSet) else one for one in names]
         steered = [name for name, kind in keys if kind == RecordType.STEERED]
@@ -351,7 +354,7 @@ class SwitchZone(ZoneAdapter):
         return [keys[at : at + self.vendor.per_call] for at in range(0, len(keys), self.vendor.per_call)]
 
     def _require_still_serving(self, name: str, boards: Boards, states: dict[str, Weight]) -> GlobalBalancer:
-        """The board as it was read last. Raises unless it has these members, and one that serves afterwards."""
+        """Returns the DNS name's board. Raises if a member in `states` is gone, or if none would serve after the change."""
         board = self._board(name, boards)
         if board is None or not states.keys() <= board.states.keys():
             raise NotFound(

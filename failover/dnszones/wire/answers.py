@@ -38,11 +38,11 @@ class RRsetAnswer:
 
     @property
     def keys(self) -> tuple[tuple[dns.name.Name, dns.rdatatype.RdataType], ...]:
-        """Name and type of both."""
+        """The (name, type) pairs of `rrset` and `alias`, where present."""
         return tuple(_key(rrset) for rrset in (self.rrset, self.alias) if rrset is not None)
 
     def only(self, own: Collection[tuple[dns.name.Name, dns.rdatatype.RdataType]]) -> "RRsetAnswer":
-        """The same without RRsets that are not among `own`."""
+        """Returns a copy with only the RRsets whose (name, type) is in `own`."""
         rrset, alias = (
             one if one is not None and _key(one) in own else None for one in (self.rrset, self.alias)
         )

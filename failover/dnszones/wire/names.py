@@ -1,4 +1,8 @@
-"""Converts names, values and fences between our record sets and dnspython's, in canonical form."""
+"""Converts DNS names, record sets and fences between failover's types and dnspython's, in a canonical spelling that can be
+compared.
+
+A fence is a TXT record, one for each application or database, by which a zone rejects changes from a former leader.
+"""
 
 from dataclasses import replace
 from functools import lru_cache
@@ -104,7 +108,9 @@ def _text(rdata: dns.rdata.Rdata) -> str:
 
 
 def fence_name(application: ApplicationName, apex: dns.name.Name) -> dns.name.Name:
-    """`_failover-fence.<application>.<apex>`; of a database, `_failover-fence.database._<name>.<apex>`. Raises Rejected if that is not a valid name."""
+    """Returns the fence's DNS name: `_failover-fence.<application>.<apex>`, or for a database
+    `_failover-fence.database._<name>.<apex>`. Raises Rejected if that is not a valid name.
+    """
     return absolute_name(f"{FENCE_LABEL}.{application.replace('/', '._')}.{apex.to_text()}")
 
 

@@ -27,8 +27,10 @@ LISTED_MAX = 3
 def final_entry(
     record: DrillRecord, runs: Sequence[Run], requests: Requests, stranded: str, kept: KeptRequests | None
 ) -> DrillEnded:
-    """The final entry. `stranded`: a message if the drill has not failed back. `kept`: requests on persistent connections, which
-    never affect the outcome.
+    """Builds the journal entry that ends the drill.
+
+    `stranded` says why the drill has not failed back, which fails the drill; it is empty after a failback. `kept` counts the
+    requests on keep-alive connections, which never affect the outcome.
     """
     outcome, sentence = _outcome_and_summary(record, requests, kept)
     if stranded:
@@ -51,7 +53,9 @@ def final_entry(
 
 
 def not_proven_clause(began: DrillBegan) -> str:
-    """The end of a drill's closing sentence, such as `; ledger is not proven: it has no DNS name`; "" if all are proven."""
+    """Builds the clause of a drill's summary that names the applications whose recovery it could not prove, for example because
+    they have no DNS name. Empty if there are none.
+    """
     named, others = began.not_proven[:LISTED_MAX], [one.application for one in began.not_proven[LISTED_MAX:]]
     clauses = [
         f"; the recovery of application {one.application} is not proven: {one.reason}" for one in named
@@ -116,7 +120,9 @@ def missed_objectives(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> It
 
 
 def _phase_spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:
-    """Each phase of the drain begins where the one before has ended. A phase counts only if all its steps are done."""
+    """Yields the drill's phases, in seconds since its start. Each begins where the one before ended. A phase of the drain counts
+    only if all its steps are done.
+    """
     if not runs:
         return
 

@@ -21,7 +21,11 @@ HISTORY_MAX = 2000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillRecord:
-    """One drill's history. `first_entry` to `last_entry`: its range in the journal. `hash`: the hash of the last entry."""
+    """What the journal says about one drill.
+
+    `turned` is set if the drill was cut short to fail back early. `first_entry` and `last_entry` are the sequence numbers of
+    its journal entries, and `hash` is the hash of the last one.
+    """
 
     began: DrillBegan
     began_at: datetime
@@ -63,6 +67,7 @@ class DrillHistory:
         return tuple(one for one in self.drills if one.began.drill.name == name)
 
     def after(self, entry: JournalEntry) -> "DrillHistory":
+        """Returns the history with one more journal entry applied."""
         event = entry.entry
         if isinstance(event, IncidentMeasured):
             recent = (one for one in self.incidents[-HISTORY_MAX:] if entry.at - one.began_at < YEAR)

@@ -1,4 +1,8 @@
-"""Totals and describes a drill's requests on "kept" connections: those that vantages hold open while traffic moves."""
+"""Totals and describes a drill's requests on keep-alive connections, which the code calls "kept".
+
+A client that keeps its connection to `east` open does not follow a DNS change, and fails when the pods there stop. Vantages
+hold such connections open during a drill to show this. A "target" is one application's DNS name at one cluster.
+"""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -19,9 +23,10 @@ KEEP_ALIVE_ADVICE = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KeptSeries:
-    """The totals of one vantage for the target with this key. `known_mono`: its last request that succeeded or failed.
+    """One vantage's request counts for one target.
 
-    `detail`: its last failure, or why its last request tells nothing. `doubt`: why the totals cannot be trusted.
+    `known_mono` is the monotonic time of its last request with a known result. `detail` describes the last failure, or why the
+    last result is unknown. `doubt` says why the counts cannot be trusted, if so.
     """
 
     vantage: str
@@ -70,13 +75,15 @@ def _why_unmeasured(heard: Sequence[KeptSeries]) -> str:
 
 
 def with_more_failures(heard: KeptRequests | None, journaled: KeptRequests | None) -> KeptRequests | None:
-    """The count with more failures. An earlier leader may have journaled failures from a vantage that is now gone."""
+    """Picks the vantages' current counts (`heard`) or the journal's, whichever has more failures. An earlier leader may have
+    journaled failures from a vantage that is now gone.
+    """
     lost = journaled is not None and (journaled.failed or 0) > ((heard and heard.failed) or 0)
     return journaled if lost else heard
 
 
 def summarize_kept(kept: KeptRequests | None) -> str:
-    """For a drill's headline, such as `64 of 120 requests on kept connections failed`."""
+    """Summarizes the counts for a drill's headline, such as `64 of 120 requests on keep-alive connections failed`."""
     if kept is None or kept.failed is None:
         return "keep-alive connections were not measured"
     if kept.failed:

@@ -1,4 +1,8 @@
-"""Evaluates the vantages' requests to applications' DNS names: recovery times, request counts, and whether too many requests fail."""
+"""Measures what clients experience while a drill moves traffic.
+
+Vantages request each application's DNS names as clients do, and each request gives a sample. The samples yield the recovery
+time, the request counts, and whether so many requests fail that the drill must stop.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -14,8 +18,10 @@ from failover.model.text import join_abbreviated
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MoveTimes:
-    """The monotonic times of one application's move. `named_mono`: its DNS records changed. `fresh_mono`: a vantage with no
-    request since then counts as silent. `proxied_mono`: a later success through a proxy cannot come from the source clusters.
+    """The monotonic times of one application's move away from the clusters in `sources`.
+
+    The DNS records changed at `named_mono`. After `proxied_mono`, a successful request through a proxy cannot have been served
+    by the sources. A vantage with no request since `fresh_mono` counts as silent.
     """
 
     sources: Collection[ClusterName]
@@ -26,7 +32,9 @@ class MoveTimes:
 
 
 def recovery_of(application: Application, samples: Iterable[NameSample], move: MoveTimes) -> Recovery:
-    """The time until the last vantage was sent elsewhere for good, and was served there."""
+    """Measures the recovery time: from the start of the move until every vantage had left the source clusters for good, and was
+    served by another.
+    """
     unknown = Recovery(application=application.name, rto_s=application.rto_s)
     if not application.dns:
         return replace(unknown, note="the application has no DNS name that vantages could send requests to")
@@ -80,6 +88,7 @@ def _recovered_at(series: Sequence[NameSample], move: MoveTimes) -> float | None
 def add_samples(
     before: Requests, samples: Sequence[NameSample], excused: Callable[[NameSample], bool]
 ) -> Requests:
+    """Adds the samples to the counts in `before`. Failures for which `excused` is true are counted separately."""
     failed = [one for one in samples if one.succeeded is False]
     waived, heard = sum(map(excused, failed)), {one.vantage for one in samples if one.succeeded is not None}
     return Requests(

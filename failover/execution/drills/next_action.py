@@ -1,6 +1,7 @@
 """Decides a drill's next action from its journal entries, its runs and the fleet's state, so that a new leader decides the same.
 
-`DrillTurned` records that a drill is cut short and fails back early.
+A drill drains a domain, measures the recovery, keeps traffic away for its "hold" time, and fails back. A drill has "turned"
+(`DrillTurned`) if it is cut short and fails back early, for example because too many requests fail.
 """
 
 from dataclasses import dataclass
@@ -20,11 +21,17 @@ MEASUREMENT_WAIT_S = 120.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillSituation:
-    """A drill's current situation. `runs`: its runs, in order. `away`: something awaits failback. `measurable`: every
-    application's recovery time is known.
+    """What the controller now sees of a drill and the fleet.
 
-    The strings are messages, or "". `failing`: too many requests fail. `unhealthy`: a cluster is unhealthy. `barred`: failback
-    is not allowed. `first`: another run has priority. `left`: changes of the drain that the failback did not undo.
+    `runs` are the drill's drain and then its failbacks. `away` is true while something awaits failback, and `measurable` once
+    every application's recovery time is known.
+
+    Each string is a message, or empty if it does not apply:
+    * `failing`: too many requests fail.
+    * `unhealthy`: a cluster is unhealthy.
+    * `barred`: failback is not allowed.
+    * `first`: another run has priority.
+    * `left`: the failback did not undo all changes of the drain.
     """
 
     now: datetime

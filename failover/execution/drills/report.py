@@ -39,10 +39,11 @@ NOT_RECORDED = KeptRequests(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectiveResult:
-    """An application's `rto` or a database's `rpo`, and the result.
+    """Compares an application's `rto` or a database's `rpo` (`promised_s`) with what was measured.
 
-    `measured_s`: None if unknown. `predicted_s`: the predicted detection time. `total_s`: their sum, which is judged. `kept`:
-    whether the objective was met; None without an objective or measurement. `last`: the previous drill's result.
+    `total_s`, the value that is compared, is `measured_s` (None if unknown) plus the predicted detection time `predicted_s`.
+    `at_most` marks an upper bound. `kept` says whether the objective was met, and is None without an objective or measurement.
+    `last` is the previous drill's result.
     """
 
     subject: str
@@ -73,11 +74,16 @@ class PastDrillOrIncident:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillReport:
-    """`outcome`: `under way` until it has ended. `requests`: None if none were counted. `hash`: of the entry `last_entry`.
+    """Everything that the report of one drill shows.
 
-    `kept_connections`: None if the drill moved no clients, or is under way without a failure on them.
-    `remedy`: what to do about their failures; "" if there were none.
-    `not_proven`: applications that took part without evidence that they serve. `unproven`: sentences about the drill's limits.
+    * `outcome` is `under way` until the drill has ended. `home` says that it has failed back.
+    * `promises` are the `rto` and `rpo` objectives with their results.
+    * `requests` is None if none were counted. `stop_at` is the percentage that may fail.
+    * `kept_connections` counts requests on keep-alive connections. It is None if the drill moved no clients, or is under way
+    without a failure on them. `remedy` advises on such failures, or is empty.
+    * `not_proven` lists applications that took part without evidence that they serve; `unproven` describes the drill's limits.
+    * `year` lists the drills and incidents since `year_from`.
+    * `hash` is that of the journal entry `last_entry`.
     """
 
     id: str
