@@ -1,4 +1,8 @@
-"""Runs all checks of a policy that need more than one document."""
+"""Runs all checks of a policy that go beyond the schema of a single document.
+
+For example, the zone that an Application names must have a DNSZone document. The checks for each kind of document are in the
+other modules of this package.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -43,10 +47,11 @@ NON_FLEET_KINDS = (
 def check_all(
     parsed: Sequence[Parsed], broken: Sequence[MarkedDocument] = (), *, vantages_follow: bool = False
 ) -> Iterator[Problem]:
-    """Every problem and warning that no single document shows by itself.
+    """Yields every error and warning that schema validation of the single documents cannot find.
 
-    `broken`: invalid documents; the names that they define still count as known. Problems that only follow from these
-    are left out. `vantages_follow`: too few vantages or references for mode `auto` are only warnings.
+    `broken` holds the documents that failed that validation. The names that they define still count as known, and problems that
+    only follow from their errors are left out. Set `vantages_follow` if more vantages will be added later: too few vantages or
+    references for mode `auto` are then only warnings.
     """
     yield from _check_duplicates(parsed)
     fleets = documents_of(parsed, FleetDocument)

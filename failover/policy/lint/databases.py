@@ -1,4 +1,9 @@
-"""Checks Database documents, and the applications that use them."""
+"""Checks Database documents, and the `databases` entries of the applications that use them.
+
+A database has one "member" (its instances) at each of several clusters. Its "driver" is the system that replicates it, such as
+`patroni`, and decides which fields are required. To "fence" the old primary is to stop it before a standby database is
+promoted.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from urllib.parse import urlsplit
@@ -79,6 +84,7 @@ def check_database_workloads(parsed: Sequence[Parsed], policy: Policy) -> Iterat
 def _check_driver_fields(
     item: Parsed, path: PolicyPath, part: Document, table: DriverFields
 ) -> Iterator[Problem]:
+    """Reports fields of `part` (the spec or one member) that the driver needs but are missing, or that only other drivers use."""
     driver = item.document.spec.driver
     needed, allowed = table[driver]
     for name in needed:
@@ -96,6 +102,7 @@ def _check_driver_fields(
 
 
 def _check_access(item: Parsed, spec: DatabaseSpec) -> Iterator[Problem]:
+    """Checks the files, URLs and hosts through which the database is reached."""
     yield from check_path(item, ("spec", "credentialsFile"), spec.credentials_file)
     yield from check_path(item, ("spec", "caFile"), spec.ca_file)
     if spec.endpoint and not _is_url(spec.endpoint.replace("{region}", "region")):
@@ -179,6 +186,7 @@ def _why_cannot_fence(spec: DatabaseSpec) -> str:
 def _check_dns_name(
     item: Parsed, spec: DatabaseSpec, known: KnownNames, names: dict[str, str]
 ) -> Iterator[Problem]:
+    """Checks the CNAME that points to the primary. `names` maps the DNS names in use to their owners, and is updated."""
     if (dns := spec.dns) is None:
         return
     path, apex = ("spec", "dns"), known.zones.get(dns.zone)
@@ -206,6 +214,7 @@ def _check_dns_name(
 def _check_member(
     item: Parsed, number: int, known: KnownNames, seen: dict[tuple[str, ...], str]
 ) -> Iterator[Problem]:
+    """Checks entry `number` of `members`. `seen` maps each member checked so far to its database, and is updated."""
     spec, name, path = item.document.spec, item.document.metadata.name, ("spec", "members", number)
     one = spec.members[number]
     yield from _check_driver_fields(item, path, one, MEMBER_FIELDS_BY_DRIVER)
@@ -251,6 +260,7 @@ def _is_url(text: str) -> bool:
 def _check_database_uses(
     item: Parsed, specs: Mapping[str, DatabaseSpec], known: KnownNames, *, all_known: bool
 ) -> Iterator[Problem]:
+    """Checks an application's `databases`. `all_known` is false if an invalid document may define another database."""
     uses = item.document.spec.databases
     for number, use in enumerate(uses):
         path = ("spec", "databases", number)
@@ -275,6 +285,7 @@ def _check_database_uses(
 
 
 def _check_beside(item: Parsed, path: PolicyPath, spec: DatabaseSpec, known: KnownNames) -> Iterator[Problem]:
+    """Checks that an application that follows the primary (`beside`) can run and be published in every member's region."""
     if known.fleet is None:
         return
     region_of, application = known.fleet.region_of, item.document.spec

@@ -41,7 +41,10 @@ def _publishable_clusters(one: Any, spec: Any, known: KnownNames) -> tuple[Clust
 def check_dns_name(
     item: Parsed, number: int, one: Any, known: KnownNames, owners: dict[tuple[str, str], tuple[str, str]]
 ) -> Iterator[Problem]:
-    """Every problem of one entry. `owners`: the application and line of each record set so far."""
+    """Yields the problems of `one`, which is entry `number` of an application's `dns`.
+
+    `owners` maps each (DNS name, record type) checked so far to its application and source line, and is updated.
+    """
     path = ("spec", "dns", number)
     name = absolute_name(one.name)
     yield from _check_zones(item, path, one, known)
@@ -291,6 +294,7 @@ def _check_single_owner(
     kind: str,
     owners: dict[tuple[str, str], tuple[str, str]],
 ) -> Iterator[Problem]:
+    """Reports a DNS name that an earlier entry has with the same type. A CNAME or steered name conflicts with every type."""
     owner = item.document.metadata.name
     for other in RecordType:
         found = owners.get((name, other))

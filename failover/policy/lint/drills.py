@@ -58,6 +58,7 @@ def _check_domains(item: Parsed, known: KnownNames) -> Iterator[Problem]:
 
 
 def _check_how(item: Parsed) -> Iterator[Problem]:
+    """Checks that `applications` and `databases` suit the drill's method, which is its `how` field."""
     spec = item.document.spec
     if spec.how == "application" and not spec.applications and not item.repaired:
         yield item.marked.problem(
@@ -88,6 +89,7 @@ def _check_names_exist(
 def _check_movable(
     item: Parsed, applications: Mapping[str, Any], databases: Mapping[str, Any]
 ) -> Iterator[Problem]:
+    """Reports databases that the drill cannot switch over, and applications that could move only with an unlisted database."""
     spec = item.document.spec
     for number, name in enumerate(spec.databases):
         if name in databases and databases[name].driver == "manual":

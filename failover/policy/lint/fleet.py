@@ -1,5 +1,7 @@
-"""Checks the Fleet document: unique names, sound timings and prices, and enough vantages and references to judge each
-region.
+"""Checks the Fleet document: unique names, usable endpoints, consistent timings and prices, and enough vantages.
+
+An outage of a region can be confirmed only if a quorum of the vantages is outside that region. Each vantage also needs
+"references": addresses that it probes to tell a failure of its own network from an outage.
 """
 
 import ipaddress
@@ -28,7 +30,10 @@ PRICE_RATIO_MAX = 100.0
 
 
 def check_fleet(item: Parsed, known: KnownNames, *, auto: bool) -> Iterator[Problem]:
-    """Every problem of the fleet. `auto`: some application lets automation act."""
+    """Yields the errors and warnings of the Fleet document.
+
+    `auto` says that an application has mode `auto`, which makes too few vantages or references an error.
+    """
     if not item.document.spec.providers:
         yield item.marked.problem(
             ("spec", "providers"), "the fleet has no clusters (add them with `failover join`)"
@@ -50,6 +55,7 @@ def _check_unique_domains(item: Parsed) -> Iterator[Problem]:
     seen: dict[tuple[str, str], str] = {}
 
     def once(kind: str, name: str, path: tuple[str | int, ...]) -> Iterator[Problem]:
+        """Remembers a failure domain, and reports it if it was listed before."""
         line = f"line {item.marked.place(path)[0]}"
         if (kind, name) in seen:
             yield item.marked.problem(

@@ -1,4 +1,8 @@
-"""Checks `prepare: true`: Route 53's health checkers must judge an endpoint as its probe does, or they remove healthy ones from DNS."""
+"""Checks that Route 53 can health-check the clusters of a DNSZone that has `prepare: true`.
+
+In such a zone, weighted records have Route 53 health checks. These must agree with the cluster's own probe, or Route 53 removes
+healthy clusters from DNS. For example, a probe may accept HTTP status 404, which Route 53 counts as a failure.
+"""
 
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address, ip_network

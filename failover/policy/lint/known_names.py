@@ -1,4 +1,8 @@
-"""Collects the names that other documents may refer to, even from a Fleet document with errors."""
+"""Collects the names of a policy's clusters, failure domains and zones, so that references to them can be checked.
+
+Names are also taken from "broken" documents, which failed validation. Otherwise one mistake in the Fleet would make every
+application report unknown clusters.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -30,7 +34,7 @@ def describe_unknown_name(what: str, name: str, known: Iterable[str]) -> str:
 
 @lru_cache(maxsize=256)
 def _unknown_name_message(what: str, name: str, names: tuple[str, ...]) -> str:
-    """Builds the message for `unknown`. Cached, because thousands of applications may refer to the same removed cluster."""
+    """Builds the message for `describe_unknown_name`. Cached, because thousands of applications may name the same removed cluster."""
     if close := closest_name(name, names):
         return f"there is no {what} {quote_value(name)}; did you mean {close!r}?"
     return f"there is no {what} {quote_value(name)} (there are: {', '.join(names[:12]) or 'none'})"
@@ -38,11 +42,14 @@ def _unknown_name_message(what: str, name: str, names: tuple[str, ...]) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KnownNames:
-    """Names of the fleet and its zones. `index`: of the fleet, only if its document is valid.
+    """Holds the names that a policy defines, and describes references to names that it does not define.
 
-    `domains`: None if some may be missing because the Fleet could not be read; then no name is reported as unknown.
-    `zones`: zone name -> apex, "" if invalid; `all_zones`: no other document may be a zone; `providers`: of the valid
-    zones. `fences`: cluster -> the file's setting, or None.
+    `index` is None unless the Fleet document is valid. `domains` is None if part of the Fleet could not be read; no domain or
+    cluster is then reported as unknown. `called` looks up domains by short or qualified name. `fences` maps each cluster to its
+    `fence` setting, or to None if that is unset.
+
+    `zones` maps each zone to its apex, or to "" if its document is invalid. `all_zones` is false if a broken document may
+    define a further zone. `providers` maps each valid zone to its DNS provider.
     """
 
     index: FleetIndex | None
@@ -97,7 +104,7 @@ class KnownNames:
         return "" if told else describe_unknown_name("cluster", name, self.clusters)
 
     def witness_problem(self, names: Iterable[str]) -> str:
-        """Returns an error message if all of these clusters are witnesses, else ""."""
+        """Returns an error message if all of these clusters are witnesses (they run a controller but no applications), else ""."""
         found = sorted(names)
         if self.fleet is None or not found or not set(found) <= set(self.fleet.witnesses):
             return ""
@@ -113,7 +120,7 @@ class KnownNames:
 
 
 def _domains(fleet: Parsed | None, broken: Sequence[MarkedDocument]) -> tuple[Domain, ...] | None:
-    """Every domain of the fleet, or None where one may be missing."""
+    """Returns every failure domain of the fleet, or None if the Fleet is too broken to be sure that the list is complete."""
     if fleet is not None:
         return tuple(compile_fleet(fleet).domains())
     roots = [marked.get("spec") for marked in broken if marked.get("kind") == "Fleet"]
@@ -123,7 +130,7 @@ def _domains(fleet: Parsed | None, broken: Sequence[MarkedDocument]) -> tuple[Do
 
 
 def _declared_domains(spec: Any) -> Iterator[Domain | None]:
-    """The domains that a Fleet names, valid or not; None for a part that cannot be read."""
+    """Yields the domains in the unvalidated `spec` of a Fleet, and None for each part that cannot be read."""
     nodes = [spec]
     for kind, key in LEVELS:
         below: list[Any] = []

@@ -17,7 +17,7 @@ SECRET_IN_URL = ("slack", "apprise")
 
 
 def check_notifiers(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) -> Iterator[Problem]:
-    """Every problem and warning of the notifiers, and of the address that their messages link."""
+    """Yields the errors and warnings of all notifiers, and of the Fleet's `dashboardUrl`, to which notifications link."""
     for fleet in documents_of(parsed, FleetDocument):
         if (url := fleet.document.spec.dashboard_url) and (
             problem := url_problem(url) or _credentials_problem(url)

@@ -23,7 +23,10 @@ PolicyPath = tuple[str | int, ...]
 def check_placement(
     item: Parsed, path: PolicyPath, one: Any, known: KnownNames, *, inherited: bool = False
 ) -> Iterator[Problem]:
-    """Every problem of one workload's placement. `inherited`: the entries are the application's, and are checked there."""
+    """Yields the problems of the placement of the workload entry `one`.
+
+    `inherited` says that the workload uses the application's `placement`, whose entries are checked with the application.
+    """
     if not inherited:
         yield from _check_entries(item, path, one, known)
     for at, text in enumerate(one.exclude):
@@ -72,6 +75,7 @@ def _check_kind(item: Parsed, path: PolicyPath, one: Any) -> Iterator[Problem]:
 
 
 def _check_entries(item: Parsed, path: PolicyPath, one: Any, known: KnownNames) -> Iterator[Problem]:
+    """Checks that each placement entry is well formed, and selects a usable cluster that no earlier entry selects."""
     covered: set[ClusterName] = set(excluded_clusters(known.index, one)) if known.index else set()
     never = frozenset(covered)
     for at, rule in enumerate(one.placement):
