@@ -1,7 +1,9 @@
-"""Who owns which field of an object: sets of fields in the format FieldsV1, as `metadata.managedFields` has them.
+"""Reads and edits `metadata.managedFields`, where Kubernetes records which client ("field manager") owns which fields.
 
-A set is a tree: `{"f:spec": {"f:replicas": {}}}` owns `spec.replicas`. `"."` stands for the node itself, where parts of it
-are owned too.
+Deploys depend on this, because a server-side apply removes a field that the manifest dropped only if no other manager owns it.
+
+A set of fields is a tree in the format FieldsV1: `{"f:spec": {"f:replicas": {}}}` contains `spec.replicas`. The key `"."`
+stands for the node itself, where parts of it are owned too. The "epoch" is the number of failover's current leader.
 """
 
 import json
@@ -22,7 +24,7 @@ MANAGER = "failover"
 """Field manager of every apply. It has no epoch in its name: one epoch's manager would conflict with the next one's."""
 FAILOVER_APPLY_MANAGER = (MANAGER, "Apply")
 REWRITERS = ((CONTROLLER, ROLLOUT), ("keda", "ScaledJob"), ("keda", "ScaledObject"))
-"""Operators that write an object of this kind back whole, and so come to own each value that they spell another way."""
+"""(field manager, kind) of operators that write a whole object back, and so come to own each value that they format differently."""
 _OWN = re.compile(rf"{MANAGER}(-e\d+)?")
 
 
@@ -32,8 +34,8 @@ def is_failover_manager(manager: str) -> bool:
 
 
 def is_failover_patch(entry: Mapping[str, Any]) -> bool:
-    """Whether a `managedFields` entry comes from a write that failover sent instead of an apply. Excludes the patch of a field
-    handover, which sets only the epoch.
+    """Whether a `managedFields` entry comes from a create or merge patch that failover sent in place of a server-side apply. A
+    patch that sets only the epoch annotation, as when field ownership is transferred, does not count.
     """
     epoch = ("f:metadata", "f:annotations", f"f:{EPOCH_ANNOTATION}")
     return manager_of(entry) == (MANAGER, "Update") and bool(
@@ -98,6 +100,7 @@ def without_paths(fields: FieldSet, paths: Iterable[FieldPath]) -> dict[str, Any
 
 
 def _pruned(fields: FieldSet, gone: FieldSet) -> dict[str, Any]:
+    """Returns `fields` without the subtrees at the leaves of `gone`."""
     left: dict[str, Any] = {}
     for key, node in fields.items():
         below = gone.get(key, gone.get("*") if key != "." else None)

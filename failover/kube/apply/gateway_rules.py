@@ -1,4 +1,8 @@
-"""Readiness rules for the Gateway API, based on the conditions and reasons in `apis/v1` of version 1.5."""
+"""Decides whether a Gateway API object (a Gateway, route or policy) is ready, so that a deploy can wait for it.
+
+A route's status has one "report", a list of conditions, for each parent, such as the Gateway that it attaches to. A policy has
+one for each ancestor. The worst report decides. The conditions and reasons are those in `apis/v1` of version 1.5.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
@@ -42,7 +46,9 @@ _WORST_FIRST = (Progress.FAILED, Progress.PENDING, Progress.WAITING, Progress.RE
 
 
 def gateway_rule(ref: ObjectRef, item: Item) -> Callable[[Item], Readiness] | None:
-    """The rule for this object; None if it has none here. Policies of any group report by their ancestors."""
+    """Returns the function that judges this object's readiness, or None if this module has none. An object of another API group
+    counts as a policy if its status lists `ancestors`.
+    """
     if ref.group not in _GROUPS:
         return _policy if status_of(item).get("ancestors") else None
     if ref.kind.endswith("Route"):
@@ -59,7 +65,9 @@ def _accepted(item: Item) -> Readiness:
 
 
 def _gateway(item: Item) -> Readiness:
-    """A listener that lacks its certificate makes itself and its Gateway invalid, until an issuer has made the Secret."""
+    """Judges a Gateway and its listeners. An invalid certificate reference counts as pending, because the listener and its Gateway
+    are invalid until an issuer has created the Secret.
+    """
     named = {one.get("name") for one in spec_of(item).get("listeners") or ()}
     listeners = [one for one in status_of(item).get("listeners") or () if one.get("name") in named]
     for one in listeners:
@@ -103,7 +111,9 @@ def _judge_reports(item: Item, reports: Iterable[Item], field: str) -> Iterator[
 
 
 def _parent_key(item: Item, parent: Item) -> tuple[Any, ...]:
-    """A reference with its defaults: four parts name the object, and two the listener."""
+    """Returns (group, kind, namespace, name, section name, port) of a parent reference, with defaults filled in. The last two
+    select the listener.
+    """
     namespace = parent.get("namespace") or item["metadata"].get("namespace")
     named = (parent.get("group", GROUP), parent.get("kind") or "Gateway", namespace, parent.get("name"))
     return (*named, parent.get("sectionName"), parent.get("port"))
@@ -120,7 +130,9 @@ def _is_stale(item: Item, conditions: Iterable[Item]) -> bool:
 
 
 def _judge_conditions(item: Item, part: Item, source: str, *, needs: tuple[str, ...]) -> Readiness:
-    """Judges one list of conditions. `needs`: those that must be true; the others count where they are reported."""
+    """Judges the conditions in `part`, a section of the object's status. `source` names that section in messages. The conditions
+    in `needs` must be true; the others count only if they are reported.
+    """
     known = {
         name: one
         for name, one in conditions_in(part).items()

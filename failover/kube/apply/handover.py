@@ -1,6 +1,10 @@
-"""Works out which fields must pass to our field manager before an apply, so that the apply removes those that the manifest lacks.
+"""Works out which fields of a live Kubernetes object failover must own before it applies a manifest.
 
-`kubectl apply --server-side` takes over from client-side apply in the same way: it rewrites `managedFields`, and then applies.
+A server-side apply removes only fields that its own field manager owns. If Helm (the "previous applier") set a variable that
+the new manifest lacks, the variable would stay. A "handover" therefore rewrites `managedFields` first, as `kubectl apply
+--server-side` does when it takes over from client-side apply.
+
+`live` is the object in the cluster, and `sent` is the manifest to apply.
 """
 
 from collections.abc import Iterator, Mapping
@@ -136,6 +140,7 @@ def _namespace_handover(live: Item, sent: Item) -> FieldHandover | None:
 
 
 def _preserved_paths(live: Item, sent: Item, fields: FieldSet) -> Iterator[FieldPath]:
+    """Yields the fields that failover must not take from the previous applier, because the apply would then remove them."""
     for text in (*_PRESERVED_FIELDS[""], *_PRESERVED_FIELDS.get(sent["kind"], ())):
         yield tuple(part if part == "*" else f"f:{part}" for part in text.split("/"))
     notes = (fields.get("f:metadata") or {}).get("f:annotations") or {}
@@ -149,7 +154,9 @@ def _preserved_paths(live: Item, sent: Item, fields: FieldSet) -> Iterator[Field
 
 
 def _secret_keys(live: Item, previous: list[dict[str, Any]]) -> Iterator[FieldPath]:
-    """Keys that an apply has set through `stringData`. The applier owns them there, and so nobody owns them in `data`."""
+    """Yields the `data` keys of a Secret that an apply set through `stringData`. Kubernetes records their owner under
+    `stringData`, so nobody owns them in `data`.
+    """
     appliers = [
         entry
         for entry in managed_field_entries(live)
@@ -178,8 +185,8 @@ def _aggregated_rules(live: Item, sent: Item) -> Iterator[FieldPath]:
 
 
 def _shared_epoch(entries: list[dict[str, Any]]) -> Iterator[FieldPath]:
-    """The epoch annotation, if an earlier patch still owns it. The annotation would remain in a dry run, which the fence would
-    then refuse.
+    """Yields the annotation with the leader's number (epoch), if an earlier patch still owns it. The annotation would remain in a
+    dry run, which the admission policy against former leaders would then refuse.
     """
     path = ("f:metadata", "f:annotations", f"f:{EPOCH_ANNOTATION}")
     yield from (

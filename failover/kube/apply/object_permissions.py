@@ -1,5 +1,7 @@
-"""Works out the permissions needed for the objects in an application's manifests. Roles and bindings need more: see
-`model/rbac.py`.
+"""Builds the RBAC rules that the controller needs to deploy the objects in an application's manifests.
+
+RBAC names a kind by its plural, such as `deployments`, so this module also finds the plurals. Deploying roles and bindings
+needs further permissions: see `model/rbac.py`.
 """
 
 import json
@@ -18,7 +20,7 @@ VERBS_WITHOUT_LIST = ("create", "delete", "get", "patch")
 VERBS_WITH_LIST = (*VERBS_WITHOUT_LIST, "list")
 JOBS = ("batch", "jobs")
 Plurals = Mapping[tuple[str, str], str]
-"""The resources of custom kinds, by group and kind."""
+"""The plural names of custom kinds, by API group and kind."""
 
 
 def object_rules(
@@ -76,7 +78,7 @@ def plural_of(ref: ObjectRef) -> str:
 
 
 def defined_plurals(manifests: Iterable[Manifest]) -> dict[tuple[str, str], str]:
-    """The plurals that the definitions among the manifests give, by group and kind."""
+    """Returns the plurals that the CustomResourceDefinitions among the manifests declare, by group and kind."""
     found = {}
     for item in manifests:
         if item.ref.kind == "CustomResourceDefinition":

@@ -23,7 +23,7 @@ _CAUSE_PATTERNS = (
     (("ValidatingAdmissionPolicyBinding",), re.compile(r"with binding '([^']+)'")),
     (("Service",), re.compile(r'failed calling webhook .*?"https://([^."]+)\.[^."]+\.svc')),
 )
-"""Refusals that name the object which causes them, and its kinds."""
+"""Error messages that name the object which causes them, as (possible kinds of that object, pattern that captures its name)."""
 _WEBHOOK = re.compile(r'(?:admission|failed calling) webhook "([^"]+)"')
 _WEBHOOK_KINDS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
 _LIMITS = re.compile(r"(?:maximum|minimum) \S+ usage per |limit to request ratio per |must specify ")
@@ -34,8 +34,8 @@ _BINDING = re.compile(r'attempting to grant RBAC permissions|"[^"]+" not found')
 def after_prerequisites(
     wanted: Sequence[tuple[WantedObject, str]], states: Mapping[ObjectRef, ObjectState]
 ) -> Iterator[ObjectState]:
-    """The states in the order of `wanted`. An object is marked as not yet validated, instead of refused, if an earlier step may
-    resolve its dry-run error.
+    """Yields each object's dry-run result, marked as not yet validated instead of refused if an earlier step may resolve the
+    error. `wanted` pairs each object with its JSON manifest, and gives the order of the results.
     """
     if not any(state.refused for state in states.values()):
         yield from (states[item.ref] for item, _ in wanted)
@@ -54,6 +54,7 @@ def after_prerequisites(
 
 
 def _defer_validation(state: ObjectState, wanted: WantedObject, cause: ObjectState) -> ObjectState:
+    """Replaces the object's dry-run error with a note that it can be validated only after `cause` is applied."""
     what = CHANGED_MANIFEST if state.digest != wanted.digest else "the object may have drifted"
     return replace(
         state,
@@ -105,7 +106,7 @@ def _webhooks(configuration: Mapping[str, Any]) -> set[str]:
 
 
 def _provides_kind(item: Mapping[str, Any], wanted: WantedObject) -> bool:
-    """Whether a definition or an APIService brings the kind of this object."""
+    """Whether `item` is a CRD or APIService that adds the kind of `wanted` to the cluster."""
     if item.get("kind") == "APIService":
         spec = item.get("spec") or {}
         return f"{spec.get('group')}/{spec.get('version')}" == wanted.api_version

@@ -1,7 +1,8 @@
-"""Builds a merge patch with the combined effect of a field handover (see `handover`) and an apply.
+"""Builds the merge patch with which a deploy previews the change to an object whose fields failover must first take over.
 
-A dry run stores nothing, so the two steps cannot be dry-run one after the other. The server dry-runs this patch instead, with
-its defaults, validation and webhooks. The patch is sent as a real write only for a manifest that server-side apply rejects: see
+The real change has two steps: a transfer of field ownership (see `handover`), then a server-side apply. A dry run stores
+nothing, so the steps cannot be dry-run in turn. The server instead dry-runs one patch with the effect of both, with its
+defaults, validation and webhooks. The patch is a real write only for a manifest that server-side apply rejects: see
 `repeated_keys`.
 """
 
@@ -41,7 +42,9 @@ def preview_patch(
 
 
 def _merged(live: Any, sent: Any, managed: FieldSet, others: FieldSet) -> Any:
-    """The sent value over the live one, without the parts that we alone own and no longer send."""
+    """Merges `sent` into `live`, and drops the parts that only failover owns and no longer sends. `managed` are failover's fields,
+    and `others` those of all other field managers.
+    """
     if isinstance(live, list) and isinstance(sent, list):
         return _merged_list(live, sent, managed, others)
     if not (isinstance(live, Mapping) and isinstance(sent, Mapping)):
@@ -60,7 +63,9 @@ def _merged(live: Any, sent: Any, managed: FieldSet, others: FieldSet) -> Any:
 
 
 def _merged_list(live: list[Any], sent: list[Any], managed: FieldSet, others: FieldSet) -> list[Any]:
-    """The sets of fields tell how a list is merged: by the keys of its elements, as a set of values, or not at all."""
+    """Merges two lists as server-side apply would. The field sets show how: by the elements' keys, as a set of values, or by
+    replacing the list.
+    """
     known = next((name for name in (*managed, *others) if name != "."), "")
     if not known:
         return sent

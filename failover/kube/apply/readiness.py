@@ -38,7 +38,9 @@ DELETED = Readiness(progress=Progress.UNKNOWN, detail="the object was deleted")
 async def read_readiness(
     transport: ObjectGetter, discovery: KindDiscovery, owned: OwnedObject, lines: WatchLines | None = None
 ) -> Readiness:
-    """See `Cluster.readiness_of`. Raises TargetError."""
+    """Reads whether a deployed object is ready; see `Cluster.readiness_of`. `lines` opens a watch, which can recover the result of
+    a Job that was already deleted. Raises TargetError.
+    """
     ref = owned.ref
     resource = await discovery.preferred(ref.group, ref.kind)
     if resource is None:
@@ -71,7 +73,8 @@ async def _has_status(transport: ObjectGetter, resource: Resource) -> bool:
 
 
 class StatusReader:
-    """Completes the readiness of objects that a comparison saw only by their metadata, or without a status.
+    """Fills in the readiness of objects after they were compared with their manifests, where that comparison saw only metadata or
+    no status.
 
     Each version of an object is read once.
     """
@@ -105,6 +108,7 @@ class StatusReader:
         return found if version == state.resource_version else None
 
     async def _read(self, resource: Resource, group: Sequence[ObjectState]) -> None:
+        """Reads and caches the readiness of objects of one kind and namespace."""
         unread = [state.ref for state in group if state.readiness is UNREAD]
         if len(unread) > GETS_MAX:
             path = resource.list_path(unread[0].namespace)

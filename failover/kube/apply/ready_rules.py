@@ -1,5 +1,8 @@
-"""Readiness rules for built-in kinds, following `kubectl rollout status` and kstatus. docs/development/placement-details.md has
-the table.
+"""Decides from an object's status whether it is ready, so that a deploy can wait for it.
+
+Each built-in kind with a rule has a function here, which follows `kubectl rollout status` and kstatus. A `pending` result holds
+up the deploy. A `waiting` result, such as a load balancer without an address, does not. docs/development/placement-details.md
+has the table.
 """
 
 from collections.abc import Callable
@@ -103,7 +106,7 @@ def _deployment(item: Item) -> Readiness:
 
 
 def _replica_set(item: Item) -> Readiness:
-    """The status of a ReplicaSet does not show which template its pods run."""
+    """Judges a ReplicaSet by its pod counts alone, because its status does not show which template the pods run."""
     if _is_generation_unobserved(item):
         return GENERATION_NOT_OBSERVED
     wanted, up = int(spec_of(item).get("replicas", 1)), count_of(item, "availableReplicas")
@@ -186,7 +189,7 @@ def _pod(item: Item) -> Readiness:
 
 
 def _claim(item: Item) -> Readiness:
-    """An unbound claim does not block a deploy. The deploy waits for the pods that mount it instead."""
+    """Judges a PersistentVolumeClaim. An unbound one does not block a deploy, which waits for the pods that mount it instead."""
     phase = status_of(item).get("phase")
     if phase == "Lost":
         return failed("the claim's volume is lost")
@@ -208,13 +211,16 @@ def _service(item: Item) -> Readiness:
 
 
 def _quota(item: Item) -> Readiness:
-    """The API server enforces the limits of the status, not those of the spec."""
+    """Judges a ResourceQuota. It is ready once its status repeats the limits of its spec, because the API server enforces those of
+    the status.
+    """
     if (status_of(item).get("hard") or {}) == (spec_of(item).get("hard") or {}):
         return READY
     return replace(waiting("the quota's limits are not enforced yet"), tentative=True)
 
 
 def _definition(item: Item) -> Readiness:
+    """Judges a CustomResourceDefinition."""
     conditions = conditions_of(item)
     if (names := conditions.get("NamesAccepted")) is not None and not condition_is_true(names):
         return failed(describe_condition(names))

@@ -1,7 +1,9 @@
-"""Deletes objects that failover created, and releases (stops managing) objects that it adopted.
+"""Removes an application's objects from one cluster.
 
-Each request names the UID and resourceVersion. The epoch is written into the object first. The cluster's fence checks that
-write, so a former leader cannot delete anything.
+Objects that failover created are deleted. Objects that it adopted are "released": they stay, but failover stops managing them.
+
+Each request names the UID and resourceVersion. The leader's number (epoch) is written into the object first. The cluster's
+admission policy (the "fence") checks that write, so a former leader cannot delete anything.
 """
 
 from collections import defaultdict
@@ -50,7 +52,7 @@ class ObjectRemover:
     # -- looking -------------------------------------------------------------------------------------------------------
 
     async def find(self, owned: Sequence[OwnedObject]) -> tuple[ObjectState, ...]:
-        """See `Cluster.find_objects`."""
+        """Reads the present state of each object, including whether it still exists. See `Cluster.find_objects`."""
         groups: dict[tuple[str, str, str], list[ObjectRef]] = defaultdict(list)
         for row in owned:
             groups[row.ref.group, row.ref.kind, row.ref.namespace].append(row.ref)
@@ -97,6 +99,9 @@ class ObjectRemover:
             return ObjectState(ref=ref, exists=False)
 
     def _state(self, ref: ObjectRef, item: dict[str, Any]) -> ObjectState:
+        """Parses an object, with the details that matter for a deletion, such as finalizers. Raises Unavailable if it is
+        malformed.
+        """
         metadata = item["metadata"]
         if not metadata:
             return ObjectState(ref=ref, exists=False)
@@ -115,7 +120,7 @@ class ObjectRemover:
             raise Unavailable(sentence, target=self._transport.target) from None
 
     async def contents(self, refs: Sequence[ObjectRef], only: str) -> tuple[Listing, ...]:
-        """See `Cluster.contents_of`."""
+        """Lists the objects that would be deleted along with these namespaces or CRDs. See `Cluster.contents_of`."""
         try:
             return await ContentsReader(self._discovery, self._read_metadata).read(refs, only)
         except (KeyError, TypeError, ValueError, AttributeError) as error:

@@ -1,8 +1,8 @@
 """Writes manifests with a duplicate list key, such as one container port under two names.
 
 The API server can store such a list, but rejects it in a server-side apply. A single create or merge patch therefore writes the
-whole change, so pods roll only once. The write uses the field manager of failover's applies, because the fence checks no other.
-Its fields then pass to failover's apply entry.
+whole change, so pods roll only once. The write uses the field manager of failover's applies, because the admission policy
+against former leaders checks no other. Its fields then pass to failover's apply entry in `managedFields`.
 """
 
 from collections.abc import Iterator, Mapping
@@ -44,7 +44,9 @@ def is_duplicate_key_error(refusal: str) -> bool:
 def fallback_write_for(
     path: str, live: Item, sent: Item, handover: FieldHandover | None, *, dry_run: bool
 ) -> ApiWrite:
-    """The write with the effect of a forced apply. Like that, it fails with a conflict unless the object still is `live`."""
+    """Builds the create or patch request that has the effect of a forced apply of `sent`. The request fails with a conflict if the
+    object has changed since `live` was read. An empty `live` means that the object does not exist.
+    """
     query = f"?{'dryRun=All&' * dry_run}fieldManager={MANAGER}&fieldValidation=Strict"
     if not live:
         metadata = {key: value for key, value in sent["metadata"].items() if key != "resourceVersion"}
@@ -58,7 +60,9 @@ def fallback_write_for(
 
 
 def taken_fields(live: Item, tried: Item, handover: FieldHandover | None) -> tuple[FieldConflict, ...]:
-    """The conflicts that an apply would have had: fields that other managers lose in the dry run of the write."""
+    """Returns the conflicts that an apply would have had: the fields that other managers lose in `tried`, the result of the
+    write's dry run.
+    """
     left = {_owner(entry): entry["fieldsV1"] for entry in managed_field_entries(tried)}
     taken = (
         FieldConflict(manager=entry["manager"], field=format_field_path(path))

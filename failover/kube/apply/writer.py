@@ -1,4 +1,9 @@
-"""Creates and changes an application's objects in one cluster by server-side apply."""
+"""Creates and changes an application's objects in one cluster by server-side apply, as a step of a deploy.
+
+`live` is the object in the cluster, and `sent` is the manifest to apply. A `permit` is the leader's time-limited authorization
+to write. Around the apply, failover takes ownership of fields from other field managers, such as Helm, so that a field dropped
+from the manifest is really removed. Values of Secrets are hidden in error messages.
+"""
 
 import base64
 import binascii
@@ -64,7 +69,9 @@ class ObjectWriter:
         self._target = transport.target
         self._binder = SpareRoleBinder(transport, clock, send)
         self.members: Collection[ObjectRef] = ()
-        """The CloudNativePG Clusters that are database members. An apply preserves their role and their fence."""
+        """The CloudNativePG Cluster objects of the databases that failover manages. An apply keeps their role (primary or
+        standby), and does not restart a stopped former primary.
+        """
         self._read_last: dict[ObjectRef, tuple[str, str, str]] = {}
         """(UID, resourceVersion, spec fingerprint) of workloads as last read."""
         self._redefined: dict[tuple[str, str], float] = {}
@@ -124,8 +131,8 @@ class ObjectWriter:
     async def _create_with_permissions(
         self, permit: Permit, path: str, sent: RawObject, change: ObjectChange
     ) -> RawObject:
-        """Creates an object. In a new namespace, binds the spare role that gives the controller its permissions there. If that was
-        interrupted, creating the namespace's first object binds the role.
+        """Creates an object. In a new namespace, also binds the role that was installed in advance to give the controller its
+        permissions there. If that was interrupted, creating the namespace's first object binds the role.
         """
         ref = change.object
         try:
@@ -142,7 +149,9 @@ class ObjectWriter:
         return item
 
     async def _create(self, permit: Permit, path: str, sent: RawObject, change: ObjectChange) -> RawObject:
-        """Raises Conflict if the object exists, unless it is the account that Kubernetes puts into every namespace."""
+        """Creates an object. Raises Conflict if it exists, unless it is the ServiceAccount that Kubernetes puts into every
+        namespace.
+        """
         if (
             keda.is_scaled_object(change.object)
             and keda.needs_a_pause(sent)
@@ -179,7 +188,9 @@ class ObjectWriter:
         )
 
     async def _change(self, permit: Permit, path: str, sent: RawObject, change: ObjectChange) -> RawObject:
-        """Hand fields over and apply. Retries if only the workload's own controller has written meanwhile; raises Conflict otherwise."""
+        """Updates an existing object: transfers field ownership, then applies. Retries if only the workload's own controller has
+        written meanwhile; raises Conflict otherwise.
+        """
         uid, version, seen = self._read_last.get(change.object, ("", "", ""))
         known = (uid, version) == (change.uid, change.resource_version)
         for _ in range(ATTEMPTS_MAX):
@@ -214,6 +225,7 @@ class ObjectWriter:
         return await self._write(permit, path, live, _at_version_of(live, sent), force=change.force)
 
     async def _read(self, change: ObjectChange, path: str) -> RawObject:
+        """Reads the live object. Raises Conflict if it is gone or malformed."""
         try:
             live = await self._transport.get(path)
         except NotFound:
@@ -266,8 +278,8 @@ class ObjectWriter:
         return await self._send(permit, write.method, write.path, write.body, content_type=write.content_type)
 
     async def _apply(self, permit: Permit, path: str, sent: RawObject, *, force: bool) -> RawObject:
-        """Sends the apply, forcing automatically if all conflicts are with managers that `gives_way` accepts. The resourceVersion
-        in `sent` excludes concurrent writes.
+        """Sends the apply, forcing automatically if all conflicts are with managers that `may_take_fields_from` accepts. The
+        resourceVersion in `sent` excludes concurrent writes.
         """
         path = f"{path}?fieldManager={MANAGER}"
         if not force:
