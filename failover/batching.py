@@ -10,10 +10,12 @@ Result = TypeVar("Result")
 
 
 class Batcher(Generic[Input, Result]):
-    """`handle` gets the inputs of one batch, and returns a result for each. Its error is raised in every caller.
+    """Collects concurrent `submit` calls into batches of at most `size_max`, and calls `handle` once for each batch.
 
-    No timer runs: a batch takes the calls of one turn of the event loop. With `lock`, batches go one at a time, and each also takes
-    the calls that arrive while it waits. So a request always starts after the calls that it answers.
+    `handle` returns one result for each input. If it fails, its error is raised in every caller.
+
+    No timer runs: a batch takes the calls of one turn of the event loop. With `lock`, batches go one at a time, and each also
+    takes the calls that arrive while it waits. So a request always starts after the calls that it answers.
     """
 
     def __init__(
@@ -27,7 +29,10 @@ class Batcher(Generic[Input, Result]):
         self._open: tuple[dict[object, Input], asyncio.Task[dict[object, Result]]] | None = None
 
     async def submit(self, value: Input) -> Result:
-        """A cancelled call leaves its batch, unless that has begun. The batch is cancelled with its last caller."""
+        """Add `value` to a batch, and return its result.
+
+        A cancelled call leaves its batch, unless the batch has begun. The batch is cancelled with its last caller.
+        """
         if self._open is None or not 0 < len(self._open[0]) < self._size_max:
             calls: dict[object, Input] = {}
             self._open = calls, asyncio.ensure_future(self._run(calls))

@@ -74,7 +74,11 @@ class RunFollower:
 
 
 def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bool = False) -> int:
-    """Show a run's progress until it ends, halts or loses its controller. Returns the exit code of the command."""
+    """Show a run's progress until it ends, halts or loses its controller. Returns the exit code of the command.
+
+    `after`: skip journal entries up to this number. `verb`: the user's command, such as `abort`. `strict`: fail if a change
+    stays pending because a cluster does not answer.
+    """
     dead_s, every_s = (
         (LEADER_WAIT_S, POLL_EVERY_S) if place.remote is None else (REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S)
     )

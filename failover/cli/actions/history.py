@@ -31,7 +31,7 @@ def journal_head(place: Place) -> int:
 
 
 def entries_about(place: Place, name: str) -> "list[JournalEntry]":
-    """The entries that `find_run` needs: those of the run with this name, or else those of the latest runs."""
+    """Return the journal entries of the named run. For `last` or an unknown name, return those of the latest runs."""
     from failover.model.journal import RunOpened
     from failover.model.plan import RunKind
 
@@ -50,7 +50,7 @@ def entries_about(place: Place, name: str) -> "list[JournalEntry]":
 
 
 def drill_entries(place: Place) -> "list[JournalEntry]":
-    """The entries of drills and of measured incidents."""
+    """Return the journal entries that record drills and the measured recovery from real outages."""
     with place.reader() as reader:
         return entries_in(reader, run=DRILLS)
 
@@ -97,7 +97,10 @@ def find_run(entries: "Iterable[JournalEntry]", name: str) -> "Run":
 
 
 def _last_relevant_run(runs: "list[Run]") -> "Run":
-    """Return the last run. If that only fails back an interrupted drill, return the interrupting run."""
+    """Return the run that `last` refers to: normally the newest one.
+
+    If another run, such as a real evacuation, interrupted a drill, return that run rather than the drill's later failback.
+    """
     from failover.model.drills import DRILL_PREFIX
 
     actor = runs[-1].actor
@@ -107,7 +110,7 @@ def _last_relevant_run(runs: "list[Run]") -> "Run":
 
 
 def show_report(place: Place, name: str, output: render.Format) -> None:
-    """One run's report."""
+    """Print a run's report, and how its recovery compares with the objectives (JSON key `promises`)."""
     from failover.execution.runs.report import report
     from failover.model.codec import to_plain
 

@@ -1,4 +1,8 @@
-"""Reads the journal page by page for commands, so that memory use does not grow with its length."""
+"""Reads the journal, the controller's log of all changes, for commands such as `history` and `dns verify`.
+
+Entries are read page by page, so that memory use does not grow with the journal's length. A checkpoint is a saved summary of
+the state up to one entry; retention may have deleted the entries before it.
+"""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -17,7 +21,7 @@ PAGE = 500
 
 
 def newest_first(reader: "StoreReader") -> "Iterator[JournalEntry]":
-    """All entries. Raises NoStore."""
+    """Yield all journal entries, the newest first. Raises NoStore."""
     for end in range(reader.head()[0], 0, -PAGE):
         after = max(0, end - PAGE)
         page = page_in(reader, after=after, limit=end - after)
@@ -33,7 +37,7 @@ def pages_after(reader: "StoreReader", after: int) -> "Iterator[list[JournalEntr
 
 
 def latest_run_entries(reader: "StoreReader", count: int) -> "list[JournalEntry]":
-    """The entries from which `fold` makes the latest runs, in order."""
+    """Return the entries needed to reconstruct the latest `count` runs, including recorded clock jumps, oldest first."""
     from failover.model.journal import ClockJumped, RunOpened
 
     found = []

@@ -1,4 +1,8 @@
-"""Lists objects that are still to be applied to or deleted from clusters. `owed` means pending."""
+"""Implements `failover get --owed`: lists the Kubernetes objects that still have to be applied to or deleted from clusters.
+
+For example, if `east` was unreachable during a deploy of `shop`, its changes stay pending until it reconnects. The status
+document lists them under the key `owed`.
+"""
 
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place

@@ -1,4 +1,8 @@
-"""Watches an old database primary (writer) while a person rebuilds it as a standby database."""
+"""Implements `failover database rejoin --watch`: reports progress while a person rebuilds an old primary as a standby database.
+
+A member is the database's instance in one cluster. In the status, `writer` is the current primary's cluster, `deposed` marks an
+old primary, and `follows` means that a member replicates from the current primary.
+"""
 
 import time
 
@@ -53,6 +57,7 @@ def watch_member(place: Place, name: str, cluster: str) -> int:
 
 
 def _old_writer(database: DatabaseRow, cluster: str) -> str:
+    """Return the cluster to watch: `cluster`, or else that of the only old primary. Raises Stop."""
     deposed = [one["cluster"] for one in database["members"] if one["deposed"]]
     if not cluster and len(deposed) != 1:
         raise Stop(

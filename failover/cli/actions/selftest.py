@@ -1,4 +1,9 @@
-"""`dns selftest`: asks for a confirmation, and runs the test here or in the controller."""
+"""Implements `failover dns selftest`, which checks that a zone's provider behaves as failover assumes.
+
+In a DNS zone, the test creates and deletes test records. A global load balancer or routing control (`switch`) has no test
+records. Some are tested by writing their current state back (`restates`), which could undo a concurrent change. The user must
+confirm either kind of write. The test runs in this process or in the controller.
+"""
 
 from functools import partial
 

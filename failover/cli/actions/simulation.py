@@ -1,4 +1,9 @@
-"""`failover simulate`: plays seeds, saved seeds and scenarios in simulated fleets."""
+"""Implements `failover simulate`, which runs the real controller in a simulated fleet, injects faults and checks safety rules.
+
+A seed is the number that determines one random simulation, and a sweep simulates a range of seeds. A saved seed (`--story`) is
+a file with one simulation's fleet and faults, for replay. A scenario is a script of faults and expected results. A finding is a
+violation that a simulation has detected.
+"""
 
 import textwrap
 from collections.abc import Iterable
@@ -53,9 +58,10 @@ def simulate(
     unfixed: Path | None,
     output: render.Format,
 ) -> int:
-    """Simulate each seed for `hours` (0: a few minutes).
+    """Simulate one `seed` or the range `seeds`, each for `hours` (0: a few minutes), and print the result.
 
-    Returns 1 for a finding that `unfixed` does not list or, with `marks`, if a situation occurred too rarely.
+    Returns exit code 1 for a finding that is not in `unfixed`, the file of known failures. With `marks`, it also returns 1 if a
+    situation that should be tested occurred too rarely. `digests`: a file that receives a hash of each seed's log.
     """
     from failover.lab.simulation.faults import FAULTS
     from failover.lab.simulation.sweep import sweep
@@ -101,7 +107,7 @@ def _read_unfixed(path: Path | None) -> "UnfixedFindings":
 
 
 def list_faults(output: render.Format) -> None:
-    """Every kind of fault, by area."""
+    """Print every kind of fault, sorted by area."""
     from failover.lab.simulation.faults import FAULTS
     from failover.lab.simulation.faults.scripted import SCRIPTED
 
@@ -181,7 +187,7 @@ def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about
 
 
 def play_saved_seed(path: Path, *, log: bool, shrink: bool, save: Path | None, output: render.Format) -> int:
-    """Play a saved seed. Returns 1 if the judge or an oracle found something."""
+    """Replay a simulation that `--save` wrote. Returns exit code 1 if any check finds a violation."""
     from failover.lab.simulation.saved_seed import SavedSeedError, read_saved_seed
 
     try:
@@ -213,7 +219,7 @@ def _write_digests(path: Path, digests: list[str]) -> None:
 
 
 def run_scenario(name: str, *, log: bool, output: render.Format) -> int:
-    """Run a scenario. Returns 1 if an expectation fails or an oracle finds a violation."""
+    """Run a scenario. Returns exit code 1 if an expectation fails or a safety rule is violated."""
     from failover.lab.simulation.scenario_file import load_script
     from failover.lab.simulation.scenario_player import simulate_scenario
 

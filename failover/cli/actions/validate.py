@@ -1,4 +1,8 @@
-"""Carries out `validate`, `rbac` and `vantage-token`."""
+"""Implements three setup commands.
+
+`validate` checks the policy, `rbac` prints the Kubernetes permissions that failover needs, and `vantage-token` creates the
+token with which a vantage authenticates.
+"""
 
 import os
 from functools import partial
@@ -18,9 +22,9 @@ if TYPE_CHECKING:
 
 
 def validate(place: Place, *, live: bool, output: render.Format) -> int:
-    """Check the files, and with `live` the clusters, the zones, and what the vantages of a running controller see.
+    """Check the policy files, and return the exit code. Raises PolicyError.
 
-    Returns the exit code; PolicyError passes through.
+    With `live`, also check the clusters, the DNS zones, and what the vantages of a running controller see.
     """
     from failover.health import describe_detection_quality
     from failover.kube.built_in_kinds import GeneratedModels

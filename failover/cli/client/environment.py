@@ -13,7 +13,10 @@ TOKEN = "FAILOVER_TOKEN"  # noqa: S105 - the name of a variable
 
 
 def context_from(environment: Mapping[str, str]) -> ClientContext:
-    """Raises Stop with every variable that is missing or wrong. It quotes no value, because any of them may hold the token."""
+    """Build the connection settings (controller addresses, CA and token) from the environment.
+
+    Raises Stop, naming every variable that is missing or wrong. It quotes no value, because any of them may hold the token.
+    """
     given = {
         name: environment[name].strip()
         for name in (CONTROLLERS, CA, CA_FILE, TOKEN, FLEET)

@@ -24,7 +24,10 @@ class ProxyFailure(OSError):
 
 
 def connection_to(url: str, tls: ssl.SSLContext, timeout_s: float) -> http.client.HTTPSConnection:
-    """The first request connects, and may raise ProxyFailure. Raises Stop as `proxy_for` does."""
+    """Return an unopened connection to `url`. Its first request connects, and may raise ProxyFailure.
+
+    Raises Stop as `proxy_for` does.
+    """
     parts, proxy = urlsplit(url), proxy_for(url)
     host, port = parts.hostname or "", parts.port or http.client.HTTPS_PORT
     if proxy is None:
@@ -33,7 +36,7 @@ def connection_to(url: str, tls: ssl.SSLContext, timeout_s: float) -> http.clien
 
 
 def proxy_for(url: str) -> SplitResult | None:
-    """None for a direct connection. Raises Stop if the variable names no HTTP proxy."""
+    """Return the proxy to use for `url`, or None to connect directly. Raises Stop if HTTPS_PROXY is not a valid HTTP proxy."""
     if not (text := proxy_from_environment(url, os.environ)):
         return None
     with suppress(ValueError):

@@ -1,6 +1,8 @@
-"""Sends requests to a fleet's controllers over TLS.
+"""Sends the command line's requests to a fleet's controllers over TLS.
 
-The client tries all addresses at once to find the leader (`acting`), and retries a request until its outcome is known.
+The client first greets all addresses at once with a `hello` request. Each answer says whether that controller is the leader
+(`acting`), and whether its journal is unverified (`doubts`), for example after a restore. The client prefers the leader, and
+retries a request under the same request ID until the outcome is known or a deadline passes.
 """
 
 import gzip
@@ -38,10 +40,14 @@ GRACE_S = 0.15
 UNVERIFIED_LEADER_WAIT_S = 1.0
 """How long to wait for another leader after one with an unverified journal has answered."""
 QUIET_S = 5.0
-"""After this time without an answer, `hello` tells a busy controller from a lost one."""
+"""Seconds without an answer after which the client sends `hello` again, to check that the controller is still alive."""
 ANSWER_S = 30.0
 FIRST_CONTACT_S, NEW_LEADER_S, OUTCOME_S = 3.0, 40.0, 90.0
-"""How long to try: before any controller has answered; once one has; once a change may have arrived."""
+"""Seconds to keep retrying.
+
+`FIRST_CONTACT_S` applies before any controller has answered, `NEW_LEADER_S` after one has, and `OUTCOME_S` once a request that
+changes something may have arrived.
+"""
 RETRY_DELAY_S = 0.2
 MISDIRECTED_MAX = 3
 RETRY_STATUSES = (408, 421, 429, 503)
@@ -59,7 +65,7 @@ class NoController(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ControllerLink:
-    """A connection to a controller that has said hello."""
+    """An open connection to a controller, with its answer to `hello`."""
 
     url: str
     connection: http.client.HTTPSConnection
@@ -67,7 +73,7 @@ class ControllerLink:
 
 
 class Remote:
-    """The controllers of one context."""
+    """A client for one fleet's controllers. `context` holds their addresses, their CA and the user's token."""
 
     def __init__(self, context: ClientContext) -> None:
         self.context = context
@@ -238,6 +244,7 @@ class Remote:
         )
 
     def _greet(self, url: str) -> ControllerLink | NoController:
+        """Connect to `url`, send `hello`, and check the fleet's name. A failure is returned, not raised."""
         connection, route = connection_to(url, self._tls, HELLO_S), self._routes[url]
         try:
             status, answer = self._exchange(connection, url, "GET", api.HELLO.path, None, None)
@@ -279,6 +286,7 @@ class Remote:
         body: bytes | None,
         attempt: "_Attempts | None",
     ) -> tuple[int, Any]:
+        """Send one HTTP request, and return the status and the decoded answer."""
         headers = {
             "Authorization": f"Bearer {self.context.token}",
             "Content-Type": "application/json",
@@ -321,6 +329,7 @@ class _Attempts:
         self._failing_since = None
 
     def unknown(self, why: str) -> str:
+        """Return the message that says that the command may or may not have been carried out."""
         return (
             f"it is not known whether this command was carried out: {why}. If it was, `failover audit show` lists "
             f"request {self.request_id}. If no controller answers, see runbooks/controller-dead.md"
@@ -365,7 +374,7 @@ def _is_closed(connection: http.client.HTTPSConnection) -> bool:
 def _describe_error(error: Exception) -> str:
     if isinstance(error, TimeoutError):
         return "no answer in time"
-    return one_line(getattr(error, "strerror", None) or error or type(error).__name__, 120).lower()
+    return one_line(getattr(error, "strerror", None) or str(error) or type(error).__name__, 120).lower()
 
 
 def _error_for_response(status: int, answer: dict[str, Any], route: api.Route[Any]) -> Stop:

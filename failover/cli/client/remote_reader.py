@@ -1,4 +1,8 @@
-"""Reads the store through a controller."""
+"""Lets commands such as `status` and `history` read the controllers' state store from another machine, through the API.
+
+The route `api.STANDING` returns the current leader, the installation's ID, and the journal's `head`: the number and hash of its
+last entry.
+"""
 
 import json
 from typing import Any

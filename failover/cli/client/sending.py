@@ -1,6 +1,8 @@
-"""Sends a command to the controller: over TLS, or over its socket. Without a controller, a local command is carried out here.
+"""Sends a command to the controller: over TLS from a remote client, or over a Unix socket on the controller's machine.
 
-A controller that holds the lease and does not answer is overruled with `--take-over` only.
+If no local controller is running, this process does the work itself. It then locks the state directory, so that only one
+command at a time makes changes; `beside` means that another command holds that lock. If a controller holds the leader's lease
+but does not answer, changes are refused unless the user passes `--take-over`.
 """
 
 import http.client
@@ -141,8 +143,9 @@ def command(
 ) -> dict[str, Any]:
     """Carry out a command. With a controller this returns at once; without one, when its run is over.
 
-    `read_only`: the command changes nothing, so it needs no lease. `keeps_turn`: no other command may begin before the caller
-    says `unlock_state`. `after`: the journal entry from which its run is shown. The answer has `alone` if this process did the work.
+    `read_only`: the command changes nothing, so it needs no lease. `keeps_turn`: the state directory stays locked until the
+    caller calls `unlock_state`. `after`: the run's progress is shown from this journal entry on. The answer has the key `alone`
+    if this process did the work.
     """
     if place.remote is not None:
         from failover.cli.client.remote import remote_of

@@ -1,4 +1,8 @@
-"""The commands that hold automation back and release it: `pause`, `resume`, `ack`, `cordon`, `uncordon`."""
+"""Defines the commands that restrict automation, and those that lift the restrictions.
+
+`pause` and `resume` stop and restart automation. `cordon` and `uncordon` exclude and readmit a failure domain or a vantage.
+`ack` ends a hold-down, the period in which a flapping cluster receives no replicas.
+"""
 
 from collections.abc import Callable
 from typing import Annotated, Any
@@ -12,6 +16,8 @@ from failover.model import api
 
 
 def _without_target(route: api.Route[api.OnTarget]) -> Callable[..., None]:
+    """Build a command that takes no argument, such as `pause`."""
+
     def send(
         state: State = None, policies: Policies = None, take_over: TakeOver = False, reason: Reason = ""
     ) -> None:
@@ -21,6 +27,8 @@ def _without_target(route: api.Route[api.OnTarget]) -> Callable[..., None]:
 
 
 def _with_target(route: api.Route[api.OnTarget]) -> Callable[..., None]:
+    """Build a command whose argument is a failure domain or a vantage, such as `cordon`."""
+
     def send(
         name: Annotated[str, typer.Argument(metavar="DOMAIN|vantage/NAME")],
         state: State = None,

@@ -1,4 +1,7 @@
-"""Makes the commands that plan and start a run, and gives them the options that they share."""
+"""Builds the commands that plan and start a run, such as `evacuate`, `drain` and `deploy` ("move" commands).
+
+They share options such as `--yes`, `--dry-run` and `--wait`, which are declared here once.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -27,7 +30,10 @@ from failover.model import api
 
 @dataclass(frozen=True, kw_only=True)
 class MoveCommand:
-    """`run_plan.move` with the place and the shared options filled in."""
+    """Holds the values of the shared options. Calling it with a request plans and starts the run, and returns the exit code.
+
+    `place`: where the command finds the state, the policy and the controllers.
+    """
 
     place: Place
     yes: bool
@@ -48,7 +54,10 @@ class MoveCommand:
 
 
 def run_command(command: Callable[..., int]) -> Callable[..., None]:
-    """Adds the shared options after the command's own. The command takes a `MoveCommand` first, and returns the exit code."""
+    """Decorate a command so that it accepts the shared options after its own.
+
+    The decorated function takes a `MoveCommand` as its first argument, and returns the exit code.
+    """
 
     def start(
         yes: Yes = False,
@@ -72,7 +81,10 @@ def run_command(command: Callable[..., int]) -> Callable[..., None]:
 
 
 def connection_fields(connection_drain_s: float | None, *, keep_running: bool = False) -> api.Data:
-    """The request's fields for the options that were given. An older controller refuses a field that it does not know."""
+    """Return the request fields for `--connection-drain` and `--keep-running`.
+
+    Options that were not given are omitted, because an older controller refuses a field that it does not know.
+    """
     fields: api.Data = {"keep_running": True} if keep_running else {}
     return fields if connection_drain_s is None else {**fields, "connection_drain_s": connection_drain_s}
 
