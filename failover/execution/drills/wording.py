@@ -1,4 +1,8 @@
-"""Formats a drill report's figures, for both the terminal and the HTML page."""
+"""Formats a drill report's figures, for both the terminal and the HTML page.
+
+`promised` is the limit that an `rto` or `rpo` objective sets. `kept` requests are those on keep-alive connections, whereas an
+objective is `kept` if it was met.
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -58,6 +62,7 @@ def parts(one: ObjectiveResult) -> str:
 
 
 def result(one: ObjectiveResult) -> str:
+    """Says in one word whether the objective was met. An upper bound above the limit is "inconclusive"."""
     if one.promised_s is None:
         return "-"
     return (
@@ -72,6 +77,7 @@ def failures(requests: Requests | None) -> str:
 
 
 def about_requests(requests: Requests) -> str:
+    """Says how many vantages sent requests, and how many requests are not counted."""
     return "; ".join(
         (
             f"from {counted(len(requests.vantages), 'vantage')}",
@@ -105,6 +111,7 @@ def about_kept(kept: KeptRequests) -> str:
 
 
 def period(made: DrillReport) -> str:
+    """Formats the drill's start and end, as in `2026-03-01 09:00 to 09:20 UTC`."""
     begin, end = made.began_at, made.ended_at
     until = "" if end is None or f"{end:%F %R}" == f"{begin:%F %R}" else f" to {end:%H:%M}"
     if end is not None and end.date() != begin.date():

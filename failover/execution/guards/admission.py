@@ -1,4 +1,9 @@
-"""Decides whether a plan may become a run: guards over the state after the plan, for the whole run and for each application."""
+"""Decides whether a plan may be carried out, by checking it against the safety rules ("guards") before its run starts.
+
+`check_run` applies the rules that refuse the whole plan, such as a pause or an unconfirmed outage. `check_applications` applies
+those that refuse only one application's share of the plan (its `part`): if `shop` is busy with another run, `shop` is left out
+and the others still move. The `actor` is whoever asks for the run. Only a person may override a rule, with `--override`.
+"""
 
 from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet
@@ -91,9 +96,9 @@ def _run_refusals(plan: Plan, situation: GuardContext, actor: str) -> list[Refus
 
 
 def check_widening(plan: Plan, situation: GuardContext) -> tuple[Refusal, ...]:
-    """All refusals of taking further clusters of the same region into a run of automation.
+    """Returns the refusals of adding further failed clusters of the same region to an automatic run.
 
-    The blast radius is not checked again: the region already counts.
+    The limits on how many regions may move are not checked again: the region already counts.
     """
     return (
         *_common_refusals(plan, situation),
@@ -103,7 +108,9 @@ def check_widening(plan: Plan, situation: GuardContext) -> tuple[Refusal, ...]:
 
 
 def overridden(refusal: Refusal, plan: Plan, *, automatic: bool) -> bool:
-    """Whether a person overrode the refusal by name, and may (I24). Automation overrides nothing."""
+    """Whether a person overrode the refusal's rule by name, and the rule allows that (invariant I24). Automation overrides
+    nothing.
+    """
     rule = RULES.get(refusal.code)
     return not automatic and rule is not None and rule.overridable and refusal.code in plan.overrides
 
@@ -129,8 +136,10 @@ def _common_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
 
 
 def blockers_of(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """The refusals that stop automation for this plan. Only a pause stops a pending fence or suspension, which depends on the
-    target's own response and not on votes.
+    """Yields the pause, freeze or warm-up that keeps automation from carrying out this plan.
+
+    Only a pause stops the fencing of a former database primary or the suspension of a CronJob. These depend on the target's own
+    response, not on the vantages' votes.
     """
     pending = plan.run_kind in (RunKind.FENCING, RunKind.SUSPENSION)
     return (one for one in automation_blockers(situation) if not pending or one.code == "paused")
@@ -155,9 +164,10 @@ def automation_blockers(situation: GuardContext) -> Iterator[Refusal]:
 def check_applications(
     plan: Plan, situation: GuardContext, *, actor: str, busy: tuple[tuple[ApplicationName, RunId], ...]
 ) -> Plan:
-    """The plan without the applications that a guard or their mode refuses; each keeps its reason.
+    """Returns the plan without the steps of applications that a guard or their mode refuses, with the reason in `left_out`.
 
-    An application that is left out of a failback stays displaced, and does not hold up the others.
+    `busy` pairs applications with their unfinished runs. An application that is left out of a failback stays where it is, and
+    does not hold up the others.
     """
     parts = []
     named: set[str] = set()
@@ -186,7 +196,7 @@ def _application_refusal(
     busy: Mapping[ApplicationName, RunId],
     named: set[str],
 ) -> Refusal | None:
-    """The first refusal of an application that no person overrode. Adds the rules of those before it to `named`."""
+    """Returns an application's first refusal that no person overrode. Adds the overridden rules before it to `named`."""
     automatic = is_automatic(actor)
     for refusal in _application_refusals(part, plan, situation, actor, busy):
         if not overridden(refusal, plan, automatic=automatic):

@@ -27,11 +27,11 @@ RETRY_WINDOW_S = 3600.0
 
 
 def blast_radius_refusals(plan: Plan, situation: GuardContext, *, automatic: bool) -> Iterator[Refusal]:
-    """Refusals by these limits. Only evacuations, steerings and drains are limited.
+    """Refuses an evacuation, steering (a move of traffic only) or drain that would exceed a limit. Other runs are not limited.
 
-    Steering one application away from one cluster counts for that application alone. It never blocks another application or
-    the evacuation of a region. Automation also counts regions that are lost and were not moved away from, and a drain waits for
-    the failback of regions that are healthy again.
+    Steering one application away from one cluster counts for that application alone. It never blocks another application or the
+    evacuation of a region. For automation, a lost region counts even if nothing was moved away from it. For a drain, a region
+    counts until its failback, even if it is healthy again.
     """
     if plan.run_kind not in LIMITED_RUN_KINDS:
         return
@@ -95,7 +95,9 @@ def _rate_limit_refusals(others: tuple[OngoingOutage, ...], situation: GuardCont
 
 
 def _automatic_start_times(loss: OngoingOutage) -> list[datetime]:
-    """When automation began the finished runs of a loss (I21). Unfinished ones count as "at once"."""
+    """Lists when the finished automatic runs of an outage began (I21). Unfinished runs count only towards the limit of regions at
+    once.
+    """
     return [
         item.opened_at
         for item in loss.runs

@@ -1,7 +1,8 @@
-"""Says which clusters must pass an application's check before a step of a planned run may go (I55), and words the refusal.
+"""Decides when, and in which clusters, a planned move must first see the application pass its health check (invariant I55).
 
-A run checks just before it changes DNS. Where the clients have to follow a writer, it checks before that writer stops instead:
-afterwards the old cluster may serve them worse than any target.
+For example, before a drain sends the clients of `shop` from `east` to `west`, `shop` must pass in `west`. Normally the run
+checks just before it changes DNS. If the clients must follow a "writer" (a database primary, or a workload that may run in only
+one place), the run checks before that writer stops: afterwards the old cluster may serve them worse than any target.
 """
 
 from collections.abc import Iterator, Mapping
@@ -36,7 +37,9 @@ class WriterMoveStage(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DueCheck:
-    """The `targets` gain clients of the application. `awaited`: the run has waited for their replicas to be ready."""
+    """A health check that the application must pass in `targets`, the clusters that gain its clients. `awaited` says that the run
+    has already waited for their replicas to be ready.
+    """
 
     application: ApplicationName
     targets: tuple[ClusterName, ...]
@@ -99,7 +102,7 @@ def _checks_before_writer(run: Run, step: Step, values: Values) -> Iterator[DueC
 
 
 def _parts_following_writer(run: Run, step: Step) -> list[ApplicationPlan]:
-    """The parts of the applications whose clients follow the writer that this step moves."""
+    """Returns the plans of the applications whose clients follow the writer that this step moves."""
     parts = {part.application: part for part in run.plan.applications if part.left_out is None}
     move = parts[step.application].database
     return [parts[name] for name in (move.beside if move else (step.application,)) if name in parts]

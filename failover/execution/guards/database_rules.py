@@ -1,6 +1,7 @@
-"""Guards for a database role change: one writer at a time, no data loss that nobody accepted, and no data erased by automation.
+"""Safety rules for changing which member of a replicated database is the primary ("writer").
 
-A "deposed" database member is a replaced primary.
+There must be one writer at a time, no data loss that nobody accepted, and no data erased by automation. In the code, a `COPY`
+is a standby database, a "deposed" member is a primary that has been replaced, and to "fence" a member is to stop it.
 """
 
 from collections.abc import Iterator
@@ -74,7 +75,7 @@ def database_refusals(
 
 
 def _writer_reachable_refusals(state: DatabaseState, run: Run, situation: GuardContext) -> Iterator[Refusal]:
-    """A writer that returns before anything was sent stays the writer."""
+    """Refuses to replace a writer that is reachable again, unless the run has already sent a role change."""
     if not run.role_written and state.writer is not None and state.writing(situation.now) == (state.writer,):
         yield refuse(
             "writer-answers",

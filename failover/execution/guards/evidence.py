@@ -1,5 +1,9 @@
-"""Guards that check the evidence for a plan: verdicts must be recent and confirmed by a quorum without dissent, and the other
-regions must be alive.
+"""Safety rules that check whether the clusters' health justifies a plan.
+
+A plan's "sources" are the clusters that it moves away from or, in a failback, returns to. Automation may leave `east` only if a
+quorum of vantages recently saw it fail, no vantage outside its region reaches it, and the regions that take over are alive. A
+drain needs sources that still serve, and a failback needs sources that have been healthy for a while. Numbers such as I3 refer
+to docs/development/invariants.md.
 """
 
 from collections.abc import Iterator
@@ -32,10 +36,11 @@ SIGNAL_LABELS = {
 
 
 def source_verdicts(plan: Plan, situation: GuardContext) -> tuple[tuple[str, Verdict | None], ...]:
-    """The verdicts that justify moving away from the plan's sources.
+    """Returns the verdicts that justify moving away from the plan's sources, each with a label for messages.
 
-    For a cluster that no longer serves, or did not when the plan was made, its own verdict. Otherwise the verdicts of the plan's
-    applications there: a broken application steers only its own records.
+    Normally that is the cluster's own verdict (`east`). If the cluster serves, and did when the plan was made, a move of
+    traffic relies on the applications' verdicts there instead (`shop@east`): a broken application moves only its own DNS
+    records.
     """
     found: list[tuple[str, Verdict | None]] = []
     included = [part.application for part in plan.applications if part.left_out is None]
@@ -331,7 +336,7 @@ def stable_from(verdict: Verdict, stable_s: float) -> datetime:
 def app_failback_refusals(
     application: ApplicationName, plan: Plan, situation: GuardContext, *, waits: bool = True
 ) -> Iterator[Refusal]:
-    """Like `returned`, for an application with its own probe, which must have been healthy there for as long (I26).
+    """Like `failback_refusals`, for an application with its own probe, which must have been healthy there for as long (I26).
 
     The probe is ignored where the failback starts a workload, as after a drain, or leaves no replica, as in a standby cluster.
     """

@@ -1,4 +1,6 @@
-"""The guards' input besides the plan and run: policy, verdicts, leadership and history. Immutable, and built for each check."""
+"""The facts against which the safety rules ("guards") check a plan or a single change: the policy, the current health verdicts
+(`judgement`), leadership and past runs. The controller builds an immutable `GuardContext` for each check.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -23,9 +25,10 @@ ReadyReplicas = Mapping[tuple[ClusterName, WorkloadRef], int | str]
 
 @dataclass(frozen=True, slots=True)
 class ReadinessSnapshot:
-    """Ready replicas in the remaining clusters, read just before a removal; valid until `good_until` (monotonic seconds).
+    """The ready replicas in the clusters that must take over, read just before replicas or DNS addresses are removed elsewhere.
 
-    `answered`: why clients may still reach the cluster being scaled down, although its routing record is disabled.
+    It is valid until `good_until` (monotonic seconds). `answered` says why clients may still reach the cluster being scaled
+    down, although its routing record is disabled.
     """
 
     ready: ReadyReplicas

@@ -1,6 +1,7 @@
-"""Checks right before a change of DNS that it makes no more clients fail, by the latest probes and inventories (I56).
+"""Checks right before a DNS change that it would not make more clients fail than fail now (invariant I56).
 
-A plan may be minutes old by then: its source may answer again, or a cluster that it publishes may have failed.
+The plan may be minutes old by then. For example, it moves `shop` from `east` to `west`, but `east` answers again or `west` has
+failed. The check therefore uses the latest probes and replica counts.
 """
 
 from collections.abc import Iterable, Iterator
@@ -33,9 +34,10 @@ def may_harm(plan: Plan, changes: Iterable[RecordChange], situation: GuardContex
 def harm_refusal(
     change: ZoneChange, application: Application, run: Run, situation: GuardContext
 ) -> Iterator[Refusal]:
-    """A refusal if clearly more clients would fail. A move away from clusters that fail now and then has a floor of its own.
+    """Refuses the DNS change if clearly more clients would fail after it. Moves away from flapping clusters are exempt, because
+    they have their own capacity rule.
 
-    The step usually waits, because replicas get ready, and the next probe may have another result.
+    A refused step usually waits, because replicas get ready, and the next probe may have another result.
     """
     plan, reading = run.plan, situation.readiness
     if reading.clients is None or plan.intermittent:

@@ -1,7 +1,8 @@
-"""Finds ongoing outages (I8): regions that runs moved away from and that are not yet healthy again.
+"""Finds, in the history of runs, which regions are still out of service, for the limits on how many may be at once (invariant I8).
 
-A region's outage counts once, however many runs it takes. The outage ends when the region is healthy and not held down, even
-before failback.
+An outage is "ongoing" from the first run that moves applications away from a region until the region is healthy again, and no
+longer blocked for flapping ("held down"). It counts once, however many runs it takes. A recovered region still "awaits
+failback" until its applications have returned.
 """
 
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,7 @@
-"""Determines which DNS names failover manages: those that the journal shows it created, changed or adopted (I14).
+"""Determines which DNS names failover manages: those that the journal shows it created, changed or adopted (invariant I14).
 
-The fence record is not enough, because it identifies an application's last writer but not the names written. A DNS name that
-already exists when the policy adds it must be adopted first.
+A DNS name that already exists when the policy adds it must be adopted first. The application's fence, failover's marker TXT
+record in the zone, is no proof: it says which controller wrote last, but not which names.
 """
 
 from collections.abc import Iterable

@@ -1,6 +1,8 @@
-"""Grants the permit that every single change needs, or refuses it. No other module makes a `Permit`.
+"""Checks the safety rules for each single change, such as one scaling or one DNS update, and grants a permit or refuses.
 
-It is asked for each change of each run, after the intent is composed and before it is journaled.
+A `Permit` is the short-lived authorization that adapters require before they send a change. No other module makes one. The
+controller first describes the change and its justification in an `Intent`, then asks here, then journals the intent. To "raise
+a fence" is to write the leader's number (epoch) into a cluster or zone, which locks out former leaders.
 """
 
 from collections.abc import Iterable, Iterator
@@ -39,7 +41,7 @@ from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.zones import Zone
 
 PAGE_COPY_S = 10.0
-"""How long a permit for the copy of the open pages is valid."""
+"""How long a permit from `grant_page_copy` is valid."""
 
 HALTING_RULES = frozenset(
     {
@@ -99,7 +101,9 @@ def grant_fence(intent: Intent, situation: GuardContext) -> Permit | Refusal:
 
 
 def grant_baseline_copy(cluster: str, situation: GuardContext) -> Permit | Refusal:
-    """The permit to write a cluster's copy of the baselines. It has no intent, because the copy only repeats the journal."""
+    """Permits saving a copy of the baselines, which a failback restores, in a cluster. It needs no intent, because the copy only
+    repeats the journal.
+    """
     epoch = situation.epoch or Epoch(0)
     return next(_leadership_refusals(epoch, situation), None) or Permit(
         intent=IntentId("baselines"),
@@ -111,7 +115,9 @@ def grant_baseline_copy(cluster: str, situation: GuardContext) -> Permit | Refus
 
 
 def grant_page_copy(cluster: str, *, epoch: Epoch | None, now_mono: float) -> Permit:
-    """The permit to write a cluster's copy of the open pages. Like a page, it needs neither the lease nor the journal."""
+    """Permits saving a copy of the unresolved pager alerts in a cluster. Like paging itself, this needs neither the lease nor the
+    journal.
+    """
     return Permit(
         intent=IntentId("pages"),
         epoch=epoch or Epoch(0),
@@ -124,7 +130,7 @@ def grant_page_copy(cluster: str, *, epoch: Epoch | None, now_mono: float) -> Pe
 def grant_scratch(
     zone: Zone, application: str, names: Iterable[str], *, epoch: Epoch, now_mono: float
 ) -> Permit | Refusal:
-    """The permit for one change of a selftest. It may change scratch names and their fence, and nothing else (I14).
+    """Permits one change of a DNS selftest, to its temporary ("scratch") DNS names and their fence only (I14).
 
     It needs no lease: no run reads or writes these names.
     """
@@ -231,9 +237,9 @@ def _blocker_refusals(run: Run, situation: GuardContext) -> Iterator[Refusal]:
 
 
 def recovered_source_refusals(run: Run, situation: GuardContext) -> Iterator[Refusal]:
-    """Refusals because a source serves again: they end an evacuation or steering before its first record change.
+    """Refuses to continue an evacuation or steering because the cluster that it leaves serves again, also in a person's run.
 
-    After the first record change the run is finished. This holds for a person's runs too.
+    This applies only before the run's first record change. After that, the run is carried through.
     """
     if run.committed or not run.plan.answers_loss:
         return
@@ -245,7 +251,7 @@ def recovered_source_refusals(run: Run, situation: GuardContext) -> Iterator[Ref
 
 
 def _off_plan_refusals(intent: Intent, run: Run) -> Iterator[Refusal]:
-    """The change matches a step of the plan, the steps that it needs are done, and the intent cites its evidence."""
+    """Refuses a change unless it matches a step of the plan, that step's prerequisites are done, and the intent cites evidence."""
     if not intent.evidence:
         yield refuse(
             "no-evidence",

@@ -1,4 +1,6 @@
-"""The rate limit for changes to one target (I12). The guard uses it, and so does the code that composes a batch."""
+"""Limits how fast changes go to one cluster or DNS zone (invariant I12). Both the safety rule `velocity` and the code that batches
+changes use it.
+"""
 
 
 def changes_allowed_now(rate: float, *, sent_last_second: int, since_last_s: float | None) -> int:
