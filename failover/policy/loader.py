@@ -1,4 +1,9 @@
-"""Loads a policy directory and returns either a Policy or every error in every file."""
+"""Loads a policy directory and returns either a Policy or every error in every file.
+
+Loading parses the YAML documents, checks them against each other, reads each application's Kubernetes manifests, and compiles
+the result. Broken manifests do not invalidate the policy: the application keeps its last good manifests. A "team push" holds
+the settings and manifests that an application's team sent with `failover app deploy`, and is merged into that application.
+"""
 
 import gc
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -46,16 +51,13 @@ SENTENCE_MAX = 500
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoadResult:
-    """A valid policy with its warnings, its source files, and the files that were skipped.
+    """Holds a valid policy with its warnings, its source files (`files`, `texts`), and the skipped files (`left_out`).
 
-    `missing`: warnings about kubeconfigs and keys that cannot be read on this machine. `texts`: the contents of the policy
-    files.
+    `missing` warns of kubeconfigs and keys that cannot be read on this machine.
 
-    `manifests`: each application's manifests in effect. `manifest_problems`: why an application's files were rejected; its last
-    good manifests, if any, stay in effect. `manifest_folders`: includes Kustomize bases.
-
-    `unrendered`: applications whose chart or Kustomize folder was not rendered; they keep their last good manifests, if any.
-    `absent`: applications whose folder does not exist.
+    `manifests` holds the manifests in effect for each application, and `manifest_folders` their folders, including Kustomize
+    bases. An application keeps its last good manifests, if any, when its files were rejected (`manifest_problems` says why) or
+    its chart or Kustomize folder was not rendered (`unrendered`). `absent` lists the applications whose folder does not exist.
     """
 
     policy: Policy
@@ -75,7 +77,7 @@ class LoadResult:
 
 
 def load_directory(directory: Path) -> Policy:
-    """The policy of all files of a directory (or of one file). Raises PolicyError with every problem."""
+    """Loads the policy from all files of a directory, or from one file. Raises PolicyError with every problem."""
     return load(directory).policy
 
 
@@ -116,7 +118,7 @@ def load_texts(
     root: Path,
     pushes: Sequence[TeamPush] = (),
 ) -> LoadResult:
-    """The policy of files that are not on this machine, with manifests that are rendered already. Raises PolicyError."""
+    """Loads a policy from the `texts` of files on another machine, using already rendered `manifests`. Raises PolicyError."""
     with _gc_disabled():
         read = ReadDocuments(pushes=pushes)
         for path in sorted(texts, key=lambda one: (one.suffix not in YAML_SUFFIXES, one)):
@@ -198,7 +200,7 @@ def _gc_disabled() -> Iterator[None]:
 def _check_documents(
     read: ReadDocuments, place: Path
 ) -> tuple[list[Parsed], set[Problem], tuple[Problem, ...]]:
-    """The documents with their joined clusters, their problems, and their warnings."""
+    """Merges Cluster documents into the Fleet, checks all documents together, and returns (documents, errors, warnings)."""
     parsed = with_joined_clusters(read.parsed)
     found = _limit_problems(check_all(parsed, read.broken, vantages_follow=read.vantages_follow))
     echoes = {
@@ -221,6 +223,7 @@ def _load(
     *,
     all_problems: bool,
 ) -> LoadResult:
+    """Checks the documents in `read`, adds manifests and team pushes, and compiles the policy. Raises PolicyError."""
     parsed, problems, warnings = _check_documents(read, files[0] if files else directory)
     root = (directory if directory.is_dir() else directory.parent).resolve()
     if problems:
@@ -307,7 +310,7 @@ def _manifest_problems(
 
 
 def _parse_manifest_fields(marked: MarkedDocument) -> Parsed | None:
-    """An invalid Application, cut down to the fields by which its folder is read; None where these are invalid themselves."""
+    """Parses only the fields of an invalid Application that are needed to read its manifests. Returns None if that fails too."""
     if marked.get("kind") != "Application":
         return None
     spec: dict[str, Any] = {}

@@ -1,4 +1,8 @@
-"""Checks the `team` field of Applications."""
+"""Checks the `team` field of Applications, which lets an application's team deploy and limits what the team may deploy.
+
+An allowed kind must be built in or include its API group. An allowed namespace gets a warning if another application or the
+system uses it too, because the team's pods could read the Secrets there.
+"""
 
 from collections.abc import Iterator, Sequence
 

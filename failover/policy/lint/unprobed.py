@@ -1,4 +1,4 @@
-"""The note of `validate` and `install` about applications that clients reach by a DNS name, and that have no `probe`."""
+"""Builds the note that `failover validate` and `failover install` print about applications with a DNS name but no `probe`."""
 
 from failover.model.policy import Policy
 

@@ -1,8 +1,9 @@
-"""Finds time windows that overlap, by checking the starts of 28 years.
+"""Finds overlaps among an application's time windows, the recurring periods in which its placement weights or groups differ.
 
-The calendar repeats after 28 years (weekdays and leap days), and so do the clock changes of a time zone. Most days
-are alike: whether a window overlaps another depends only on which windows are due on the days around it, and on the
-clocks' offsets. So each such combination is checked once.
+A window starts by a cron expression and lasts a fixed time, so daily windows from 08:00 for 10h and from 17:00 overlap. The
+search covers 28 years, after which weekdays, leap days and the clock changes of a time zone repeat. Whether windows overlap on
+a day depends only on which windows start on the surrounding days, and on the UTC offsets. Each such combination
+(`constellation`) is therefore checked once.
 """
 
 from collections.abc import Iterator, Sequence

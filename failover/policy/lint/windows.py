@@ -1,4 +1,8 @@
-"""Checks that time windows have valid schedules, have an effect, never overlap, and never start in a skipped daylight saving hour."""
+"""Checks an application's time windows, the recurring periods in which its placement weights or groups differ.
+
+Each window needs a valid schedule and must affect some workload. Windows must not overlap, or start in the hour that a change
+to daylight saving time skips.
+"""
 
 from collections.abc import Iterator
 from typing import Any

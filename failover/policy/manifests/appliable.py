@@ -1,4 +1,8 @@
-"""Rewrites what `kubectl apply` and Helm accept and server-side apply does not: empty fields, and repeated entries of lists."""
+"""Rewrites manifests so that Kubernetes' server-side apply accepts them.
+
+`kubectl apply` and Helm tolerate null fields and duplicate list entries, but server-side apply does not. For example, if a
+container lists the `env` variable `MODE` twice, only the last entry is kept, and the user gets a warning.
+"""
 
 from collections.abc import Iterator
 from typing import Any
@@ -115,6 +119,7 @@ def _without_nulls(value: Any) -> Any:
 
 
 def _normalize(value: Any, field: str) -> Any:
+    """Recursively drops empty placeholders and redundant list entries. `field` is the key under which `value` is stored."""
     if isinstance(value, list):
         items = [_normalize(item, field) for item in value]
         return (

@@ -1,4 +1,9 @@
-"""Builds one application's `Manifests` from its folder, placement and overrides, or reports the problems found."""
+"""Builds the Kubernetes objects to deploy for one application (`Manifests`) from its folder, placement and overrides.
+
+The folder is read or rendered, and each object is validated and stored as JSON text, its "body". If the Application's
+`overrides` change an object in some cluster, for example the image in `west`, that cluster gets a variant of the body. Problems
+are collected in the result instead of being raised.
+"""
 
 import json
 from collections import defaultdict
@@ -46,10 +51,11 @@ from failover.policy.placing import needs_several_clusters, resolve_placement
 
 @dataclass(slots=True)
 class AssembledManifests:
-    """The result of reading an application's manifests. `manifests` is None after any error.
+    """Holds the result of reading the manifests of the Application document `item`. `manifests` is None after any error.
 
-    `workloads`: found in the readable files, even after an error. `unrendered`: the folder needs rendering but was not
-    rendered. `watched`: its Kustomize bases, including missing bases.
+    `written` holds the valid objects before overrides, and `workloads` the workloads in the readable files, even after an
+    error. `unrendered` says that the folder needs Helm or Kustomize but was not rendered. `watched` lists the folder's
+    Kustomize bases, including missing ones.
     """
 
     item: Parsed
@@ -120,6 +126,7 @@ def _build_manifests(
 
 
 def _clusters(item: Parsed, index: FleetIndex | None) -> tuple[ClusterName, ...]:
+    """Returns the clusters in any placement of the application, or () if the fleet is invalid."""
     if index is None:
         return ()
     chosen = frozenset(

@@ -72,6 +72,7 @@ def find_external_schema_ref(files: Iterable[Path]) -> Path | None:
 
 
 def _schemas(name: str, file: IO[bytes], depth: int = 0) -> Iterator[bytes]:
+    """Yields the content of a values schema file, or of each values schema inside a `.tgz` chart archive."""
     if name.rpartition("/")[2] == SCHEMA:
         yield file.read()
     elif name.endswith(".tgz") and depth < _NESTING_MAX:

@@ -36,6 +36,7 @@ def with_config_digests(
 def _annotate_manifest(
     item: Manifest, held: Mapping[ObjectRef, Manifest], clusters: Sequence[ClusterName]
 ) -> Manifest:
+    """Annotates a workload for each cluster. `held` contains the application's ConfigMaps and Secrets."""
     body = _annotate_body(item, item.body, held, None)
     here = {cluster: _annotate_body(item, item.body_at(cluster), held, cluster) for cluster in clusters}
     return replace(

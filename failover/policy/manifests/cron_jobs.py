@@ -1,6 +1,8 @@
-"""Annotates CronJobs that must run in only one cluster ("due once"), and warns of CronJobs that the policy's `jobs` omits.
+"""Annotates the CronJobs and KEDA objects in an application's manifests that must not be active in every cluster.
 
-Also annotates KEDA event consumers, which run only in clusters that serve traffic.
+With `jobs: once` in the policy, a CronJob runs in only one cluster; the code calls this "due once". A CronJob that `jobs` does
+not cover runs in every cluster, and gets a warning. KEDA objects that start event consumers are marked to pause in standby
+clusters, so that the consumers run only in clusters that serve traffic.
 """
 
 import json

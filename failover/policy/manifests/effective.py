@@ -1,4 +1,9 @@
-"""Decides which manifests are in effect for each application: the current files if valid, otherwise the last good version."""
+"""Decides which manifests are in effect for each application: the current files if valid, otherwise the last good version.
+
+Each Kubernetes object may belong to only one application, except for identical Namespaces. For example, if `reports` adds a
+ConfigMap that `shop` already has, the new manifests of `reports` are rejected. Below, `read` holds the manifests that were just
+read, and `kept` the last good ones.
+"""
 
 import os
 from collections import defaultdict
@@ -45,9 +50,10 @@ def read_all(
     root: Path,
     render: Render | None,
 ) -> LoadedManifests:
-    """Read every application's folder. `applications`: all of the policy. `before`: the last good manifests.
+    """Reads every application's manifests folder, and falls back to the last good manifests (`before`) where that fails.
 
-    `index`, `root`: see `assemble`.
+    `applications` must be all Application documents of the policy. `index` is None if the fleet is invalid, and `root` is the
+    resolved policy folder.
     """
     named = [item for item in applications if item.document.spec.manifests is not None]
     read = sorted((assemble(item, index, root, render) for item in named), key=lambda one: one.name)
@@ -171,6 +177,7 @@ def _same_namespace(one: Manifest, other: Manifest) -> bool:
 
 
 def _refuse(one: AssembledManifests, ref: ObjectRef, sentence: str) -> None:
+    """Discards an application's new manifests, and records a problem about the object `ref` as the reason."""
     read = one.written.get(ref)
     problem = (
         read.written.problem(("metadata", "name"), f"{ref} {sentence}")
