@@ -1,4 +1,8 @@
-"""Loads the policy with which `failover run` starts, from a folder or from the store."""
+"""Loads the policy with which `failover run` starts: from a local folder, or from the store, where `failover policy push` puts it.
+
+A pushed policy comes from remote users, so a `Confinement` limits which files it may read and which programs it may run on the
+controller's machine. A `seed` is a folder that becomes the first revision if the store has no policy yet.
+"""
 
 import asyncio
 from collections.abc import Callable, Collection
@@ -39,7 +43,12 @@ WAIT_EVERY_S = 1.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PolicyOptions:
-    """The options of `run` about its policy."""
+    """The options of `failover run` that say where the policy comes from.
+
+    `secrets`: the only folder from which a pushed policy may read files. `by_name`: those files are found by name, ignoring
+    their directories. `programs`: the credential plugins that a pushed policy may run. `until_pushed`: use `folder` only until
+    the first push.
+    """
 
     folder: Path
     secrets: Path | None = None
@@ -78,7 +87,10 @@ class PolicyOptions:
 async def await_stored_policy(
     source: StoredPolicySource, state: Path, seed: Path | None, log: Callable[[str], None]
 ) -> None:
-    """Returns once the source has something to load. Raises StoreError, PolicyError."""
+    """Wait until the store has a policy, unless a local folder can be used. An empty store is first filled from `seed`, if given.
+
+    Raises StoreError, PolicyError.
+    """
     store = source.store = await open_store(state, SystemClock())
     source.on_revision = lambda: save_confinement(state, source.confinement)
     following = start_task(store.follow) if isinstance(store, ReplicatedStore) else None

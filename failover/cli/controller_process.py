@@ -1,4 +1,9 @@
-"""Runs the controller as a process: `failover run`."""
+"""Implements `failover run`: opens the store, loads the policy, and runs the controller with its network listeners.
+
+When etcd has lost its quorum, `failover store detach` turns this controller's local copy into an independent store, and
+`failover store attach` later moves it back into etcd (`way_back`). Each of these restarts the controller within the same
+process, on the other store.
+"""
 
 import asyncio
 import hashlib
@@ -43,7 +48,12 @@ CA = "CA"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ControllerHostSettings:
-    """Where a controller runs. `installed`: `failover install` has started it, and renews its certificates."""
+    """The settings that belong to this controller's machine rather than to the policy (passed as `around`).
+
+    `vantage`: the name under which this controller probes. `member_certificate`, `authority`: the certificates of its etcd
+    member and of the CA, watched for expiry. `installed`: `failover install` has started the controller, and renews its
+    certificates.
+    """
 
     vantage: str
     dashboard_url: str
@@ -151,14 +161,15 @@ async def _run_on_current_store(
     around: ControllerHostSettings,
     way_back: StoreReattachment | None,
 ) -> None:
+    """Run one controller until the store is detached or attached. `vantages`: the host, port and certificate of the TLS listener."""
     vantage = around.vantage
     if isinstance(policies, StoredPolicySource):
         await await_stored_policy(policies, state, seed, log_line)
     policy = policies.load()
-    managed = [one.name for one in policy.fleet.vantages if one.controller]
-    if vantage not in managed and (vantage or len(managed) > 1):
+    own = [one.name for one in policy.fleet.vantages if one.controller]
+    if vantage not in own and (vantage or len(own) > 1):
         raise Stop(
-            exit_codes.USAGE, f"--vantage has to name this controller's vantage, one of: {', '.join(managed)}"
+            exit_codes.USAGE, f"--vantage has to name this controller's vantage, one of: {', '.join(own)}"
         )
     for warning in policies.warnings:
         log_line(str(warning))

@@ -1,4 +1,8 @@
-"""Finds where a command works: a state directory on this machine, or controllers elsewhere; and the policy directory."""
+"""Decides, from options and environment variables, which fleet and policy directory a command uses. The result is a `Place`.
+
+A command either works on a state directory on this machine, or talks to remote controllers. Their addresses, CA and token form
+a context, which comes from a client file (similar to a kubeconfig) or from environment variables.
+"""
 
 import os
 from dataclasses import dataclass, replace
@@ -18,7 +22,10 @@ STATE_VARIABLE = "FAILOVER_STATE"
 POLICIES_VARIABLE = "FAILOVER_POLICIES"
 CONFIG_VARIABLE, CONTEXT_VARIABLE = "FAILOVER_CONFIG", "FAILOVER_CONTEXT"
 CLIENT_VARIABLES = ("FAILOVER_CONTROLLERS", "FAILOVER_TOKEN", "FAILOVER_CA", "FAILOVER_FLEET")
-"""Each of these, even if empty, selects the context of the environment. `FAILOVER_CA_FILE` does not: a vantage reads it too."""
+"""If any of these is set, even to "", the connection settings come from the environment.
+
+`FAILOVER_CA_FILE` is not listed, because a vantage reads it too.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,7 +63,11 @@ class Place:
 
 
 def place_of(state: Path | None, policies: Path | None = None, take_over: bool = False) -> Place:
-    """`--state` comes first, then `--context`, then `CLIENT_VARIABLES` or `$FAILOVER_CONFIG`, then `$FAILOVER_STATE`, then the default client file."""
+    """Choose between local state and remote controllers for a command.
+
+    The precedence is `--state`, `--context`, `CLIENT_VARIABLES` or `$FAILOVER_CONFIG`, `$FAILOVER_STATE`, the default client
+    file.
+    """
     remote = None if state is not None else chosen_context()
     if remote is not None and take_over:
         raise Stop(
@@ -67,14 +78,14 @@ def place_of(state: Path | None, policies: Path | None = None, take_over: bool =
 
 
 def local_place(state: Path | None, policies: Path | None) -> Place:
-    """For a command that works on this machine's files, whatever client file there is."""
+    """Return a `Place` that uses this machine's files, ignoring any client file."""
     return Place(
         state=state_directory(state), policies=policy_directory(policies), named=policies is not None
     )
 
 
 def environment_context() -> "ClientContext | None":
-    """The context of `CLIENT_VARIABLES`, unless the user names one of a client file. Raises Stop."""
+    """Build a context from `CLIENT_VARIABLES`. Returns None if none is set, or if the user named a context. Raises Stop."""
     given = [name for name in CLIENT_VARIABLES if name in os.environ]
     if not given or os.environ.get(CONTEXT_VARIABLE):
         return None

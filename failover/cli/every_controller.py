@@ -26,7 +26,10 @@ Controllers before version 0.3.0 send the second phrase.
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ControllerAnswers:
-    """`results`, `failures`: by controller name, leader first. `unasked`: controllers that no address reaches."""
+    """What each controller answered to one check.
+
+    `results` and `failures` are keyed by controller name, leader first. `unasked`: controllers that no address reaches.
+    """
 
     results: dict[str, list[Row]]
     failures: dict[str, Stop]
@@ -40,7 +43,10 @@ class ControllerAnswers:
 def ask_all(
     context: ClientContext, route: api.Route[api.Q], request: api.Q, *, at_standby: api.Route[api.Q]
 ) -> ControllerAnswers:
-    """Ask all controllers concurrently, once each. Raises Stop if none returns results."""
+    """Send the request once to every controller, concurrently: to `route` at the leader, and to `at_standby` at the others.
+
+    Raises Stop if none returns results.
+    """
     remote = remote_of(context)
     known: list[ControllerRow] = (remote.call(api.STATUS, api.Nothing()) or {}).get("controllers", [])
     names = {one["holder"]: name_of(one) for one in known}

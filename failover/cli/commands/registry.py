@@ -75,7 +75,7 @@ def _bind_env_variables(command: Any) -> Any:
 
 
 def narrowed_to(word: str) -> typer.Typer:
-    """The application with only the command or group of this name; the whole one for any other word.
+    """Return a copy of the typer application that has only the command or group named `word`. An unknown word gives the whole one.
 
     typer builds the options of every command that it is given, which takes a tenth of a short command's time.
     """

@@ -1,4 +1,8 @@
-"""After a reinstall, lets the user review the fleet, unblock changes and adopt the earlier installation's DNS records."""
+"""After a reinstall, lets the user review the fleet, unblock changes and adopt the earlier installation's DNS records.
+
+A new controller that finds an earlier installation's changes cannot trust its own journal, so it blocks changes; the status
+gives the reason under `doubt`. To adopt a record is to start managing it, without changing its values.
+"""
 
 from collections.abc import Iterable, Mapping
 

@@ -1,4 +1,8 @@
-"""Checks an installation's network paths and the leader's view of its components, and lists what `mode: auto` still needs."""
+"""Verifies the result of `failover install`, and lists what `mode: auto` still needs.
+
+It checks that the components can reach each other, and that the leader sees every controller, etcd member and vantage working.
+A `Site` is a cluster into which failover is installed, and the `Layout` holds all sites.
+"""
 
 import time
 from collections.abc import Collection, Iterator
@@ -24,7 +28,9 @@ VERDICTS_WITHIN_S = 45.0
 
 
 def lost_clusters(layout: Layout, remote: Place, replaced: str) -> set[str]:
-    """The clusters without a release that are DOWN or named by `--replace`. The path to them is not checked."""
+    """Return the clusters whose network paths are not checked: those outside this installation that are DOWN or named by
+    `--replace`.
+    """
     found = {replaced} if replaced else set()
     with suppress(Stop):
         found |= {one["name"] for one in read_status(remote)["clusters"] if one["verdict"] == "DOWN"}

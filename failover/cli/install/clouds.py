@@ -1,4 +1,8 @@
-"""Recognises EKS, GKE and AKS, and proposes the values that their vendors document. docs/guides/eks.md, gke.md and aks.md name the sources."""
+"""Recognises EKS, GKE and AKS, so that `failover install` can propose Helm values for the controller's load balancer and disks.
+
+For example, on EKS it asks for a Network Load Balancer (NLB). The user's `--values` take precedence. A `Site` is a cluster into
+which failover is installed. The values follow the vendors' documentation, which docs/guides/eks.md, gke.md and aks.md cite.
+"""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
@@ -7,7 +11,10 @@ from failover.cli.install.site import CORE, Data, Site, wait
 
 AWS = "service.beta.kubernetes.io/aws-load-balancer"
 SCHEME, INTERNAL_AT_AWS = f"{AWS}-scheme", f"{AWS}-internal"
-"""Auto Mode reads only the first, the built-in cloud provider only the second. The AWS Load Balancer Controller prefers the first."""
+"""EKS Auto Mode reads only `SCHEME`, and the built-in cloud provider only `INTERNAL_AT_AWS`.
+
+The AWS Load Balancer Controller prefers `SCHEME`.
+"""
 INTERNAL = {
     "EKS": {SCHEME: "internal", INTERNAL_AT_AWS: "true"},
     "GKE": {
@@ -33,7 +40,11 @@ GP3 = {"type": "gp3", "encrypted": "true"}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Disks:
-    """A vendor's block storage. `formerly`: the built-in provisioner whose classes this driver serves. `usual`: the vendor's own class."""
+    """One kind of block storage of a cloud, with its CSI `driver`.
+
+    `formerly`: the built-in provisioner whose StorageClasses this driver now serves. `usual`: the name of the vendor's own
+    StorageClass. `settings`: fields for a new StorageClass.
+    """
 
     driver: str
     formerly: str = ""
@@ -97,7 +108,7 @@ def cloud_of(site: Site) -> Cloud | None:
 
 
 def proposed_service(site: Site, cloud: Cloud, own: Data) -> Data:
-    """The values for a Service that does not exist yet. `own`: the person's annotations. Raises TargetError."""
+    """Propose Helm values for a controller's Service that does not exist yet. `own`: the user's annotations. Raises TargetError."""
     internal = _asks_for_internal(own, cloud)
     if cloud is not EKS:
         return {"annotations": cloud.annotations} if cloud.annotations and not internal else {}
@@ -128,7 +139,7 @@ def _is_internal(annotations: Data, balancer_class: str, cloud: Cloud) -> bool:
 
 
 def describe_new_ports(site: Site) -> Iterator[str]:
-    """The plan's sentence on the ports that a Service opens, and to whom."""
+    """Yield a sentence for the installation plan that says which ports will be opened, and who can reach them."""
     service, before = site.chart_values["service"], site.get(f"{CORE}/services/failover")
     names = ["api", *["dashboard"] * site.chart_values["dashboard"]["enabled"]]
     names += ["etcd", "peer"] * ("etcd" in site.parts)
