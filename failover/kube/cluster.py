@@ -1,4 +1,10 @@
-"""Implements the `Cluster` interface for one Kubernetes API server: inventory, scaling, objects, the fence ConfigMap and Events."""
+"""The client through which the controller reads and changes one Kubernetes cluster. It implements the `Cluster` interface.
+
+An "inventory" is a snapshot of the cluster's nodes, free capacity and workloads. Every write takes a `permit`, the leader's
+time-limited authorization, which carries the "epoch": a number that rises with each new leader. The "fence" is a ConfigMap with
+the highest epoch, plus an admission policy that rejects writes with a lower one. A former leader thus cannot change the
+cluster.
+"""
 
 import json
 from collections.abc import Callable, Sequence
@@ -86,7 +92,7 @@ class ApiServerAddress:
 
 
 class KubeCluster:
-    """One cluster. Every write is preconditioned by what was read, and carries the epoch as its field manager."""
+    """The client for one cluster. Writes fail if the object has changed since it was read, and carry the leader's epoch."""
 
     def __init__(self, name: ClusterName, config: ClusterConfig, clock: Clock) -> None:
         self.name = name
@@ -203,13 +209,15 @@ class KubeCluster:
         wanted: Sequence[tuple[WantedObject, str]],
         owned: Sequence[OwnedObject] = (),
     ) -> tuple[ObjectState, ...]:
-        """Each object as it is, and what an apply would change by the server's own dry run."""
+        """Reads each wanted object, and finds by a server-side dry run what applying its manifest would change. `owned`: the
+        objects that failover has deployed before.
+        """
         states = await self._objects.compare(application, wanted, owned)
         states = await self._statuses.complete([item for item, _ in wanted], states)
         return tuple(self._with_scheduling(state, *pair) for state, pair in zip(states, wanted, strict=True))
 
     def _with_scheduling(self, state: ObjectState, wanted: WantedObject, body: str) -> ObjectState:
-        """Adds to a missing workload on which nodes its replicas could run."""
+        """For a workload that does not exist yet, adds to its state the nodes on which its replicas could run."""
         if state.exists or state.ref.workload is None or self._pools is None:
             return state
         try:
@@ -244,7 +252,7 @@ class KubeCluster:
     async def check_permissions(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
     ) -> tuple[PermissionProblem, ...]:
-        """Every permission that a failover needs and this cluster does not grant."""
+        """Returns each permission that the controller needs and this cluster does not grant."""
         found = await check_permissions(
             self._transport, self._reader, self._clock, self.name, workloads, fence=fence
         )

@@ -1,5 +1,7 @@
-"""Detects node autoscaling (GKE Autopilot, Karpenter, cluster autoscaler), and computes how much capacity it can still add: the
-cluster's `Growth`.
+"""Detects node autoscaling (GKE Autopilot, Karpenter, cluster autoscaler), and computes how much capacity it can still add.
+
+That capacity is the cluster's "growth": a node group with 3 of at most 5 nodes can grow by two nodes. It serves to propose and
+check the policy's `assumedFree`, the capacity that plans expect from nodes which do not exist yet.
 """
 
 import re
@@ -61,7 +63,9 @@ async def find_growth(cluster: OwnedCluster) -> Growth | None:
 
 
 def describe_overestimate(assumed: Mapping[str, int], growth: Growth | None) -> str:
-    """A sentence if `assumedFree` exceeds what the autoscaler's limits leave now, or if they give ordinary pods no nodes."""
+    """Returns a warning if the policy's `assumedFree` exceeds what the autoscaler can still add, or if it is not certain that
+    ordinary pods get new nodes; otherwise an empty string.
+    """
     if growth is not None and not growth.certain:
         return f"the capacity that the policy expects from new nodes (`assumedFree`) cannot be confirmed: {growth.why}"
     if (
@@ -143,7 +147,7 @@ def _remaining_capacity(pool: Item) -> dict[str, int] | None:
 
 
 def _amounts(quantities: Item) -> dict[str, int]:
-    """The resources that pods ask for, in our units."""
+    """Converts the resources that pods request to integers: millicores, bytes or counts."""
     found = amounts(
         {name: value for name, value in quantities.items() if name in (CPU, MEMORY) or "/" in name}
     )
@@ -168,7 +172,9 @@ async def _cluster_autoscaler(cluster: OwnedCluster, nodes: Sequence[Item]) -> G
 
 
 def growth_of_node_groups(status: str, nodes: Sequence[Item]) -> Growth | None:
-    """The nodes that the cluster autoscaler may still add, each like the smallest of its group. None if it has no group."""
+    """Computes the capacity that the cluster autoscaler may still add, assuming that each new node equals the smallest of its
+    group. None if `status` lists no node group.
+    """
     groups = _groups(status)
     if not groups:
         return None

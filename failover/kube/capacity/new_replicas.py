@@ -1,4 +1,8 @@
-"""What a new replica of a workload requests in a cluster, where it may run there, and which Services select it."""
+"""Works out what a new replica of a workload would request in a cluster, where it could run, and which Services would select it.
+
+The planner needs this to count how many replicas fit. The workload's newest pod is used where there is one, because admission
+webhooks may add sidecars and scheduling rules that the pod template does not show.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -94,9 +98,9 @@ def _node_rules(template: PodTemplate) -> tuple[object, ...]:
 
 
 def _as_admitted(template: PodTemplate, pod: Template) -> PodTemplate:
-    """The template with the labels and rules that admission has added to a pod of it. Raises ValueError.
+    """Returns the template plus the labels and scheduling rules that admission has added to `pod`. Raises ValueError.
 
-    The template has the last word on a label that it names: it may be newer than the pod.
+    If both set a label, the template wins, because it may be newer than the pod.
     """
     spec = template.spec or TemplateSpec()
     written, admitted = spec.affinity or Affinity(), _AFFINITY.decode(pod.spec.affinity) or Affinity()

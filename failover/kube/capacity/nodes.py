@@ -19,7 +19,7 @@ UNHEALTHY_TAINT_PREFIXES = ("node.kubernetes.io/", "node.cloudprovider.kubernete
 
 @dataclass(frozen=True, slots=True)
 class ReadyNode:
-    """A node that takes pods. `taints`: those that keep away the pods that do not tolerate them."""
+    """A node that accepts pods. `whole`: its allocatable resources, used or not. `taints`: only those that block scheduling."""
 
     whole: Resources
     labels: Mapping[str, str]

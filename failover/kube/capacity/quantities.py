@@ -62,7 +62,9 @@ def whole_units(text: str | int | float) -> int:
 
 
 def amounts(found: Quantities) -> dict[str, int]:
-    """All resources except pods, in our units. Raises ValueError for an invalid quantity."""
+    """Converts all resources except `pods` to integers: CPU to millicores, the others to bytes or counts. Raises ValueError for an
+    invalid quantity.
+    """
     return {
         name: millicores(value) if name == CPU else whole_units(value)
         for name, value in found.items()

@@ -112,7 +112,7 @@ def _amount(name: str, value: str | int | float) -> int:
 
 
 def _covers(quota: ResourceQuota, replica: PodSpec, priority_class: str) -> bool:
-    """All scopes of the quota hold for the pod. A pod of a workload has no deadline."""
+    """Whether all scopes of the quota match the pod. `NotTerminating` always matches, because a workload's pods have no deadline."""
     if quota.spec is None:
         return True
     asked = {CPU, MEMORY} & (pod_requests(replica).keys() | pod_limits(replica).keys())

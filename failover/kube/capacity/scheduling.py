@@ -1,7 +1,8 @@
-"""Works out on which nodes the new replicas of a workload may run, by the rules of the scheduler.
+"""Works out on which nodes the new replicas of a workload may run, so that plans count only capacity that the scheduler would use.
 
-Read are node selectors, required node affinity, taints and tolerations, host ports, required anti-affinity between
-the replicas of one workload, and its topology spread constraints.
+It considers node selectors, required node affinity, taints and tolerations, host ports, required anti-affinity between the
+replicas of one workload, and topology spread constraints. A "domain" here is a Kubernetes topology domain: the nodes that share
+one value of a label, such as a zone.
 """
 
 from collections import Counter
@@ -44,7 +45,11 @@ class NodePools:
     def scheduling(
         self, template: PodTemplate, namespace: str, requests: Resources, running_on: Mapping[str, int]
     ) -> Scheduling:
-        """Where new replicas of this template may run. `running_on`: its replicas by node."""
+        """Returns where new replicas of this template may run. `running_on` counts the existing replicas by node.
+
+        In the result, `pool` is the number of the allowed node set (None: all untainted nodes). `apart` is how many more
+        replicas anti-affinity and host ports allow, and `at_most` how many the spread constraints allow.
+        """
         spec = template.spec
         if spec is None or not self._ready:
             return ANYWHERE
@@ -133,6 +138,7 @@ class NodePools:
 
 
 def _admits(name: str, node: ReadyNode, spec: TemplateSpec, terms: list[NodeSelectorTerm] | None) -> bool:
+    """Whether the node meets the pod's node selector and affinity `terms`, and the pod tolerates all its taints."""
     labels = node.labels
     if any(labels.get(key) != value for key, value in (spec.node_selector or {}).items()):
         return False
@@ -172,7 +178,9 @@ def _exclusive_topology_keys(template: PodTemplate, spec: TemplateSpec, namespac
 
 
 def uncounted_rule(template: PodTemplate, namespace: str) -> str:
-    """Names a required rule that depends on where the pods of other workloads run; "" without one."""
+    """Names a required affinity rule that the capacity count ignores, because it depends on where other workloads' pods run. Empty
+    if there is none.
+    """
     affinity = (template.spec.affinity if template.spec is not None else None) or Affinity()
     labels = (template.metadata.labels if template.metadata is not None else None) or {}
     together, apart = (

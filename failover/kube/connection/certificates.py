@@ -124,7 +124,9 @@ def tls_context(ca_pem: str, certificate_pem: str, key_pem: str) -> ssl.SSLConte
 
 
 def _load_pair(context: ssl.SSLContext, pem: str) -> None:
-    """OpenSSL reads a certificate chain only from a file. It exists during this call, and only we can read it."""
+    """Loads a client certificate and key through a temporary file, because OpenSSL reads a chain only from a file. The file exists
+    only during this call, and only this user can read it.
+    """
     with tempfile.NamedTemporaryFile("w", suffix=".pem", delete=False) as file:
         os.fchmod(file.fileno(), 0o600)
         file.write(pem)

@@ -67,9 +67,9 @@ class Lifetime:
 class ClusterConfig:
     """The address of an API server and the credentials for it. `repr` shows no secrets.
 
-    `server`: with the path under which the API lies, without a slash at its end. `proxy`: the URL of the proxy on the
-    way there, "" for none. `lifetimes`: of the client certificate. `user`: the kubeconfig's entry that the credentials come from.
-    `oidc`: that entry, if its `auth-provider` gives the token.
+    `server` is the URL, with any path prefix and no trailing slash. `proxy` is the proxy's URL, or empty. `lifetimes` says when
+    the client certificate is valid. `user` names the kubeconfig entry that the credentials come from, and `oidc` is that entry
+    if its `auth-provider` supplies the token.
     """
 
     name: str
