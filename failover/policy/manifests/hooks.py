@@ -1,4 +1,8 @@
-"""Reads Helm's hook annotations: when an object is applied, and whether it is applied at all."""
+"""Reads Helm's hook annotations, which say when `failover deploy` applies an object, and whether it does at all.
+
+For example, a Job with `helm.sh/hook: pre-upgrade` runs before the ordinary objects are updated, and a Pod with `helm.sh/hook:
+test` is never deployed.
+"""
 
 import re
 from dataclasses import replace
@@ -41,7 +45,11 @@ def hook_of(written: SourceObject) -> Hook | None:
 
 
 def as_job(written: SourceObject) -> SourceObject:
-    """Converts a run-to-completion hook Pod into a Job. Helm waits for both alike, but only a Job can be `once` or `each`."""
+    """Converts a run-to-completion hook Pod into a Job, and returns any other object unchanged.
+
+    Helm waits for both alike, but only for a Job can the policy choose between one cluster (`jobs: once`) and all (`jobs:
+    each`).
+    """
     restarts = written.get("spec", "restartPolicy")
     if (written.get("apiVersion"), written.get("kind")) != ("v1", "Pod") or hook_of(written) is None:
         return written

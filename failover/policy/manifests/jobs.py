@@ -19,7 +19,10 @@ _SCOPE_HINT = (
 def job_scopes(
     item: Parsed, refs: Iterable[ObjectRef], *, whole: bool
 ) -> tuple[dict[ObjectRef, JobScope], list[Problem]]:
-    """The scope of each Job, and what is wrong with `jobs`. `whole`: `refs` are all objects, so any other name is a mistake."""
+    """Returns the scope of each Job and CronJob among `refs`, and the errors in the application's `jobs` field.
+
+    `whole` says that all manifests could be read, so a name in `jobs` that matches none of `refs` is an error.
+    """
     jobs = {ref: f"{ref.namespace}/{ref.name}" for ref in refs if ref.is_job or ref.is_cron_job}
     written = item.document.spec.jobs
     told: dict[str, str] = {ALL_OTHER_JOBS: written} if isinstance(written, str) else written or {}

@@ -1,4 +1,7 @@
-"""Kinds that every Kubernetes cluster serves: their API, and whether their objects have a namespace."""
+"""Lists the built-in Kubernetes kinds with their API version and scope, so that manifests can be checked without a cluster.
+
+Also guesses whether a custom resource is cluster-scoped.
+"""
 
 from dataclasses import dataclass
 
@@ -83,7 +86,7 @@ _CUSTOM_CLUSTER_WIDE = {
 
 
 def looks_cluster_wide(group: str, kind: str) -> bool:
-    """Guesses that a custom resource has no namespace, where its definition is not at hand: ClusterIssuer, GatewayClass."""
+    """Guesses whether a custom kind is cluster-scoped, like ClusterIssuer or GatewayClass. For use when its CRD is unavailable."""
     listed = _CUSTOM_CLUSTER_WIDE.get(group, "").split()
     if kind in listed or "*" in listed:
         return True

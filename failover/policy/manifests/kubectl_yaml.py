@@ -1,4 +1,8 @@
-"""Reads YAML as kubectl does: with aliases, merge keys, tags and repeated keys. Aliases expand within a limit."""
+"""Parses the YAML of Kubernetes manifests as kubectl does, accepting aliases, merge keys, tags and repeated keys.
+
+Each value is read with its position in the text (a `Spot`), so that errors can name a line. The size to which aliases expand is
+limited.
+"""
 
 import base64
 import json
@@ -175,7 +179,7 @@ class _KubectlReader(TextReader):
         return found, spots
 
     def _key(self, parser: Any, event: Any, at: int) -> str | None:
-        """The key as JSON has it; None for one that was refused."""
+        """Reads a mapping key as the string that it becomes in JSON. Reports a problem and returns None for an invalid key."""
         if isinstance(event, yaml.CollectionStartEvent):
             self.refuse(at, "a key must be a plain name (if this is a {{ … }} template, render it first)")
             self._read_for_problems(parser, event)

@@ -37,7 +37,7 @@ _NESTED_FILE_FIELDS = (
     "configmapgenerator",
     "secretgenerator",
 )
-"""Fields in lower case, since Kustomize takes any case. `_FILE_FIELDS` name files; `_NESTED_FILE_FIELDS` have entries with such fields."""
+"""Fields whose entries contain `_FILE_FIELDS`, which name files. All are in lower case, because Kustomize ignores case."""
 _CHARTS_UNSUPPORTED = (
     "inflates a Helm chart, which is not supported because it requires a plugin and "
     "network access: name the chart's own folder in `manifests`"
@@ -45,9 +45,10 @@ _CHARTS_UNSUPPORTED = (
 
 
 class KustomizeReferences:
-    """The folders that a Kustomize folder is built from, itself first, and the references that are refused.
+    """Follows a Kustomize folder's references recursively, and checks that they stay in `root`, the resolved policy folder.
 
-    `missing`: bases that do not exist yet. `root`: the policy folder, resolved.
+    After construction, `folders` lists the folder itself and then its bases, `missing` the bases that do not exist yet, and
+    `problems` the rejected references.
     """
 
     def __init__(self, folder: Path, root: Path) -> None:

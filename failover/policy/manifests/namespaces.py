@@ -62,7 +62,11 @@ def with_subject_namespaces(ref: ObjectRef, data: dict[str, Any], namespace: str
 def check_binding_subjects(
     ref: ObjectRef, written: SourceObject, moved: Collection[str], namespace: str
 ) -> Iterator[Problem]:
-    """Warns of a binding that was written for `default`. `moved`: the ServiceAccounts that got `namespace` instead."""
+    """Warns if an RBAC binding expects a ServiceAccount in `default`, but the account is deployed to the application's
+    `namespace`.
+
+    `moved` names the ServiceAccounts whose manifests have no namespace, and which therefore get the application's.
+    """
     subjects = written.get("subjects")
     if ref.group != _RBAC or not isinstance(subjects, list) or namespace == "default":
         return

@@ -53,7 +53,9 @@ _STRING_MAPPINGS: tuple[tuple[str, Path_], ...] = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ValidatedObject:
-    """One validated object. `data` has its namespace filled in."""
+    """Holds one valid object. `written` is the object as read from its file; `data` is the form to apply, with its namespace
+    filled in.
+    """
 
     written: SourceObject
     ref: ObjectRef
@@ -62,7 +64,7 @@ class ValidatedObject:
 
 
 def crd_scopes(objects: list[SourceObject]) -> dict[tuple[str, str], bool]:
-    """(group, kind) of the custom resources that the manifests define themselves, and whether they have a namespace."""
+    """Maps the (group, kind) of each CustomResourceDefinition among `objects` to whether that kind is namespaced."""
     found = {}
     for written in objects:
         if written.get("kind") == "CustomResourceDefinition":
@@ -75,9 +77,10 @@ def crd_scopes(objects: list[SourceObject]) -> dict[tuple[str, str], bool]:
 def read_object(
     written: SourceObject, scopes: Mapping[tuple[str, str], bool], usual_namespace: str
 ) -> tuple[ValidatedObject | None, list[Problem]]:
-    """The object, and everything that is wrong with it or questionable.
+    """Validates one object, and returns it (None if it is unusable) with its errors and warnings.
 
-    `scopes`: see `crd_scopes`. `usual_namespace`: for an object that names none; "" if the policy has none.
+    `scopes` is the result of `crd_scopes`. `usual_namespace` is the application's `namespace`, or "" if that is unset; an
+    object without a namespace gets it.
     """
     written = _with_fixed_job_name(as_job(written))
     problems = list(_type_problems(written)) or list(_object_problems(written, scopes, usual_namespace))
@@ -111,7 +114,7 @@ def _with_fixed_job_name(written: SourceObject) -> SourceObject:
 
 
 def body_of(data: dict[str, Any], *, workload: WorkloadRef | None) -> str:
-    """The canonical JSON of an object. A workload's is without its replicas."""
+    """Returns the canonical JSON of an object. If the object is a workload, its replica count is left out."""
     spec = data.get("spec")
     if workload is not None and isinstance(spec, dict) and workload.api.field in spec:
         data = {**data, "spec": {key: value for key, value in spec.items() if key != workload.api.field}}

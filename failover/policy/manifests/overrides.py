@@ -1,4 +1,8 @@
-"""Sets values of an object by their paths, such as `spec.template.spec.containers[nginx].image`."""
+"""Applies an Application's `overrides`, which change fields of a Kubernetes object in some clusters.
+
+A field is named by a path such as `spec.template.spec.containers[nginx].image`. Brackets hold the name or index of a list
+entry, or a key that contains dots.
+"""
 
 import re
 from collections.abc import Mapping
@@ -9,7 +13,7 @@ from failover.policy.fields import closest_name, quote_value
 _PART = re.compile(r"""(?:^|\.)([^.\[\]]+)|\[("[^"]+"|'[^']+'|[^\]"']+)\]""")
 _IDENTITY = ("apiVersion", "kind", "metadata.name", "metadata.namespace")
 _CREATED_IF_MISSING = (("metadata", "annotations"), ("metadata", "labels"))
-"""Mappings that need not exist yet."""
+"""The mappings that an override creates if the object lacks them."""
 
 
 class PathNotFound(ValueError):
@@ -71,7 +75,7 @@ def set_value(data: dict[str, Any], path: str, value: Any) -> None:
 
 
 def _find_key(node: Any, part: str, path: str) -> Any:
-    """The key of a mapping, or the number of a list's entry with this name or number."""
+    """Returns the mapping key or list index that `part`, one step of `path`, selects in `node`. Raises PathNotFound."""
     if isinstance(node, dict):
         if part in node:
             return part

@@ -70,6 +70,7 @@ def _redact(text: str, files: Sequence[Path], *, every: bool) -> str:
 
 
 def _secrets_of(path: Path, *, every: bool) -> Iterator[str]:
+    """Yields the possibly secret values of a YAML, JSON or environment file. `every` also includes values under harmless keys."""
     environment = "env" in path.name.lower() or path.suffix == ".properties"
     if "templates" in path.parts[-4:] or not (environment or path.suffix.lower() in SUFFIXES):
         return

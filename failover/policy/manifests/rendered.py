@@ -25,7 +25,11 @@ _SOURCE = re.compile(r"\A\s*# Source: [^/\n]+/(.+?)\r?$", re.MULTILINE)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rendering:
-    """A rendering result. `reading` is None if rendering was postponed. `watched` lists the paths that can affect the result."""
+    """Holds the result of rendering one folder.
+
+    `reading` has the objects and problems, or is None if rendering was postponed. `watched` lists the paths that can affect the
+    result.
+    """
 
     reading: FileObjects | None
     watched: tuple[Path, ...]
@@ -75,6 +79,7 @@ def _with_user_path(problem: Problem, folders: list[Path]) -> Problem:
 def _helm_request(
     item: Parsed, folder: Path, order: RenderRequest, sources: RenderSources, reading: FileObjects
 ) -> RenderRequest:
+    """Turns the request `order` into one for Helm. Disables the check of values, with a warning, if a schema needs the network."""
     remote = None if reading.problems else find_external_schema_ref(sources.files)
     if remote is not None:
         sentence = (
@@ -123,7 +128,7 @@ def _read_output(text: str, marker: Path, reading: FileObjects) -> None:
 
 
 def _check_deterministic(first: list[SourceObject], second: list[SourceObject]) -> Iterator[Problem]:
-    """Refuses each object that two renderings of one chart do not agree on. Hooks that are left out may differ."""
+    """Yields an error for each object that differs between two renderings of a chart. Ignores hooks that are never deployed."""
     one, other = (_by_name(objects) for objects in (first, second))
     renamed = {found[0].marked.file for name, found in one.items() if name not in other}
     for name, found in (other | one).items():

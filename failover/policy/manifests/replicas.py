@@ -11,7 +11,7 @@ REPLICAS_MAX = 1_000_000
 
 
 def autoscaled(objects: Iterable[ValidatedObject]) -> dict[WorkloadRef, ValidatedObject]:
-    """The workloads that an autoscaler among the objects scales, and the autoscaler."""
+    """Maps each workload that a HorizontalPodAutoscaler or KEDA ScaledObject among `objects` scales to that autoscaler."""
     return {target: read for read in objects for target in _targets(read)}
 
 

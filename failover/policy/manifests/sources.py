@@ -25,10 +25,11 @@ class RenderTool(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RenderRequest:
-    """Everything that decides the output of one rendering. Paths are absolute, and refer to nothing on a network.
+    """Holds everything that determines the output of one run of Helm or Kustomize. No path refers to anything on a network.
 
-    `folders`: `folder`, its bases, and values files outside it. `digest`: of their files. The other fields are for charts: `values` are relative to
-    `folder`; `check_values` is False where the chart's schema would be fetched.
+    `folders` lists the absolute paths of `folder`, its bases, and values files outside it; `digest` is the hash of their files.
+    The remaining fields are for Helm: `release` is the release name, `values` are files relative to `folder`, and
+    `check_values` is false if checking them would make Helm fetch a schema.
     """
 
     tool: RenderTool
@@ -64,7 +65,7 @@ def marker_of(folder: Path) -> Path | None:
 
 
 class RenderSources:
-    """All files in and below some folders, hidden ones too, and what is wrong with them. Links may not lead out of `root`."""
+    """Collects all `files` in and below some folders, including hidden ones, and `problems` such as a symlink that leaves `root`."""
 
     def __init__(self, folders: Iterable[Path], root: Path = Path("/")) -> None:
         self.files: list[Path] = []
