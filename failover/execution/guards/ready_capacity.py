@@ -1,6 +1,9 @@
-"""Checks, just before traffic or replicas are removed, that the currently ready replicas can serve the clients.
+"""Checks, just before traffic or replicas are removed from a cluster, that the replicas ready elsewhere can serve the clients.
 
-The plan passed the same check, but a cluster may have failed since (I9, I10). The check uses current record sets and demand.
+The policy's `floor` is the percentage of the needed replicas ("demand") that must be ready: with `floor: 75` and a demand of
+12, `east` is drained only while 9 are ready in other clusters. The plan passed the same check, but a cluster may have failed
+since (invariants I9, I10), so this one uses current DNS records and demand. A `row` is the plan for one workload in one
+cluster.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -27,9 +30,9 @@ def capacity_floor_refusal(
     changes: Iterable[tuple[ZoneName, RecordChange]] = (),
     only: Collection[WorkloadRef] = (),
 ) -> Iterator[Refusal]:
-    """A refusal if a workload has too few ready replicas where clients go after `changes`.
+    """Refuses if a workload has too few ready replicas in the clusters that get its clients after the DNS `changes`.
 
-    `without`: the clusters that lose replicas or clients. `only`: the workloads to ask about; by default all.
+    `without` names the clusters that lose replicas or clients. `only` limits the check to some workloads.
     """
     reading, changes = situation.readiness, list(changes)
     if reading.clients is None:
@@ -47,7 +50,7 @@ def capacity_floor_refusal(
     )
 
     def counts(cluster: ClusterName) -> bool:
-        """After a loss, clients leave a dead address for any cluster that no quorum sees down."""
+        """Whether the cluster's replicas count as capacity. In an outage they do unless a quorum sees the cluster down."""
         verdict = situation.judgement.of_cluster(cluster)
         if plan.run_kind.answers_loss and not plan.intermittent:
             return verdict is None or not verdict.kind.no_longer_serves
@@ -130,7 +133,9 @@ def _below_floor_refusal(
 def unreached_cluster_refusal(
     application: Application, plan: Plan, situation: GuardContext
 ) -> Iterator[Refusal]:
-    """A refusal while any cluster that the plan relies on lacks a fresh success: it may be down without a verdict yet."""
+    """Refuses while a cluster that the plan relies on has had no successful probe since its last failed one: it may be down
+    without a verdict yet.
+    """
     away = () if plan.run_kind is RunKind.FAILBACK else plan.sources
     relied_on = {
         row.cluster

@@ -1,4 +1,8 @@
-"""Guards for one DNS change: only managed DNS names, no empty record set, no dead cluster added, no serving cluster removed."""
+"""Safety rules for one DNS change: only managed names, no empty record set, no dead cluster added, no serving cluster removed.
+
+Also checks the `floor`, the percentage of the needed replicas that must be ready before clients move, and the fence, the TXT
+record that says which fleet and which leader (epoch) last changed an application's names.
+"""
 
 from collections.abc import Iterator
 
@@ -29,12 +33,12 @@ CONVERGING_RUN_KINDS = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY, RunKind.
 
 
 def needs_ready_replicas(plan: Plan) -> bool:
-    """Whether a plan may take clients from a cluster that serves them, so that the others must carry the floor."""
+    """Whether the plan may take clients from a cluster that serves them, so that enough replicas must be ready elsewhere."""
     return plan.run_kind in (RunKind.DRAIN, RunKind.REBALANCE, *CONVERGING_RUN_KINDS) or plan.intermittent
 
 
 def waits_for_floor(plan: Plan, application: Application) -> bool:
-    """Whether clients stay at a dead address until the others carry the floor."""
+    """Whether even a dead address stays in DNS until enough replicas are ready elsewhere (`onShortage: hold`)."""
     waits = application.on_shortage is OnShortage.HOLD and application.traffic is not TrafficOrder.FIRST
     return waits and plan.run_kind.answers_loss
 
@@ -138,7 +142,7 @@ def _capacity_refusals(
 
 
 def _fence_refusals(change: ZoneChange, intent: Intent, situation: GuardContext) -> Iterator[Refusal]:
-    """The change replaces our own fence record, or none, and writes one with our epoch."""
+    """Refuses to replace the fence of another fleet or a newer leader, or to write a fence that is not this leader's."""
     before, after = change.fence_before, change.fence_after
     if before is not None and before.owner != situation.policy.fleet.name:
         yield refuse(
@@ -312,12 +316,14 @@ def _is_down(entry: ClusterEntry, situation: GuardContext) -> bool:
 def _may_remove_address(
     entry: ClusterEntry, item: RecordChange, application: Application, run: Run, situation: GuardContext
 ) -> bool:
-    """Whether the run may remove this cluster's address.
+    """Whether the run may remove this cluster's address. What each kind of run may remove:
 
-    Any run may remove a cluster outside the writer's region, with `beside`. An evacuation, steering or drain may remove its
-    sources. A rebalance, failback, deploy or sync may remove clusters left without replicas. The last three may also replace
-    the cluster of a DNS name that publishes only one. A deploy or sync may remove failing or unlisted clusters. A sync may
-    remove clusters that lack capacity for a third or more of their baseline replicas.
+    * Any run: with `beside`, a cluster outside the region of the database's primary.
+    * Evacuation, steering, drain: the clusters that it moves away from.
+    * Rebalance, failback, deploy, sync: clusters left without replicas.
+    * Failback, deploy, sync: the cluster of a DNS name that publishes only one, to replace it.
+    * Deploy, sync: failing or unlisted clusters.
+    * Sync: clusters that lack capacity for a third or more of their baseline replicas.
     """
     kind = run.plan.run_kind
     state = situation.databases.get(application.beside) if application.beside is not None else None

@@ -135,12 +135,12 @@ def refuse(code: str, sentence: str, *evidence: str, application: str = "") -> R
 
 
 def explain_override(code: str) -> str:
-    """The sentence of a rule, for a screen that offers to override it."""
+    """Says which rule `--override CODE` bypasses, for output that suggests the option."""
     return f"`--override {code}` bypasses this rule: {RULES[code].about}"
 
 
 def unexplained_overrides(commands: Iterable[str], shown: str) -> list[str]:
-    """A sentence for each rule that the commands override, and that the text beside them does not name."""
+    """Explains each `--override` in the suggested `commands`, unless the text already `shown` names that rule."""
     codes = dict.fromkeys(code for command in commands for code in _OVERRIDE.findall(command))
     told = _OVERRIDE.sub("", shown)
     return [

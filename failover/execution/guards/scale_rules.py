@@ -1,4 +1,10 @@
-"""Guards for one scaling change: it sets an absolute count, the cluster is reachable, and replacements are ready before a removal."""
+"""Safety rules for one scaling change: it sets an absolute count, the cluster is reachable, and replacements are ready before
+replicas are removed.
+
+Removals belong in a run's `RELEASE` phase, after traffic has moved. There are two exceptions: a "single writer", a workload
+that must never run in two places, stops before it starts elsewhere; and a "shed" step scales down a less important application
+to free capacity.
+"""
 
 from collections.abc import Iterator
 
@@ -184,5 +190,5 @@ def is_single_writer_stop(step: ScaleStep, run: Run) -> bool:
 
 
 def is_same_object(one: ScaleStep, other: ScaleStep) -> bool:
-    """Whether two steps change the same number of the same workload in the same cluster."""
+    """Whether two steps change the same field (replicas or autoscaler minimum) of the same workload in the same cluster."""
     return (one.cluster, one.workload, one.field) == (other.cluster, other.workload, other.field)

@@ -1,5 +1,8 @@
-"""Decides which baseline (`resting`) replica counts are backed up in each cluster, and which of these copies are used after the
-journal is restored.
+"""Decides which baseline replica counts are backed up in each cluster, and how these copies are used after the journal is
+restored.
+
+A baseline (`resting`) is the count that a failback returns to. If an evacuation scales `shop` in `west` from 4 to 6, the
+journal records the 4. A journal restored from an older backup lacks that record, so each cluster holds a copy.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -18,9 +21,10 @@ from failover.model.text import join_abbreviated
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecoveredBaseline:
-    """A workload whose records came from the copy of `written_at`.
+    """Notes that a workload's baselines were recovered from the copy written at `written_at`.
 
-    `open_runs`: the runs that were unfinished then, each with its steps that had already changed this workload. The copy includes those.
+    `open_runs` lists the runs that were unfinished at the recovery, each with its steps that had already scaled this workload.
+    The copy includes those changes.
     """
 
     workload: WorkloadRef
@@ -29,7 +33,7 @@ class RecoveredBaseline:
 
 
 def baselines_of(records: Mapping[ClusterName, BaselineRecord]) -> WorkloadBaselines:
-    """The records of one workload, as a copy holds them."""
+    """Converts one workload's baseline records to the form that is saved in a cluster."""
     last = records[max(records)]
     clusters = {
         name: ClusterBaseline(
@@ -79,16 +83,18 @@ def records_in(baselines: WorkloadBaselines, written_at: datetime) -> dict[Clust
 
 
 def _initial_counts(row: ClusterBaseline) -> tuple[int, ...]:
-    """The numbers that a record has before failover's first write. A cluster that was never read is recorded with none."""
+    """Returns the values that `set_to` can have before failover's first write: the baseline, or also 0 if the cluster was never
+    read.
+    """
     return (row.replicas, 0) if row.unread else (row.replicas,)
 
 
 def wanted_copies(
     records: BaselineRecordMap, policy: Policy, bytes_max: int = COPY_BYTES_MAX
 ) -> dict[ClusterName, tuple[tuple[WorkloadBaselines, ...], int]]:
-    """By cluster: the workloads for its copy, and the number of those that do not fit. Earlier tiers come first.
+    """Returns, for each cluster, the baselines to save there and the number of workloads that do not fit into `bytes_max`.
 
-    A cluster learns only about workloads that the policy places there.
+    Higher-priority applications come first. A cluster learns only about workloads that the policy places there.
     """
     kept: dict[ClusterName, list[WorkloadBaselines]] = {one.name: [] for one in policy.fleet.clusters}
     used, left_out = dict.fromkeys(kept, 0), dict.fromkeys(kept, 0)
@@ -112,10 +118,10 @@ def recovery_entry(
     runs: Iterable[Run],
     recovered: Iterable[RecoveredBaseline],
 ) -> BaselinesRecovered | None:
-    """The journal entry that restores baselines from a cluster's copy; None if the journal is newer for every workload.
+    """Builds the journal entry that restores baselines from a cluster's copy; None if the journal is newer for every workload.
 
-    The journal keeps a workload that one of its runs, or another copy, has recorded since this copy was written. It forgets one that
-    was at its baseline according to the copy, unless an unfinished run may still change it.
+    A workload is skipped if a run or another copy has recorded it since this copy was written. If the copy shows that a
+    workload was at its baseline, the journal drops its records, unless an unfinished run may still change it.
     """
     recording = {
         (row.workload, run.opened_at, run.state.final) for run in runs for row in run.plan.resting or ()
@@ -172,7 +178,7 @@ def recovered_by(event: BaselinesRecovered, open_runs: Sequence[Run]) -> list[Re
 
 
 def after_recovery(run: Run, recovered: Iterable[RecoveredBaseline]) -> Run:
-    """The run for `fold_baselines`, without the baselines and changes that a copy has replaced while the run was unfinished."""
+    """Prepares a run for `fold_baselines` by removing the baselines and scaling changes that a recovered copy already covers."""
     replaced = {one.workload: steps for one in recovered for name, steps in one.open_runs if name == run.id}
     if not replaced or run.plan.resting is None:
         return run

@@ -1,7 +1,9 @@
-"""Rebuilds each workload's baseline (`resting`) replicas from run history.
+"""Rebuilds from the history of runs how many replicas each workload normally has in each cluster, so that a failback can restore
+them.
 
-The latest plan sets the baseline, and each scaling step records the count that it wrote. A run's kind and outcome do not
-matter.
+If an evacuation scales `shop` in `west` from 4 to 6, the record has the baseline 4 (`resting`) and failover's own count 6
+(`set_to`). The latest plan sets the baseline, and each scaling step records the count that it wrote. A run's kind and outcome
+do not matter. A write has "landed" if the cluster applied it.
 """
 
 from collections.abc import Collection, Iterable, Iterator
@@ -32,7 +34,7 @@ BaselineEvent = tuple[datetime, Run, ScaleStep | None]
 
 
 def fold_baselines(runs: Iterable[Run], before: BaselineRecordMap) -> BaselineRecordMap:
-    """The records after these runs. `before`: after all earlier ones."""
+    """Applies the runs' plans and scaling steps, in order of time, to the records that earlier runs left (`before`)."""
     found: BaselineRecords = {ref: dict(some) for ref, some in before.items()}
     events = (event for one in runs for event in _events(one))
     for _, run, step in sorted(events, key=lambda event: event[0]):
@@ -67,7 +69,9 @@ def active_baselines(
 
 
 def _events(run: Run) -> Iterator[BaselineEvent]:
-    """A run that ended before it began records nothing."""
+    """Yields the run's opening, and each scaling write that may have been applied. Yields nothing if the run ended without doing
+    anything.
+    """
     steps = run.steps.values()
     if (
         run.state.final
@@ -201,7 +205,7 @@ def last_write(step: ScaleStep, progress: StepProgress) -> LastWrite:
 def _unconfirmed_write(
     earlier: LastWrite | None, step: ScaleStep, progress: StepProgress, owner: Owner
 ) -> LastWrite:
-    """The write of a step that may have landed. `owner`: of the number that it would replace."""
+    """Records a write that may or may not have landed. `owner` says who set the count that the write would replace."""
     write = replace(last_write(step, progress), number=None, unanswered=(step.after,))
     if earlier is None:
         return write
@@ -214,6 +218,7 @@ def _unconfirmed_write(
 def _with_replicas(
     known: BaselineRecord, run: Run, step: ScaleStep, seen: SeenNumber, *, landed: bool
 ) -> BaselineRecord:
+    """Updates the record after a step that sets replicas. A count that a person set meanwhile usually becomes the baseline."""
     progress, earlier = run.steps[step.id], known.replicas_write
     drained_from = known.resting.replicas if step.cluster in run.plan.sources else 0
     owner = owner_of(seen, known.set_to, earlier, drained_from=drained_from)
@@ -238,6 +243,7 @@ def _with_replicas(
 def _with_minimum(
     known: BaselineRecord, run: Run, step: ScaleStep, seen: SeenNumber, *, landed: bool
 ) -> BaselineRecord:
+    """Updates the record after a step that sets an autoscaler's minimum, and remembers the original limits."""
     progress, former, earlier = run.steps[step.id], known.limits, known.minimum_write
     owner = owner_of(seen, known.expected_minimum, earlier)
     if former is None or owner is Owner.PERSON:

@@ -24,12 +24,14 @@ DISPLACING_RUN_KINDS = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunSummary:
-    """A run as the limits on evacuations see it (I8, I21).
+    """The facts about a run that the limits on evacuations need (invariants I8, I21).
 
-    `regions`: the regions of its source clusters. `whole`: it moves whole clusters, not one application that is broken there.
-    `applications`: all that it concerns; `moved`: those that it displaced (all of them while it is unfinished); `returned`: those
-    that this failback brought back. `changed`: it changed a cluster or a zone, or may have. `undoes`: the runs that this failback
-    undoes. `aborted_by`: the person who aborted it, or "".
+    * `regions`: where its source clusters are.
+    * `whole`: it moves whole clusters, not just one application that is broken there.
+    * `changed`: it changed a cluster or a DNS zone, or may have.
+    * `applications`: all that it concerns. `moved`: those that it displaced (all, while it is unfinished).
+    * `returned`, `undoes`: for a failback, the applications that it brought back and the runs that it undoes.
+    * `aborted_by`: the person who aborted it, if any.
     """
 
     id: RunId
@@ -171,7 +173,9 @@ def written_records(runs: Iterable[Run]) -> tuple[RecordSet, ...]:
 
 
 def former_ttls(runs: Iterable[Run]) -> dict[tuple[ZoneName, str, str], int]:
-    """By zone, name and type: the TTL that a move has replaced, until a run restores it or a repair sets the policy's for good."""
+    """Returns the original TTLs that moves have replaced, by zone, DNS name and type. An entry ends when a run restores the TTL,
+    or a repair sets the policy's TTL for good.
+    """
     found, written = dict[tuple[ZoneName, str, str], int](), dict[tuple[ZoneName, str, str], int]()
     for run in sorted(runs, key=lambda one: one.opened_at):
         moves = run.plan.run_kind in (*DISPLACING_RUN_KINDS, RunKind.FAILBACK)

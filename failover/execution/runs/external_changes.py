@@ -1,8 +1,8 @@
-"""Finds replica counts that another manager reverted after a run set them. failover reports that manager and never sets them
-again.
+"""Finds replica counts that a person or tool (a Kubernetes field "manager") reverted after a run set them.
 
-A run notices a revert itself while waiting for new replicas. This module also finds later reverts and reverted scale-downs, and
-applies failover's own changes to inventories that predate them.
+For example, a run scales `shop` from 4 to 6, and Argo CD sets it back. failover reports that manager and does not repeat the
+change. A run notices a revert itself while waiting for new replicas; this module also finds later reverts and reverted
+scale-downs. It also applies failover's own changes to inventories (cached reads of a cluster) that predate them.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -134,7 +134,7 @@ def with_sent_replicas(snapshot: Snapshot, runs: Sequence[Run]) -> Snapshot:
 def _with_added_replicas(
     inventories: Mapping[ClusterName, ClusterInventory], steps: Iterable[ScaleStep]
 ) -> dict[ClusterName, ClusterInventory]:
-    """The inventories in which these steps add replicas."""
+    """Returns the inventories of the clusters where `steps` add replicas, updated as if the steps were applied."""
     found: dict[ClusterName, dict[WorkloadRef, WorkloadState]] = {}
     for step in steps:
         seen = inventories.get(step.cluster)
@@ -190,11 +190,10 @@ def find_overwritten_scales(
 def find_revert(
     step: ScaleStep, state: WorkloadState, write: LastWrite | None = None, read_at: datetime | None = None
 ) -> RevertedCount | None:
-    """The change with which a person or a tool has undone a finished step; None if there is none.
+    """Returns the change with which a person or tool has undone a finished scaling step, or None.
 
-    `write`: the step's own. Without it, the caller has to know that `state` was read after the step.
-
-    An autoscaler changes replicas as it likes, but never to less than its minimum: that was somebody else.
+    `write`, the step's own write, serves to recognize a `state` that predates the step. Without it, the caller must know that
+    `state` was read later. With an autoscaler, only a count below its minimum is somebody else's doing.
     """
     scaler = state.autoscaler
     if not state.exists:
