@@ -37,7 +37,11 @@ def peer_urls(address: Mapping[str, Any]) -> list[str]:
 
 
 class InstallKeys:
-    """The installation's certificates and tokens. Raises Stop if a certificate is needed and this machine lacks the CA's key."""
+    """Works out which certificates and tokens each component needs, and writes them to the components' Secrets.
+
+    `_held` is each Secret's current content, and `trust` the PEM bundle of the CAs that all components accept. Raises Stop if a
+    certificate is needed and this machine lacks the CA's key.
+    """
 
     def __init__(self, layout: Layout, folder: Path, fleet: str, wanted: InstallOptions) -> None:
         self._folder, self._fleet, self._renew = folder, fleet, wanted.renew or wanted.new_ca
@@ -89,9 +93,9 @@ class InstallKeys:
         """Create a CA if one is needed. Returns whether any existing Secret does not trust the CA yet."""
         if self._authority is None and self._parts_needing_certificate():
             self._authority = ca_file.make_authority(self._folder, self._fleet)
-        managed = self._authority
-        return managed is not None and any(
-            held and managed.certificate not in authority.certificates_in(held.get("ca.crt", b""))
+        own_authority = self._authority
+        return own_authority is not None and any(
+            held and own_authority.certificate not in authority.certificates_in(held.get("ca.crt", b""))
             for held in self._held.values()
         )
 

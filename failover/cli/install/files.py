@@ -1,4 +1,8 @@
-"""Delivers the kubeconfigs and keys that the policy names to the controllers, as one Secret."""
+"""Delivers the kubeconfigs and key files that the policy refers to, as one Secret in each controller's cluster (`Site`).
+
+The Secret also remembers the digests of replaced versions. So if a colleague has rotated a DNS key, your `failover install`
+does not bring the old key back, unless you pass `--older-file`.
+"""
 
 import base64
 import hashlib
@@ -20,7 +24,7 @@ from failover.policy.path_lists import split_path_list
 FOLDER = Path("/etc/failover/files")
 BYTES_MAX = 1 << 20
 REPLACED, REPLACED_KEPT = ".replaced", 1000
-"""A key of the Secret: a line with digest and name for each version of a file that was replaced."""
+"""The Secret's key `REPLACED` lists the replaced file versions, one digest and name per line, at most `REPLACED_KEPT`."""
 INLINED = ("certificate-authority", "client-certificate", "client-key")
 
 

@@ -1,4 +1,8 @@
-"""Sends new controllers their initial store: a backup, this machine's existing store, or an empty store."""
+"""Sends new controllers their initial state store during `failover install`; the API calls this a `seed`.
+
+The store is a backup to restore, this machine's existing SQLite store, or an empty one. The local policy folder is added to it
+as the newest policy revision.
+"""
 
 import asyncio
 import json
@@ -57,7 +61,10 @@ def is_waiting_for_store(site: Site, ca: str, token: str) -> bool:
 def send(
     place: Place, fleet: str, site: Site, ca: str, token: str, backup: Path | None, revoked: Collection[str]
 ) -> None:
-    """Send the backup, or else any local store, which is then set aside. Raises Stop, OSError, HTTPException."""
+    """Upload the initial store to the controller in `site`. A local store is set aside once it has been uploaded.
+
+    `revoked`: the user tokens to record as revoked. Raises Stop, OSError, HTTPException.
+    """
     own = backup is None and local_entries(place, fleet) is not None
     with tempfile.TemporaryDirectory(prefix="failover-") as name:
         file = Path(name) / FILE_NAME

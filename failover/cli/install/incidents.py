@@ -1,4 +1,8 @@
-"""Finds the reasons not to restart a controller now: a restart takes a vantage away, and may change the leader."""
+"""Keeps `failover install` from restarting a controller during an unhandled outage or a run in progress.
+
+A restart could delay a failover: the controller's probes stop for a while, and the leader may change. The user can proceed
+anyway with `--override outage` or `--override open-run`.
+"""
 
 from collections.abc import Collection, Iterator
 
@@ -21,9 +25,9 @@ def check_overrides(names: Collection[str]) -> None:
 
 
 def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
-    """Yield (rule, message) for each unhandled outage and running run. `replaced`: a cluster that the user declares lost.
+    """Yield (rule, message) for each unhandled outage and each run in progress. `replaced`: a cluster that the user declares lost.
 
-    Without a leader no run progresses, and `install` may be the remedy.
+    Without a leader, only the loss of `replaced` is reported, because no run progresses and `install` may be the remedy.
     """
     if not is_current(status):
         if any(one["name"] == replaced and one["serves"] for one in status["clusters"]):

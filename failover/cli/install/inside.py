@@ -1,6 +1,8 @@
-"""Runs in a pod to test network paths from its cluster, or to replace an etcd member.
+"""The program that `failover install` runs in a short-lived pod, for tasks that need the cluster's own network.
 
-The pod's termination message has one line for each problem.
+Its JSON argument (`order`) lists tasks of three kinds: `reach` tests a TLS connection to a controller or etcd member, `read`
+tests access to a cluster's API server, and `replace` replaces a lost etcd member. The pod's termination message has one line
+for each problem.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""`failover install`: shows the plan, then runs the installation steps in order."""
+"""Implements `failover install`: shows the plan, then installs, upgrades or restores failover, and checks the result.
+
+A `Site` is a cluster of the installation, and its `parts` are the components that run there, such as the controller and etcd.
+The `Layout` holds all sites, and `wanted` the command's options.
+"""
 
 import http.client
 from collections.abc import Iterator
@@ -198,7 +202,7 @@ class Installer:
         return conclusion.client_update_notices(self._client_before, self._client.context)
 
     def _restarts_a_controller(self) -> bool:
-        """Whether a controller or etcd member would restart. With GitOps, restarts for new values are the other tool's."""
+        """Whether this command would restart a controller or etcd member. Restarts that a GitOps tool causes do not count."""
         return any(
             (site.runs("controller") or site.runs("etcd"))
             and (
@@ -211,6 +215,7 @@ class Installer:
         )
 
     def _incidents(self, *, overridden: bool = False) -> list[tuple[str, str]]:
+        """Return the outages and runs that forbid a restart, or with `overridden` those that `--override` waives."""
         with suppress(Stop):
             if self._hellos():
                 found = incidents.incidents(read_status(self._remote()), self._wanted.replace)
@@ -362,6 +367,7 @@ class Installer:
         return replace(self._place, remote=self._context(), named=True)
 
     def _hellos(self) -> dict[str, api_answers.Hello]:
+        """Return each reachable controller's answer to `hello`, by cluster. `acting` marks the leader."""
         context = self._context()
         return (
             {self._urls()[url]: hello for url, hello in Remote(context).answering().items()}
@@ -404,6 +410,7 @@ class Installer:
     # -- the steps -----------------------------------------------------------------------------------------------------
 
     def _change(self) -> None:
+        """Carry out the plan: Services, backup, credentials, Helm releases, initial store and policy."""
         place, wanted, layout, credentials = self._place, self._wanted, self._layout, self._credentials
         known = read_record(place.state, self._fleet)
         self._save_record(has_store=bool(known and known.has_store))

@@ -6,9 +6,14 @@ from pathlib import Path
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InstallOptions:
-    """`images`, `addresses`, `values`: `CLUSTER=…`, or without that for every cluster. `outside`: vantages on other machines.
+    """The parsed options; `failover install --help` describes each.
 
-    `older_files`: names of files that are delivered even if the controllers have replaced that version of them.
+    * `contexts`: the kubeconfig contexts of the clusters that get a controller.
+    * `images`, `addresses`, `values`: each entry is `CLUSTER=VALUE`, or just `VALUE` for every cluster.
+    * `outside`: the names of vantages to add on machines outside the clusters (`--vantage`).
+    * `references`: addresses that vantages probe to test their own network.
+    * `replace`: the cluster whose lost controller and etcd member are replaced.
+    * `older_files`: key files or kubeconfigs to send although the controllers have a newer version.
     """
 
     contexts: tuple[str, ...]

@@ -1,4 +1,4 @@
-"""Says what a pod that is not ready waits for: a node, a volume, its image, or its own start."""
+"""Tells the user of `failover install` what a pod that is not ready waits for: a node, a volume, its image, or its own start."""
 
 import re
 from collections.abc import Iterator
@@ -50,7 +50,7 @@ def has_lost_its_volume(pod: Data) -> bool:
 
 
 def describe_pod_wait(site: Site, pod: Data) -> Wait:
-    """Describes the stage in which the pod waits. Raises Unrunnable for an image that cannot be pulled."""
+    """Describe the stage in which the pod waits. Raises ImageCannotRun for an image that cannot be pulled."""
     sentence = (
         _describe_failure(site, pod)
         or _describe_scheduling(site, pod)
@@ -61,7 +61,7 @@ def describe_pod_wait(site: Site, pod: Data) -> Wait:
 
 
 def check_exit_codes(site: Site, pod: Data) -> None:
-    """Raises Unrunnable if a container of a check has ended with an error."""
+    """Raise ImageCannotRun if a container of a check pod has ended with an error."""
     for one in _containers(pod):
         if (end := one.get("state", {}).get("terminated")) and end["exitCode"]:
             needs = "an etcd image" if one["name"] == "etcd" else "from this release of failover"
@@ -74,7 +74,7 @@ def check_exit_codes(site: Site, pod: Data) -> None:
 
 
 def _describe_failure(site: Site, pod: Data) -> str:
-    """Describes the failure that the status of the pod shows, or returns "". Raises Unrunnable."""
+    """Describe the failure that the pod's status shows, or return "". Raises ImageCannotRun."""
     if has_lost_its_volume(pod):
         return f"the cluster's etcd member has lost its volume: to recreate the member, add `--replace {site.name}`"
     for one in _containers(pod):

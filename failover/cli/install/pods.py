@@ -1,4 +1,8 @@
-"""Runs short-lived pods that test each image and the network paths between the clusters."""
+"""Runs the short-lived "check" pods with which `failover install` tests images and the network paths between clusters.
+
+The pods are derived from the Helm chart's templates, so that they have the same service account and scheduling constraints as
+the real components. A `Site` is a cluster of the installation.
+"""
 
 import json
 import secrets
@@ -24,6 +28,7 @@ INSIDE = ["python3", "-m", "failover.cli.install.inside"]
 
 
 def _templates(site: Site) -> dict[str, Data]:
+    """Render the Helm chart, and return the pod template of each component."""
     objects = yaml.safe_load_all(releases.render_chart(site.values | {"servicesOnly": False}))
     return {
         one["metadata"]["labels"][PART_LABEL]: one["spec"]["template"]
@@ -95,8 +100,14 @@ def try_images(sites: Sequence[Site], timeout_s: float) -> None:
             continue
         for site in sites:
             for pod in (*([ended[site]] if site in ended else []), *site.pods()):
-                managed = any(one["image"] == site.values["image"] for one in pod["spec"]["containers"])
-                if managed and "architecture" not in site.values and (found := _node_architecture(site, pod)):
+                runs_our_image = any(
+                    one["image"] == site.values["image"] for one in pod["spec"]["containers"]
+                )
+                if (
+                    runs_our_image
+                    and "architecture" not in site.values
+                    and (found := _node_architecture(site, pod))
+                ):
                     site.values["architecture"] = found
         return
 
@@ -134,7 +145,7 @@ def _node_architecture(site: Site, pod: Data) -> str:
 
 
 def run_inside(orders: Mapping[Site, Mapping[str, Any]], timeout_s: float) -> list[str]:
-    """Runs `inside.py` in a pod of each cluster, and returns the problems that it reports. Raises Stop."""
+    """Run `inside.py` in a pod of each cluster, with that cluster's tasks from `orders`. Returns the problems found. Raises Stop."""
     pods = {}
     for site, order in orders.items():
         template = _templates(site)["controller" if site.controller else "vantage"]

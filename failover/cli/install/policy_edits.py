@@ -1,4 +1,8 @@
-"""Adds vantages, their references' address ranges and heartbeat token digests to the policy files, preserving all other text."""
+"""Edits the user's policy files to match what `failover install` sets up, preserving all other text.
+
+It adds the vantages, and the digests of the tokens with which vantages and heartbeats authenticate. A reference is an address
+that a vantage probes to test its own network; a private one, such as 10.0.0.4, is also added to `probes.allowCidrs`.
+"""
 
 import ipaddress
 import re
@@ -29,7 +33,10 @@ def edited_texts(
     wanted: InstallOptions,
     outside: Mapping[str, str],
 ) -> dict[str, str]:
-    """The files that change, by path. `outside`: tokens of new vantages. Raises Stop, and PolicyError if the policy would be invalid."""
+    """Return the new text of each policy file that changes, by path. `outside`: the tokens of new external vantages, by name.
+
+    Raises Stop, and PolicyError if the policy would be invalid.
+    """
     texts, bundle = dict(result.texts), Bundle(files=result.texts)
     ((fleet, document),) = documents_by_name(bundle, "Fleet").items()
     before = document["spec"]["vantages"]
@@ -69,26 +76,26 @@ def _updated_vantages(
 ) -> list[Data]:
     """Return the updated vantage list. A vantage without references inherits another vantage's."""
     known = {one["name"]: one for one in before}
-    managed: dict[str, Data] = {}
+    own: dict[str, Data] = {}
     for site in layout.sites:
         if site.controller:
-            managed[site.name] = {"region": site.region, "controller": True}
+            own[site.name] = {"region": site.region, "controller": True}
         elif site.vantage:
-            managed[site.name] = {
+            own[site.name] = {
                 "region": site.region,
                 "tokenSHA256": token_digest(credentials.token(site, "vantage")),
             }
     for name in wanted.outside:
-        if name in managed or known.get(name, {}).get("controller") or not re.fullmatch(NAME_PATTERN, name):
+        if name in own or known.get(name, {}).get("controller") or not re.fullmatch(NAME_PATTERN, name):
             raise Stop(
                 exit_codes.USAGE,
                 f"--vantage: {name!r} is already a cluster's vantage, or is not a valid "
                 "name (use lower-case letters, digits, - and .)",
             )
-        managed[name] = {"tokenSHA256": token_digest(outside[name])} if name in outside else known[name]
+        own[name] = {"tokenSHA256": token_digest(outside[name])} if name in outside else known[name]
     fallback: list[Data] = next((one["references"] for one in before if one.get("references")), [])
-    found = {name: one for name, one in known.items() if name in managed or not one.get("controller")}
-    for name, fields in managed.items():
+    found = {name: one for name, one in known.items() if name in own or not one.get("controller")}
+    for name, fields in own.items():
         chosen = references or known.get(name, {}).get("references") or fallback
         found[name] = {"name": name, **fields, **({"references": chosen} if chosen else {})}
     return [

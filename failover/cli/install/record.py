@@ -1,4 +1,4 @@
-"""Notes on this machine where a fleet was installed, so that later commands can name the contexts."""
+"""Remembers on this machine where `failover install` has installed a fleet, so that the user need not repeat contexts and images."""
 
 import json
 import shlex
@@ -10,10 +10,11 @@ from failover.cli.membership.files import write_private
 
 
 class Record(msgspec.Struct):
-    """Where a fleet was installed.
+    """The kubeconfig contexts and container images of a fleet's installation.
 
-    `controllers`: the controllers' contexts. `contexts`: all that may have a Helm release. `has_store`: a controller has been
-    the leader. `own_images`: by cluster, where one differs from `image`.
+    `controllers`: the contexts that run a controller. `contexts`: all contexts that may have a Helm release. `has_store`: the
+    state store exists, because a controller has been the leader. `own_images`: the image of each cluster that does not use
+    `image`.
     """
 
     controllers: list[str]
