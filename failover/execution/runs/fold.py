@@ -1,4 +1,9 @@
-"""Rebuilds runs by replaying ("folding") journal entries. All of a run's state is in the journal, so a restart loses nothing."""
+"""Rebuilds runs by replaying ("folding") journal entries. All of a run's state is in the journal, so a restart loses nothing.
+
+A step that changes something journals an "intent" before it sends the change, an "effect" with the result, and finally that it
+is done or has failed. A change has "landed" if its target applied it. A run is "widened" when its plan is replaced to cover
+further failed clusters.
+"""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
@@ -48,12 +53,12 @@ def _is_draft(run: Run) -> bool:
 
 
 def as_draft(run: Run) -> Run:
-    """The run for `apply` to change in place. Do not share it before it is `finished`."""
+    """Returns the run with steps that `apply` changes in place. Do not share it before calling `freeze_draft`."""
     return run if _is_draft(run) else replace(run, steps=_MutableSteps(run.steps))
 
 
 def freeze_draft(run: Run) -> Run:
-    """The run after the last entry: its steps do not change any more."""
+    """Ends the in-place changes that `as_draft` allowed, so that the run can be shared."""
     if isinstance(run.steps, _MutableSteps):
         run.steps.open = False
     return run
@@ -317,7 +322,7 @@ _HANDLERS: dict[type, Callable[..., Run]] = {
 
 
 def _with_step_progress(run: Run, step: StepId, progress: StepProgress) -> Run:
-    """The run with one step's new progress, and with what it means for DNS."""
+    """Sets one step's progress, and updates the run's flags that say whether DNS or a database role may have changed."""
     if _is_draft(run):
         run.steps[step] = progress
     else:

@@ -116,7 +116,9 @@ def verify(
 def verify_anchors(
     lines: Iterable[StoredJournalLine], anchors: Iterable[tuple[int, str]]
 ) -> ChainFault | None:
-    """Whether every anchor (sequence, hash) noted elsewhere is still in the journal; finds truncation and rewriting."""
+    """Returns the first fault among the `anchors`, or None. An anchor is an entry's sequence number and hash, recorded outside the
+    journal, so it reveals a truncated or rewritten journal.
+    """
     wanted = dict(anchors)
     found = {line.sequence: line.hash for line in lines if line.sequence in wanted}
     return next(_anchor_faults(wanted, found), None)
@@ -139,13 +141,18 @@ def _anchor_faults(wanted: dict[int, str], found: dict[int, str]) -> Iterator[Ch
 
 
 class ChainCheck:
-    """Verifies a whole journal, page by page. `deleted`: the number of first entries that it lacks."""
+    """Verifies a whole journal, page by page. `head` and `hash` identify the last verified entry, and `deleted` counts the entries
+    missing at the start.
+    """
 
     def __init__(self, install_id: str) -> None:
         self.head, self.hash, self.deleted = 0, genesis(install_id), 0
 
     def fault_in(self, page_after: Callable[[int], Sequence[StoredJournalLine]]) -> str:
-        """Returns "" if the chain holds. Its first entries may be missing only if a later one says that a retention deleted them."""
+        """Describes the first break in the chain, or returns "". `page_after` gives the lines after a sequence number.
+
+        The oldest entries may be missing only if a later entry says that a retention cleanup deleted them.
+        """
         excused = 0
         while lines := page_after(self.head):
             if not self.head and lines[0].sequence > 1:

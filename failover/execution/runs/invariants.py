@@ -1,5 +1,8 @@
-"""Checks the journal of a run for broken invariants (I2, I10, I13, I15, I16, I18, I19, I22, I23, I30). Used by run reports
-and tests.
+"""Audits a run's journal entries for broken safety invariants, such as a change that was applied twice. Used by run reports and
+tests.
+
+Each change must be announced in the journal (an "intent") before its result (an "effect"), and a leader's number ("epoch") must
+never decrease. The invariants checked are I2, I10, I13, I15, I16, I18, I19, I22, I23 and I30 of docs/development/invariants.md.
 """
 
 from collections.abc import Iterable, Iterator

@@ -22,7 +22,7 @@ COMMANDS = {
 }
 
 FLAGS = {"soak": "--all-at-once", "data": "--with-data", "not-ours": "--adopt"}
-"""Rules that a flag of their own overrides."""
+"""The safety rules that have a dedicated flag, instead of `--override RULE`."""
 
 
 def command_line(kind: RunKind, domain: str, applications: Iterable[str], options: Iterable[str] = ()) -> str:

@@ -1,5 +1,7 @@
-"""The ledger lists, by cluster and UID, the objects that failover created or adopted. It is built from the journal, so is never
-ahead of it.
+"""Tracks, by cluster and UID, the Kubernetes objects that failover created or adopted, and may therefore change or delete.
+
+This "ledger" is built from the journal, so it is never ahead of it. In the journal, an "intent" announces a change and an
+"effect" gives its result.
 """
 
 from collections.abc import Iterator, Mapping
@@ -12,14 +14,15 @@ from failover.model.objects import ObjectAction, ObjectRef, OwnedObject, Progres
 from failover.model.steps import ObjectStep, WaitObjectStep
 
 OUTCOMES = {"job-failed": Progress.FAILED, "job-unknown": Progress.UNKNOWN}
-"""The end of a Job, by the code with which the wait for it failed."""
+"""Maps the failure code of a step that waited for a Job to that Job's outcome."""
 
 
 @dataclass(slots=True)
 class ObjectLedger:
-    """`owned`: by cluster, then by object. `changed`: clusters whose rows differ from what was saved.
+    """The objects that failover manages, in `owned` by cluster and object.
 
-    `unanswered`: intents to create or adopt an object whose outcome is unknown. They outlast their run.
+    `changed` names the clusters with unsaved changes. `unanswered` holds the intents to create or adopt an object whose outcome
+    is unknown; they outlast their run.
     """
 
     owned: dict[ClusterName, dict[ObjectRef, OwnedObject]] = field(default_factory=dict)
@@ -62,7 +65,9 @@ class ObjectLedger:
         self.changed.add(cluster)
 
     def note_done(self, run: Run, done: StepDone) -> None:
-        """Record a finished step: drop an object that was deleted or released, or assign it to its new application."""
+        """Records a finished step. Drops an object that was deleted or is no longer managed, or assigns it to the application that
+        takes it over (`heir`).
+        """
         step = run.plan.by_id.get(done.step)
         if isinstance(step, WaitObjectStep):
             self._note_outcome(step, Progress.READY)

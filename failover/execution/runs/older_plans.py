@@ -1,4 +1,8 @@
-"""Derives the baseline (`resting`) replicas from a plan written by an older release, which has only placements and steps."""
+"""Derives baseline replica counts from a journaled plan that an older version of failover wrote.
+
+A baseline (`resting`) is a workload's normal count in a cluster, which a failback restores. Current plans list the baselines.
+Older plans have only steps and "placements": the count `before` and `after` the run, and sometimes the baseline as `own`.
+"""
 
 from collections.abc import Iterator
 
@@ -10,7 +14,9 @@ from failover.model.steps import ScaleField
 
 
 def baselines_in_older_plan(run: Run, records: BaselineRecordMap) -> list[BaselineReplicas]:
-    """The rows that the plan would record. `records`: those of all earlier runs."""
+    """Returns the baselines that the run's plan would list in the current format. `records` are the baselines after all earlier
+    runs.
+    """
     plan = run.plan
     autoscaled = {step.workload for step in plan.scales if step.field is ScaleField.AUTOSCALER_MIN}
     rows = list(_placement_rows(run))

@@ -1,7 +1,9 @@
 """Decides whether a command reached the state that it was asked for, and names what is missing and the next command.
 
-The journal calls a run `done` when all its steps are. The outcome also counts what the plan could not include: applications that
-are left out or held back, objects that are not applied, replicas without a place, clusters that do not answer.
+The journal calls a run `done` when all its steps are. The outcome also counts what the plan could not include: applications
+that are left out or held back, objects that are not applied, replicas that fit nowhere, clusters that do not answer. Each is a
+"shortfall". For example, an evacuation that finds capacity for only 3 of 4 replicas is `partial`, although every step
+succeeded. A `part` is one application's share of the plan, and an object's `standing` says how it compares with its manifest.
 """
 
 import re
@@ -80,7 +82,9 @@ ONE_TIME_OVERRIDES = ("busy", "job-unknown", "job-unproven")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Shortfall:
-    """One part of the wanted state that is not reached. `code`: the rule or standing behind it. `application`: "" for all."""
+    """One thing that a command did not achieve. `code` is the safety rule or object status that caused it. `application` is empty
+    if it concerns all.
+    """
 
     application: str
     code: str

@@ -11,9 +11,9 @@ from failover.model.steps import ConditionStep, ObjectStep
 
 
 def proving_runs(runs: Iterable[Run]) -> dict[ApplicationName, tuple[str, RunId, bool]]:
-    """For each application: the version that a person deployed last, the run that decides about it, and whether it is proven.
+    """Maps each application to (the version that a person deployed last, the deploy run that counts, whether it is proven).
 
-    One rollout that succeeded proves a version. A later deploy of the same version that fails does not undo that.
+    One successful rollout proves a version. A later deploy of the same version that fails does not undo that.
     """
     found: dict[ApplicationName, tuple[str, RunId, bool]] = {}
     for run in runs:

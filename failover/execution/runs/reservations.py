@@ -19,11 +19,11 @@ def changed_applications(plan: Plan) -> frozenset[ApplicationName]:
 
 
 def busy_applications(run: Run) -> tuple[ApplicationName, ...]:
-    """All applications that a run locks, including those that shed replicas for others.
+    """Lists the applications that a run locks, including those that it scales down to free capacity for others.
 
-    An application left out when the run was widened stays locked while its steps are in progress. A stopping run locks only
-    applications not yet at a safe point. An outage run releases an application with an unreadable zone once its changes end, so
-    that the next plan can move those DNS names without waiting for other applications.
+    An application dropped when the plan was extended stays locked while its steps are in progress. A stopping run locks only
+    applications not yet at a safe point. In an outage, an application with an unreadable DNS zone is unlocked once its changes
+    end, so that the next plan can move those DNS names without waiting for other applications.
     """
     if is_stopping(run):
         return tuple(sorted(unfinished_applications(run)))
@@ -35,6 +35,7 @@ def busy_applications(run: Run) -> tuple[ApplicationName, ...]:
 
 
 def _is_over(run: Run, application: ApplicationName) -> bool:
+    """Whether every step that changes this application is done or has failed."""
     return all(
         run.steps[step.id].state in (StepState.DONE, StepState.FAILED)
         for step in run.plan.steps
