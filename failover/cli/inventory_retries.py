@@ -1,4 +1,8 @@
-"""Retries cluster inventories (`readings`) for a command without a controller, when this machine probably caused the timeout."""
+"""Reads clusters again after a timeout that this machine probably caused.
+
+A command that runs without a controller must first list each cluster's nodes and workloads (its inventory). On an overloaded
+machine those requests can time out although the cluster is healthy.
+"""
 
 import asyncio
 import time

@@ -23,7 +23,10 @@ from failover.store.reader import has_store, open_reader
 from failover.store.schema import FILE_NAME
 
 MARK = "restore"
-"""The Secret failover-restore exists in each controller's cluster from the first deletion until the backup is in place."""
+"""Names the Secret `failover-restore`, which marks an unfinished restore.
+
+It exists in each controller's cluster from the deletion of the old store until the backup is in place.
+"""
 UNFINISHED = (
     "The restore is incomplete, and the earlier store may already be deleted: do not "
     "count on a failover. Run the same command again to continue."
@@ -31,7 +34,7 @@ UNFINISHED = (
 RESTORED = (
     "The backup was restored. Run `failover install` without --restore to finish checking the installation."
 )
-"""The last sentence of a command that stops before, or after, the controllers have the backup."""
+"""The advice printed when a restore stops early: `UNFINISHED` before the controllers have the backup, `RESTORED` afterwards."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -94,7 +97,7 @@ def _advice(given: Path, layout: Layout) -> str:
 
 
 def revoked_tokens(store: Path, policy: Policy) -> set[str]:
-    """The digests of users' tokens that pushes into this store have removed. Raises Stop if the policy has one of them."""
+    """Return the digests of the user tokens that this store records as revoked. Raises Stop if `policy` would bring one back."""
     with open_reader(store) as reader:
         revisions, users = reader.document(REVISIONS_KEY) or (), reader.document(USERS_KEY) or ()
     in_force = {digest for one in users for digest in one["token_sha256"]}

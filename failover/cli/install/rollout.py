@@ -1,4 +1,9 @@
-"""Rolls out new Helm values and Secrets: first to controllers that are down, then to standby controllers, then to the leader."""
+"""Rolls out new Helm values and Secrets for `failover install`, in an order that keeps etcd's quorum.
+
+Controllers that are down come first, then each standby controller, then the leader (`acting`), then clusters without a
+controller. A `Site` is one cluster of the installation, a `part` is a component that runs there, and a member is an etcd
+member.
+"""
 
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -101,6 +106,7 @@ class Rollout:
         return next((name for name, hello in self._hellos().items() if hello["acting"]), "")
 
     def _change(self, sites: Sequence[Site], *, only_running: bool = False) -> None:
+        """Apply changed Helm values, unless `only_running`, and restart the pods whose Secrets have changed."""
         changing = [one for one in sites if not only_running and self._differs(one)]
         for site in changing:
             render.line(f"{site.name}: starting {', '.join(site.parts) or 'nothing'}")
@@ -213,9 +219,11 @@ class Rollout:
         self.empty(new)
 
     def empty(self, *sites: Site) -> None:
-        """Deletes the volume claims and pods of controllers and members. With GitOps the StatefulSets stay, and create new ones.
+        """Erase the store in these clusters, by deleting the PersistentVolumeClaims and pods of their controllers and etcd
+        members.
 
-        All claims go before any pod does, so that no old member of etcd starts again beside a new one.
+        With GitOps the StatefulSets stay, and create new ones. All claims go before any pod does, so that no old etcd member
+        starts again beside a new one.
         """
         claims = {site: site.volumes() for site in sites}
         pods = {site: _pods_on_volumes(site) for site in sites}

@@ -1,4 +1,8 @@
-"""Creates the controllers' Services first, because certificates and values need their addresses."""
+"""Creates the controllers' Kubernetes Services as an early step of `failover install`.
+
+The TLS certificates and the final Helm values need the load balancers' addresses. So the chart is first installed with
+`servicesOnly: true`, and the controllers follow once the addresses are known.
+"""
 
 from failover.cli.install.options import InstallOptions
 from failover.cli.install.rollout import apply_all

@@ -206,6 +206,7 @@ class Site:
         ]
 
     def outdated_pods(self) -> list[Data]:
+        """Return the pods that need a restart, because their Secret changed after they started."""
         noted = ",".join(
             one["metadata"].get("annotations", {}).get(RESTART_ANNOTATION, "") for one in self.secrets()
         )
@@ -218,7 +219,7 @@ class Site:
         return self.get(f"{APPS}/{WORKLOADS[part]}/failover-{part}")
 
     def volumes(self) -> dict[str, str]:
-        """The uid of each claim, by its name."""
+        """Return the uid of each of failover's PersistentVolumeClaims, by name."""
         found = (one["metadata"] for one in self.items(f"{CORE}/persistentvolumeclaims?{FAILOVER_SELECTOR}"))
         return {one["name"]: one["uid"] for one in found}
 

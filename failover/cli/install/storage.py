@@ -1,4 +1,8 @@
-"""Manages the store's volumes: checks a cluster's StorageClass, proposes one if needed, and enlarges volumes."""
+"""Manages the state store's volumes for `failover install`: checks the StorageClass, proposes one if needed, and enlarges volumes.
+
+A `Site` is a cluster of the installation. Two components (`parts`) have a volume there, the controller and etcd. A claim is a
+PersistentVolumeClaim, and values are Helm values.
+"""
 
 from collections.abc import Iterator
 from functools import partial
@@ -57,7 +61,7 @@ def has_only_unbound_claims(site: Site) -> bool:
 
 
 def changed_claims(site: Site) -> list[str]:
-    """The parts whose StatefulSet has another size or class than the values."""
+    """Return the components whose installed volume size or StorageClass differs from the desired Helm values."""
 
     def claim(values: Data, part: str) -> tuple[object, object]:
         return merged(chart_defaults(), values)[part]["storage"], values.get("storageClass", "")
@@ -70,6 +74,7 @@ def changed_claims(site: Site) -> list[str]:
 
 
 def storage_obstacles(site: Site, *, restores: bool) -> Iterator[str]:
+    """Yield a message for each storage problem that prevents the installation. `restores`: `--restore` will recreate the volumes."""
     unbound = has_only_unbound_claims(site)
     if site.controller and (unbound or restores or len(site.volumes()) < 1 + ("etcd" in site.parts)):
         yield from _unusable_class(site)

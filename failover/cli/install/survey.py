@@ -1,4 +1,9 @@
-"""Decides which clusters get which components of failover, and rejects layouts that cannot work. Changes nothing."""
+"""Decides which clusters (`sites`) get a controller or a vantage in `failover install`. Changes nothing.
+
+An installation has one controller, or three in three regions; other layouts are rejected. Each remaining region gets a vantage.
+A witness is a small cluster that runs a controller but no applications, as the third site of a two-region fleet. A release is
+failover's Helm release.
+"""
 
 import shlex
 from collections.abc import Iterator, Sequence
@@ -49,7 +54,7 @@ class Layout:
 
 
 def by_site(sites: Sequence[Site], given: Sequence[str], option: str) -> dict[Site, list[str]]:
-    """The values of an option that takes `CLUSTER=VALUE`, or a value for all. Raises Stop."""
+    """Group an option's values by cluster: `east=VALUE` applies to `east`, and a plain `VALUE` to every cluster. Raises Stop."""
     found: dict[Site, list[str]] = {one: [] for one in sites}
     for text in given:
         name, _, value = ("", "", text) if Path(text).is_file() else text.rpartition("=")

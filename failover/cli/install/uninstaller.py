@@ -1,4 +1,8 @@
-"""`failover uninstall`: removes the releases. Applications, the namespace, the account and the fence stay."""
+"""Implements `failover uninstall`, which removes failover's Helm release from each cluster.
+
+With `--with-data`, it also deletes the store's volumes and the Secrets. Applications keep running. failover's namespace, its
+service account, and the fence that rejects a former leader's changes all stay.
+"""
 
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress

@@ -1,6 +1,7 @@
-"""Derives an application's `probe` from its routes, and tries it in every cluster that runs the application.
+"""Proposes an application's health `probe` for `failover init`, based on the Ingresses and HTTPRoutes that lead to its pods.
 
-A failing probe can move clients, so `failover init` writes only one that has passed everywhere.
+Each candidate request is tried in every cluster that runs the application. A failing probe can later move traffic away, so
+`init` writes only a probe that has passed everywhere.
 """
 
 import asyncio
@@ -44,7 +45,11 @@ Routes = Mapping[str, Sequence[IngressRoute]]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProposedProbe:
-    """`probe`: the fields for the policy, or None if none could be derived. `findings`: where it passed, or where and why it did not."""
+    """A candidate probe, and the result of trying it.
+
+    `probe`: the fields for the policy, or None if none could be derived. `source`: the Ingress or HTTPRoute it came from.
+    `findings`: messages that say where it passed, or where and why it did not.
+    """
 
     findings: tuple[str, ...]
     probe: Mapping[str, Any] | None = None
@@ -115,7 +120,7 @@ def _routes_to(
 
 
 def _most_promising(serving: Mapping[str, Mapping[RouteRequest, IngressRoute]]) -> list[IngressRoute]:
-    """Prefers what most clusters route, then an exact host, then the shortest path, then HTTPS.
+    """Return the routes worth trying, best first: those that most clusters have, then exact hosts, short paths and HTTPS.
 
     Plain HTTP is left out where a route declares HTTPS for the same host: it would pass while clients fail on the certificate.
     """

@@ -22,9 +22,10 @@ ANSWER_MAX_S = 20.0
 
 
 async def find_contexts(place: Place, kubeconfig: str, uids: Mapping[str, str]) -> dict[str, str]:
-    """The context for each cluster that has one. `uids`: the clusters' identities, "" if unknown. Raises LocalFault.
+    """Map cluster names to contexts in `kubeconfig`, omitting clusters that have none. Raises LocalFault.
 
-    It contacts contexts with unrelated names only for a cluster whose name leads to no context, or to another cluster.
+    `uids`: each cluster's identity, the UID of its kube-system namespace; "" if unknown. Contexts are matched by name first.
+    The other contexts are contacted only if that finds no context, or one that leads to a different cluster.
     """
     contexts = [name for kind, name in load(split_path_list(kubeconfig)).entries if kind == "context"]
     found = {name: context for name in uids if (context := _context_by_name(place, name, contexts))}

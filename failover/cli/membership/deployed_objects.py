@@ -1,4 +1,9 @@
-"""Reads each cluster's deployed and pending objects from the store, so that `join` keeps the permissions that they need."""
+"""Reads from the store which Kubernetes objects failover has deployed, or has yet to deploy, to each cluster.
+
+`failover join` uses this to keep the permissions for those objects. For example, a CronJob that was removed from the manifests
+of `shop` may still exist in `east`, where failover must remain able to delete it. A `Release` is one deployed version of an
+application.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
@@ -21,7 +26,11 @@ from failover.store.reader import NoStore, has_store
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeployedObjects:
-    """The last deploy of each application, the applications that a person has deleted since, and the ledger."""
+    """What the store knows about deployed objects.
+
+    `deployed`: the last deploy of each application. `deleted`: the applications that a person has deleted since. `ledger`: the
+    list of objects that failover manages in each cluster.
+    """
 
     deployed: Mapping[ApplicationName, Deployed] = field(default_factory=dict)
     deleted: frozenset[ApplicationName] = frozenset()
