@@ -1,4 +1,9 @@
-"""The fields of a CloudNativePG Cluster that hold its role and its fence. Only a move of the database changes them, never a deploy."""
+"""Keeps a deploy from undoing a database failover in a CloudNativePG Cluster object.
+
+Each such object is one "member" of a replicated database. Its "role" (primary or standby) is in `spec.replica`, and its "fence"
+is an annotation that stops its instances. Only a move of the database changes these fields: after the primary moved from `east`
+to `west`, a manifest that still names `east` does not move it back.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -40,7 +45,7 @@ def is_standby_database(name: str, replica: Mapping[str, Any] | None) -> bool:
 
 
 def with_live_role(sent: dict[str, Any], live: Mapping[str, Any]) -> dict[str, Any]:
-    """The body of a member's Cluster, with the role and the fence that it has now.
+    """Returns the manifest `sent` with the role and fence of the `live` object.
 
     A Cluster without `replica.primary` has never been moved. It takes the manifest's fields if they mean the same role.
     """

@@ -1,4 +1,8 @@
-"""Sends raw API requests for database drivers: to objects outside the `Cluster` interface, and to pods through `pods/proxy`."""
+"""Sends raw Kubernetes API requests for database drivers: to objects outside the `Cluster` interface, and to pods through
+`pods/proxy`.
+
+A write needs a `permit`: the leader's time-limited authorization, which carries the leader's number (epoch).
+"""
 
 import json
 from collections.abc import Awaitable, Callable, Iterable
@@ -73,7 +77,9 @@ class DirectRequests:
         return await self._request_pod(method, path, json.dumps(body).encode(), READ_TIMEOUT_S, permit)
 
     async def try_pod(self, method: str, path: str, body: Any) -> ApiResponse:
-        """A request that the pod is known to refuse after it has checked the caller. Raises as `read_from_pod`."""
+        """Tests access to a pod with a request that the pod is known to refuse after it has checked the caller. Raises as
+        `read_from_pod`.
+        """
         return await self._request_pod(method, path, json.dumps(body).encode(), READ_TIMEOUT_S, None)
 
     async def missing(self, permissions: Iterable[RbacPermission]) -> list[PermissionProblem]:

@@ -1,5 +1,7 @@
-"""Names and messages of a cluster's fence: a ConfigMap that holds the highest epoch, and an admission policy that rejects writes
-with a lower one.
+"""Names and messages of a cluster's "fence", which keeps a former leader from changing the cluster.
+
+Each new leader gets a higher number, its "epoch", and writes it into a ConfigMap. An admission policy rejects failover's writes
+with a lower epoch: a fence at 8 rejects the leader of epoch 7.
 """
 
 from typing import Any

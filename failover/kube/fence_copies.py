@@ -1,4 +1,8 @@
-"""Reads and writes "copies": data that the controller keeps in extra keys of a cluster's fence ConfigMap. Never changes the epoch."""
+"""Reads and writes "copies": backups of controller state, such as baseline replica counts, that are kept in a cluster.
+
+Each copy is an extra key in the fence ConfigMap. That ConfigMap's main job is to hold the newest leader's number (epoch), so
+that former leaders are rejected. This module never changes the epoch.
+"""
 
 from typing import Any
 
@@ -10,15 +14,15 @@ from failover.model.permit import Permit
 
 
 async def read_copy(requests: DirectRequests, key: CopyKey) -> str:
-    """See `Cluster.read_copy`."""
+    """Returns the copy under `key`, or an empty string. Raises NotFound without the ConfigMap."""
     return _text_in(await requests.get(FENCE_PATH), key)
 
 
 async def write_copy(
     requests: DirectRequests, permit: Permit, cluster_uid: str, key: CopyKey, before: str, after: str
 ) -> None:
-    """See `Cluster.write_copy`. No admission policy checks this write, so the epoch is compared here, and `resourceVersion`
-    ensures that it has not changed since.
+    """Replaces the copy `before` with `after`; see `Cluster.write_copy`. No admission policy checks this write, so the epoch is
+    compared here, and `resourceVersion` ensures that it has not changed since.
     """
     fence, name = await requests.get(FENCE_PATH), permit.target
     if key.fenced and (epoch := epoch_of(fence) or 0) > permit.epoch:

@@ -1,7 +1,8 @@
-"""Gives the id-token of a person's `auth-provider: oidc`. The official `kubernetes` client refreshes an expired one.
+"""Supplies the id-token for a person's kubeconfig that uses `auth-provider: oidc`, as when they run `failover join`.
 
-The client gets a copy of one user, never the file. Left to itself it would trust any issuer, refresh a token that is valid
-for five more minutes, and rewrite the kubeconfig without its comments.
+The official `kubernetes` library (the "client") refreshes an expired token. It gets a copy of one user entry, never the file.
+Left to itself it would trust any issuer, refresh a token that is valid for five more minutes, and rewrite the kubeconfig
+without its comments.
 """
 
 import base64
@@ -48,7 +49,7 @@ def oidc_credential(user: ConfigEntry, now: float) -> Credential:
 
 
 def _settings(user: ConfigEntry) -> ConfigEntry:
-    """The provider's `config` as the file has it now: kubectl and helm refresh tokens too."""
+    """Reads the provider's `config` from the file again, because kubectl and helm may have refreshed the tokens."""
     provider = load([str(user.file)]).entry("user", user.name).fields.get("auth-provider")
     config = provider.get("config") if isinstance(provider, dict) else None
     if not isinstance(config, dict):
@@ -113,7 +114,9 @@ def _issuer_ca_bundle(settings: ConfigEntry) -> str:
 
 
 def _refresh(config: Mapping[str, str]) -> tuple[BaseException | None, dict[str, Any]]:
-    """The client's error, and the token endpoint's answer with its `status`. The client has no deadline, so it gets a thread."""
+    """Has the client refresh the token. Returns the client's error, if any, and the token endpoint's response with its HTTP
+    `status`. The client has no timeout, so it runs in a thread.
+    """
     from kubernetes.client import Configuration
     from kubernetes.config import kube_config
 

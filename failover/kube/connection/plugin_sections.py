@@ -68,7 +68,9 @@ def _check_mode(section: Mapping[str, Any], version: str, place: str) -> None:
 
 
 def _allowed_command(command: str, user: ConfigEntry, allowed: Sequence[str]) -> str:
-    """The absolute path. A bare name means the path with that name that the policy allows, wherever PATH would lead."""
+    """Returns the plugin's absolute path. A bare name is looked up among the paths that the policy allows, not in PATH. Raises
+    LocalFault if the plugin is not allowed.
+    """
     if "/" in command:
         path = os.path.normpath(resolve_relative_to(user.file, command))
         found = path if path in map(os.path.normpath, allowed) else ""

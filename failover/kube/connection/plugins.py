@@ -63,13 +63,13 @@ async def run_plugin(plugin: ExecPlugin, target: str, clock: Clock) -> Credentia
         raise LocalFault(f"the credential plugin {plugin.command} {error}", target=target) from None
 
 
-def environment_for(plugin: ExecPlugin, managed: Mapping[str, str]) -> dict[str, str]:
+def environment_for(plugin: ExecPlugin, inherited: Mapping[str, str]) -> dict[str, str]:
     """The variables that a plugin sees."""
     spec: dict[str, Any] = {"interactive": False}
     if plugin.cluster_info:
         spec["cluster"] = json.loads(plugin.cluster_info)
     info = {"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec}
-    passed_on = {name: value for name, value in managed.items() if not name.startswith(FAILOVER_ENV_PREFIX)}
+    passed_on = {name: value for name, value in inherited.items() if not name.startswith(FAILOVER_ENV_PREFIX)}
     return passed_on | dict(plugin.environment) | {"KUBERNETES_EXEC_INFO": json.dumps(info)}
 
 

@@ -1,7 +1,8 @@
 """Works out from an API server's error message who refused a request.
 
-A missing permission, an admission webhook, a quota and the fence all give 403 or 422, and differ only in the text of the
-Status. The patterns are those of `k8s.io/apiserver` (packages `responsewriters`, `admission` and `util/webhook`).
+A missing permission, an admission webhook, a quota and the "fence" all give 403 or 422, and differ only in the text of the
+Status. The fence is failover's own admission policy, which rejects a former leader by its outdated number (epoch). The patterns
+are those of `k8s.io/apiserver` (packages `responsewriters`, `admission` and `util/webhook`).
 """
 
 import re

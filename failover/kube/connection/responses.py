@@ -1,4 +1,9 @@
-"""Translates the HTTP errors and broken connections of API servers into our errors."""
+"""Translates the HTTP errors and broken connections of Kubernetes API servers into failover's exceptions.
+
+The exception tells the caller whether a write may have taken effect. For example, a plain HTTP 500 is `Unavailable` for a read,
+but `OutcomeUnknown` for a write. `LocalFault` means a problem on failover's side, such as refused credentials. `target` is the
+cluster's name.
+"""
 
 import asyncio
 import json
@@ -51,7 +56,9 @@ class AnswerTooLarge(Unavailable):
 
 
 class FenceUnreadable(Unavailable):
-    """Our admission policy is in force, and refused a change because it could not compare epochs."""
+    """failover's admission policy against former leaders refused a change, because it could not compare the leader numbers
+    (epochs).
+    """
 
 
 class AdmissionUndecided(Unavailable):
@@ -63,7 +70,9 @@ class NoAnswer(Unavailable):
 
 
 class Forbidden(LocalFault):
-    """403, by the API server or by something in front of it. `right`: such as `list services in namespace shop`."""
+    """HTTP 403, from the API server or something in front of it. `right` names the missing permission, such as `list services in
+    namespace shop`.
+    """
 
     def __init__(self, sentence: str, *, target: str = "", right: str = "") -> None:
         self.right = right or f"make this request ({sentence.removeprefix(f'{target}: ')})"
