@@ -20,7 +20,9 @@ ERRORS_KEPT = 500
 async def run_in_pod(
     transport: Transport, pod: str, container: str, command: Sequence[str], take: Callable[[bytes], object]
 ) -> None:
-    """`pod`: its path in the API. `take` gets the standard output. Raises TargetError unless the command ends with 0."""
+    """Runs `command` in a container, and passes its standard output to `take`. `pod` is the pod's API path. Raises TargetError
+    unless the command exits with 0.
+    """
     words = [("container", container), ("stdout", "true"), ("stderr", "true")]
     query = urlencode([*words, *(("command", one) for one in command)])
     target, name, errors, outcome = transport.target, pod.rpartition("/")[2], b"", b""

@@ -1,4 +1,7 @@
-"""Creates, replaces and revokes the tokens of failover's ServiceAccount in a cluster."""
+"""Creates, replaces and revokes the tokens with which the controller logs in to a cluster as failover's ServiceAccount.
+
+The requests use the credentials of the cluster's "owner": the administrator who runs `failover join`.
+"""
 
 import asyncio
 import base64

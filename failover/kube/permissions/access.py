@@ -1,5 +1,7 @@
-"""Asks an API server which permissions (`rights`) the caller has. One SelfSubjectRulesReview per namespace answers any number of
-checks.
+"""Asks an API server which RBAC permissions the caller has, and describes missing ones for people.
+
+A permission (`right`) is the tuple (verb, group, resource, subresource, namespace, name). One SelfSubjectRulesReview per
+namespace answers any number of checks.
 """
 
 from collections.abc import Iterable
@@ -45,7 +47,9 @@ class GrantedPermissions:
         return [right for right in permissions if not await self.allows(right)]
 
     async def lacking_for(self, delegation: DelegatedRules) -> list[RbacPermission]:
-        """The permissions that are missing to write a role or binding. Only permissions granted through RBAC count."""
+        """Returns the permissions that the caller lacks to write a role or binding. Kubernetes lets a caller grant only what it
+        holds through RBAC itself, unless it has the permission `delegation.instead`.
+        """
         wanted = (right for rule in delegation.rules for right in rule.rights(delegation.source.namespace))
         found = [right for right in wanted if not await self._granted_by_rbac(right)]
         return found if found and not await self.allows(delegation.instead) else []

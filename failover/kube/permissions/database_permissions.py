@@ -1,5 +1,7 @@
-"""The permissions (`rights`) that the controller needs for databases. Each is limited to named objects: the database members, and
-the workloads that restart when the writer moves.
+"""Lists the RBAC permissions that the controller needs to fail over databases.
+
+Each permission is limited to named objects: the "members" (a database's installation in each cluster), and the workloads that
+restart when the primary moves. A permission is the tuple (verb, group, resource, subresource, namespace, name).
 """
 
 from collections.abc import Iterable, Iterator

@@ -1,5 +1,8 @@
-"""Grants failover its permissions (`rights`) in a cluster and revokes unneeded ones, using the credentials of the cluster's owner.
-See `spare_roles` for spare roles.
+"""Grants the controller its RBAC permissions in a cluster, with the credentials of the cluster's administrator (the "owner").
+
+`grant` also revokes what is no longer needed, while `plan_addition` and `apply_addition` only add. A "spare role" is an unbound
+ClusterRole with the rules of one namespace's Role. The controller binds it to get its permissions in a namespace that it has
+created or recreated. A namespace with a spare role is "restorable".
 """
 
 import asyncio
@@ -98,7 +101,9 @@ async def _application_roles(cluster: OwnedCluster) -> list[RbacObject]:
 async def without_future_namespaces(
     cluster: OwnedCluster, documents: Sequence[RbacObject]
 ) -> list[RbacObject]:
-    """Leaves out the Roles in absent namespaces that have a spare role. The controller creates these, with their manifests' labels."""
+    """Returns the documents without those in absent namespaces that have a spare role. The controller will create these namespaces
+    itself, with the labels from their manifests.
+    """
     future = {
         name
         for item in documents
@@ -163,7 +168,9 @@ async def controller_subject(cluster: OwnedCluster) -> RbacObject:
 async def restorable_namespaces(
     cluster: OwnedCluster, used: Iterable[str], shipped: Collection[str]
 ) -> set[str]:
-    """The namespaces that get or already have a spare role. Empty if the admission policy that confines spare roles is missing."""
+    """Returns the namespaces among `used` that have a spare role, or get one because manifests create them (`shipped`). Empty if
+    the admission policy that confines spare roles is missing.
+    """
     if not all([await cluster.read(path) for path in spare_roles.POLICY_PATHS]):
         return set()
     return {name for name in used if name in shipped or await cluster.read(spare_roles.role_path(name))}

@@ -1,4 +1,8 @@
-"""`validate --live` for clusters: uses access reviews and dry runs to check every permission (`right`) that a failover needs."""
+"""Checks for `validate --live` that the controller can work in a cluster, using access reviews and dry runs.
+
+It checks every needed permission, that each workload can be scaled, and that the "fence" works. The fence is a ConfigMap with
+the newest leader's number (epoch), plus an admission policy that rejects writes with a lower epoch.
+"""
 
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
@@ -89,6 +93,7 @@ def missing_permission_problems(
 async def _dry_runs(
     transport: Transport, reader: Reader, name: ClusterName, states: Sequence[WorkloadState]
 ) -> list[PermissionProblem]:
+    """Tries to scale each workload in a dry run, and reports what would hinder a real change."""
     problems = await _template_holders(transport, name, states)
     for state in states:
         if not state.exists:
@@ -124,7 +129,7 @@ async def _dry_runs(
 async def _template_holders(
     transport: Transport, name: ClusterName, states: Sequence[WorkloadState]
 ) -> list[PermissionProblem]:
-    """Workloads that only hold the template of a Rollout among them."""
+    """Reports listed workloads that only supply the pod template for a listed Argo Rollout, and so should not be in the policy."""
     problems = []
     for rollout in (one.ref for one in states if one.exists and one.ref.is_rollout):
         holder = workload_ref_of(await transport.get(object_path(rollout)))

@@ -1,5 +1,8 @@
-"""Builds the manifest for `failover rbac`: the minimal permissions that the policies need, and optionally the fence's admission
-policies.
+"""Builds the manifest for `failover rbac`: the minimal permissions that the controller needs for your policies.
+
+It can include the "fence": admission policies that reject writes whose leader number (epoch) is lower than the one in a
+ConfigMap. It then also includes "spare roles": unbound ClusterRoles that the controller binds to get its permissions in a
+namespace that a deploy creates.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -106,7 +109,9 @@ def shipped_namespaces(applications: Iterable[Iterable[Manifest]]) -> set[str]:
 
 
 def objects_at(manifests: Manifests, cluster: ClusterName | None) -> list[Manifest]:
-    """An application's objects with the bodies that a cluster gets; for None with every body that any cluster gets."""
+    """Returns an application's objects as `cluster` receives them. If `cluster` is None, returns every variant that any cluster
+    receives.
+    """
     if cluster is None:
         return [
             replace(item, body=body)
@@ -278,7 +283,7 @@ def _scaling_fence() -> list[dict[str, Any]]:
     """The admission policy for scaling, restarts, schedules, and database roles and fences. The epoch is in the field manager's
     name.
     """
-    managed = "has(request.options.fieldManager) && request.options.fieldManager.startsWith('failover-e')"
+    by_failover = "has(request.options.fieldManager) && request.options.fieldManager.startsWith('failover-e')"
     number = "request.options.fieldManager.matches('^failover-e[0-9]+$')"
     scales = _resources("*", "*", ["UPDATE"], ["*/scale"])
     of_keda = _resources(scaled_objects.GROUP, "*", ["UPDATE"], [scaled_objects.PLURAL, "scaledjobs"])
@@ -289,7 +294,7 @@ def _scaling_fence() -> list[dict[str, Any]]:
     members = _resources(database_roles.GROUP, "v1", ["UPDATE"], [database_roles.PLURAL])
     return _policy(
         FENCE_NAME,
-        ours=managed,
+        ours=by_failover,
         matching={"resourceRules": [scales, autoscalers, of_keda, workloads, rollouts, schedules, members]},
         number=number,
         epoch="request.options.fieldManager.substring(10)",
