@@ -1,7 +1,8 @@
-"""Keeps one cluster's nodes and pods up to date: decides when to watch, when to list, and how long to back off after an error.
+"""Keeps the controller's cache of one cluster's nodes and pods up to date, so that plans need not list them each time.
 
-A "proof" is evidence, such as a list or a watch bookmark, that the cached objects include every change up to a given time
-(`proven_mono`).
+The `Follower` decides when to watch, when to list, and how long to back off after an error. A silent watch may be broken, so
+freshness needs a "proof": evidence, such as a list or a watch bookmark, that the cache includes every change up to a given
+time. `proven_mono` is that time on the monotonic clock.
 """
 
 import asyncio
@@ -43,6 +44,8 @@ LISTS_MAX = 8
 
 
 class _ListSlots:
+    """Limits how many clusters are listed at once. `first` queues clusters that were never listed, which go before the `others`."""
+
     def __init__(self) -> None:
         self.free = LISTS_MAX
         self.first: deque[asyncio.Future[None]] = deque()
@@ -213,6 +216,7 @@ class Follower:
             await cancel_and_wait(working, hurry)
 
     async def _run_cycle(self) -> None:
+        """Lists the kinds that need it, then runs one watch, or pauses if no watch is possible."""
         awaited, due = self._is_awaited, self._clock.now().mono >= self.full_list_at
         small = len(self.pods.table) <= SMALL_CLUSTER_PODS and self.pods.proven_mono > NEVER
         everything = due or (awaited and (bool(self._unwatched) or small))
@@ -239,8 +243,10 @@ class Follower:
             await self._run_until_data_needed(self._watch(self._length_s))
 
     async def _list(self, streams: Sequence[Stream[Any]], *, compare: bool, alive: bool) -> None:
-        """Lists the streams again. An unreachable cluster takes no list slot. Nodes and pods share one slot, so their data is of
-        similar age.
+        """Lists the streams again. Nodes and pods share one list slot, so their data is of similar age.
+
+        Unless the cluster is known to be `alive`, a small read comes first, so that an unreachable cluster takes no slot.
+        `compare`: report changes that the watch has missed.
         """
         if not alive:
             await self.nodes.ask()
@@ -282,6 +288,9 @@ class Follower:
         await self._after_watch(to_beat, length_s)
 
     async def _after_watch(self, to_beat: dict[Stream[Any], float], length_s: int) -> None:
+        """Counts a miss for each stream whose proof is no newer than its time in `to_beat`. If watching is forbidden, falls back
+        to lists.
+        """
         if self._unwatched:
             self._misses = dict.fromkeys(self._streams, MISSES_MAX)
             await self._run_until_data_needed(

@@ -1,4 +1,8 @@
-"""Assembles an inventory from what was fetched. It sends nothing. An error in one namespace or kind makes only those workloads unknown."""
+"""Assembles an "inventory": the snapshot of a cluster's nodes, free capacity and workloads on which plans are based.
+
+This module sends no requests; it works on what was already fetched. An error in one namespace or kind makes only those
+workloads unknown.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -26,7 +30,9 @@ RawObject = dict[str, Any]
 
 @dataclass(slots=True)
 class WorkloadGroup:
-    """The wanted workloads of one kind in one namespace. `items`: the object or its own error; nothing for an absent one."""
+    """The requested workloads of one kind in one namespace. `items` maps each to its object, or to the error from reading it. A
+    workload that does not exist has no entry.
+    """
 
     refs: list[WorkloadRef] = field(default_factory=list)
     items: dict[WorkloadRef, RawObject | TargetError] = field(default_factory=dict)
@@ -115,7 +121,9 @@ def assemble(
 def state_of(
     cluster: str, ref: WorkloadRef, group: WorkloadGroup, around: PodEnvironment | None
 ) -> WorkloadState | TargetError:
-    """`exists` is False for a missing object. One that cannot be read is unknown, not missing: it gives an error."""
+    """Returns one workload's state, with `exists` False if it is missing. An unreadable workload is unknown, not missing, so its
+    error is returned. `around`, if given, adds details from the cluster's pods, nodes, quotas and Services.
+    """
     item = group.items.get(ref)
     if item is None:
         return WorkloadState(ref=ref, exists=False)

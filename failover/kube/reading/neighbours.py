@@ -1,4 +1,7 @@
-"""Lists the workloads of one kind in one namespace, without those that no application should list."""
+"""Lists the "siblings" of a workload: the workloads of the same kind and namespace that a policy could also protect.
+
+Workloads that do not belong in a policy's `workloads`, such as those that an operator owns, are left out.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -45,7 +45,9 @@ class MalformedObject:
 
 @dataclass(frozen=True, slots=True)
 class ListPage(Generic[T]):
-    """One page of a list. `more`: the next page's token, "" on the last page. `version`: its resourceVersion, 0 if not numeric."""
+    """One page of a list. `odd`: the objects that could not be decoded. `more`: the next page's token, "" on the last page.
+    `version`: the list's resourceVersion, 0 if not numeric.
+    """
 
     items: list[T]
     odd: tuple[MalformedObject, ...]

@@ -1,4 +1,9 @@
-"""Fetches what an inventory is made of, page by page. A list is complete, or an error."""
+"""Fetches the objects for a cluster's "inventory", the snapshot on which plans are based: nodes, pods, workloads, autoscalers,
+quotas and Services.
+
+Lists are read page by page, and either complete or raise an error. A "table" is the in-memory cache of a cluster's nodes or
+pods.
+"""
 
 import asyncio
 from collections import defaultdict
@@ -100,7 +105,9 @@ class Reader:
         return uid
 
     async def fence_epoch(self) -> int | None:
-        """The epoch in the fence ConfigMap. None if there is none or it is not valid."""
+        """Reads the newest leader's number (epoch) from the ConfigMap that locks out former leaders. None if the ConfigMap is
+        missing or invalid.
+        """
         try:
             found = await self._transport.get(FENCE_PATH)
         except NotFound:
@@ -118,10 +125,10 @@ class Reader:
         timeout_s: float = READ_TIMEOUT_S,
         progress: ListProgress | None = None,
     ) -> int:
-        """Returns the list's version. Gives each page of it to `take`, one per turn of the event loop.
+        """Reads a list, passes each page to `take` (one per event loop iteration), and returns the list's resourceVersion.
 
-        `accept`: another format than whole objects. `progress`: of an earlier call that broke off; this one goes on there.
-        Raises Unavailable if the list expires before its end: a part is never taken for the whole (I1).
+        `accept` requests another format than whole objects. `progress` resumes an earlier call that broke off. Raises
+        Unavailable if the list expires before its end: a partial list never counts as complete (invariant I1).
         """
 
         def read(text: bytes) -> tuple[str, int]:
@@ -163,7 +170,7 @@ class Reader:
     async def read_named(
         self, path: str, names: Collection[str], *, whole: bool = False
     ) -> dict[str, dict[str, Any]]:
-        """The objects of these names in a list, `whole` or their metadata alone; nothing for those that do not exist."""
+        """Lists `path`, and returns the objects with these names that exist. Unless `whole` is set, reads only their metadata."""
         found: dict[str, dict[str, Any]] = {}
 
         def take(page: ListPage[Raw]) -> None:
@@ -261,7 +268,9 @@ class Reader:
             extras.services[namespace] = [one for page in pages for one in page.items]
 
     async def workloads(self, refs: Sequence[WorkloadRef]) -> tuple[WorkloadState, ...]:
-        """States in the order of `refs`, without what pods and Services say. Raises TargetError unless all are known."""
+        """Reads the workloads' states in the order of `refs`, without details from pods and Services. Raises TargetError unless
+        all can be read.
+        """
         found: dict[WorkloadRef, WorkloadState] = {}
         groups = _groups(refs)
         unread = iter(groups.items())

@@ -1,7 +1,7 @@
-"""The fields of Kubernetes objects that an inventory needs.
+"""Declares the fields of Kubernetes pods and nodes that failover reads to learn a cluster's free capacity and replicas.
 
-msgspec decodes them from JSON and skips all others without making objects of them: a tenth of the time and of the memory.
-Every field may be absent or null, as the Kubernetes API leaves out what is empty.
+msgspec decodes only these fields from JSON and skips all others, which takes a tenth of the time and memory. Fields may be
+absent or null, as the Kubernetes API leaves out what is empty.
 """
 
 from msgspec import Raw, Struct

@@ -136,7 +136,7 @@ class Stream(Generic[TableT]):
         return count_mismatches(table, self.table)
 
     async def ask(self) -> None:
-        """Reads the cluster's version."""
+        """Reads the cluster's current resourceVersion. Once the watch reaches it, `proven_mono` advances to the time of this read."""
         began, reached = self._clock.now().mono, self.version
         text = await self._transport.read(f"/api/v1/{self.table.kind}?limit=1", METADATA_ONLY)
         try:
@@ -183,6 +183,7 @@ class Stream(Generic[TableT]):
                 await asyncio.Event().wait()
 
     async def _follow(self, length_s: int, until_mono: float) -> None:
+        """Applies one watch's events to the table. May stop early once the table is proven fresh as of `until_mono`."""
         ends = self._clock.now().mono + length_s - SHORT_WATCH_S
         async with aclosing(self._events(self.version, length_s)) as found:
             async for event, version in found:

@@ -1,4 +1,8 @@
-"""The nodes and the pods of one cluster, with just what planning needs of each. A list fills a table, and a watch changes it."""
+"""In-memory caches ("tables") of one cluster's nodes and pods, from which its free capacity is computed.
+
+They keep only the fields that planning needs. A list request fills a table, and watch events update it. Malformed objects do
+not fail the table: `odd()` returns a warning for each.
+"""
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from sys import intern
@@ -52,7 +56,9 @@ def count_mismatches(one: ObjectTable[T], other: ObjectTable[T]) -> int:
 
 
 class NodeTable:
-    """By name: a node that takes pods, None for one that takes none, or why it cannot be read."""
+    """A cluster's nodes by name. Each value is a `ReadyNode`, None if the node accepts no pods, or an error message if it cannot
+    be parsed.
+    """
 
     kind: ClassVar[str] = "nodes"
     selector: ClassVar[str] = ""
@@ -91,9 +97,10 @@ class NodeTable:
 
 
 class PodTable:
-    """Each pod's node and requests, their sums for each node, and more of the pods of some workloads.
+    """Holds each pod's node and resource requests, and their totals per node. Pods of the given `workloads` are kept in more
+    detail.
 
-    A pod holds its place until it is gone, also while it terminates. `put` raises TooManyPods.
+    A terminating pod counts until it is gone. `put` raises TooManyPods.
     """
 
     kind: ClassVar[str] = "pods"
@@ -133,6 +140,7 @@ class PodTable:
         self._count(*row, 1)
 
     def _row(self, key: Hashable, pod: Pod) -> tuple[str, PodRequests]:
+        """Returns the pod's node and requests, and stores its details if it belongs to one of the workloads."""
         if (replica := self.reading.of(pod)) is not None:
             self._replicas[key] = replica
         if pod.spec is None or not (node := pod.spec.node_name):
@@ -162,6 +170,7 @@ class PodTable:
         return node, FULL_NODE_REQUESTS
 
     def _count(self, node: str, requests: PodRequests, sign: int) -> None:
+        """Adds the requests to the node's totals, or subtracts them if `sign` is -1."""
         if not node:
             return
         sums = self._sums.setdefault(node, {})

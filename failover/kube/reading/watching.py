@@ -22,7 +22,9 @@ WATCH_S = 60
 
 @dataclass(slots=True)
 class Watch:
-    """`latest`: by name, the last version and whether the object is gone. `broken`: it has ended before its time."""
+    """One open watch. `latest` maps each object's name to its last resourceVersion and whether it was deleted. `over`: the watch
+    has ended. `broken`: it ended early or with an error.
+    """
 
     latest: dict[str, tuple[str, bool]] = field(default_factory=dict)
     task: asyncio.Task[None] | None = None
@@ -30,6 +32,7 @@ class Watch:
     broken: bool = True
 
     def is_ahead_of(self, state: WorkloadState) -> bool:
+        """Whether the watch has seen a change to the workload since `state` was read."""
         version, gone = self.latest.get(state.ref.name, (state.resource_version, True))
         if not state.exists:
             return not gone

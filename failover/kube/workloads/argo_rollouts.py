@@ -1,6 +1,7 @@
-"""Reads Argo Rollouts, and knows the fields of a Rollout and its Services that Argo's controller writes.
+"""Reads Argo Rollouts, and handles the fields of a Rollout and its Services that Argo's controller writes.
 
-Nothing here promotes or aborts.
+A Rollout may take its pod template from another object through `workloadRef`. That object is called the "holder" here. Nothing
+here promotes or aborts a Rollout.
 """
 
 from collections.abc import Mapping
@@ -18,7 +19,7 @@ TEMPLATE_HOLDERS = {
     "PodTemplate": "/api/v1/namespaces/{}/podtemplates/{}",
 }
 HOLDER_UNSEEN = "holderUnseen"
-"""A key that `with_template` adds to the status."""
+"""A key that `with_template` adds to the status: true if Argo has not yet seen the holder's latest generation."""
 
 Item = Mapping[str, Any]
 
@@ -55,7 +56,9 @@ def is_restarting(rollout: Item) -> bool:
 
 
 def with_live_hash(service: dict[str, Any], live: Item) -> dict[str, Any]:
-    """The body of a Service, with the version that the controller has put into its selector."""
+    """Returns a Service's manifest with the pod template hash that Argo has put into the live Service's selector, so that an apply
+    keeps it.
+    """
     version = ((live.get("spec") or {}).get("selector") or {}).get(POD_HASH)
     spec = service["spec"]
     if version is None or not isinstance(spec.get("selector"), dict):

@@ -1,6 +1,7 @@
-"""Finds workloads whose volumes only one node may write. They count as single writers unless the policy says otherwise.
+"""Reads PersistentVolumeClaims to find workloads whose volumes only one node may write.
 
-Of a stopped workload it also finds whether its volumes are in this cluster.
+Unless the policy says otherwise, such a workload is a "single writer": it must never run in two places, so automation does not
+move it. For a workload with 0 replicas, this module also finds whether its volumes exist in this cluster.
 """
 
 from collections.abc import Sequence
@@ -61,6 +62,9 @@ class Claims:
     def _with_volume_info(
         self, state: WorkloadState, mounted: Sequence[Claim], own: Sequence[Claim]
     ) -> WorkloadState:
+        """Sets `single_writer` from the `mounted` volume claims, and `has_volumes` from whether any volume claim of a stopped
+        workload (`own`) is bound.
+        """
         if any(self._one_node.get(path, True) for path in mounted):
             state = replace(state, single_writer=True)
         bound = {self._bound.get(path) for path in own}

@@ -1,7 +1,7 @@
-"""Reads, suspends and resumes CronJobs and KEDA's event consumers.
+"""Reads, suspends and resumes CronJobs and KEDA's event consumers (ScaledObjects and ScaledJobs).
 
-A CronJob that is "due once" must run in only one cluster. failover controls its `suspend` field, so an apply preserves the live
-value.
+A CronJob that is marked "due once" must run in only one cluster, such as a nightly billing job that runs in `east` and is
+suspended in `west`. failover controls its `suspend` field, so a deploy preserves the live value.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -122,6 +122,7 @@ def _path(ref: ObjectRef) -> str:
 
 
 def _state(ref: ObjectRef, item: RawObject) -> CronJobState:
+    """Parses the object. `marked`: failover is to control its suspension. `by_others`: somebody else has set the suspension field."""
     if ref.is_keda_object:
         return CronJobState(
             ref=ref,
