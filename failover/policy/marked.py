@@ -61,10 +61,11 @@ def _child_spot(spot: Spot, name: str | int) -> Spot | None:
 
 @dataclass(slots=True)
 class MarkedDocument:
-    """One document as plain data. `spot` is its position in the source, or None if it was unreadable.
+    """Holds one YAML document as plain data. `spot` is its position in the source, or None if it was unreadable.
 
-    `holes`: paths of rejected values, which are read as empty. `partial`: mappings with rejected entries. `echoes`: follow-on
-    problems of these, which are not reported. An entirely unreadable document is a single hole.
+    Three fields keep one mistake from being reported several times. `holes` has the paths of rejected values, which are read as
+    empty; an unreadable document is a single hole. `partial` has the paths of mappings with a rejected entry. `echoes` collects
+    the problems that only follow from such rejections, and are not reported.
     """
 
     source: Source
@@ -80,7 +81,9 @@ class MarkedDocument:
         return self.source.file
 
     def place(self, path: Path_, *, key: bool = False) -> tuple[int, int]:
-        """Line and column, from 1, of a value, or of the nearest parent that exists. `key`: of its key, if it has one."""
+        """Returns the 1-based line and column of the value at `path`, or of its nearest existing parent. `key` selects its key
+        instead.
+        """
         if self.spot is None:
             return 1, 1
         spot, whole = self.spot, True
@@ -93,7 +96,7 @@ class MarkedDocument:
         return self.source.place(spot[1] if key and whole else spot[0])
 
     def problem(self, path: Path_, sentence: str, *, key: bool = False, warning: bool = False) -> Problem:
-        """A located problem. `key`: about the key itself, not its value."""
+        """Builds a problem located at the value of `path`, or with `key` at its key. Adds it to `echoes` if a hole caused it."""
         line, column = self.place(path, key=key)
         made = Problem(
             file=self.file, line=line, column=column, path=dotted(path), sentence=sentence, warning=warning

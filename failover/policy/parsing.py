@@ -78,12 +78,19 @@ def did_you_mean(text: str, known: Any) -> str:
 
 
 def _problem(marked: MarkedDocument, kind: str, item: ErrorDetails) -> Problem:
+    """Converts a pydantic validation error to a problem with a plain message and a source position."""
     path: Path_ = tuple(item["loc"])
     if item["type"] == "extra_forbidden":
         name = str(path[-1])[:60]
         known = _known_keys(kind, path[:-1])
         if name.partition(":")[0] in known:
             return marked.problem(path, f"{quote_value(name)} lacks a space after the colon", key=True)
+        if kind == "Application" and name == "standby":
+            sentence = (
+                "there is no field 'standby' here; set it in an entry of `workloads`, for example "
+                "`workloads: [{namespace: shop, name: web, standby: 1}]`"
+            )
+            return marked.problem(path, sentence, key=True)
         return marked.problem(path, f"there is no field {name!r} here{did_you_mean(name, known)}", key=True)
     if item["type"] == "missing":
         return marked.problem(path, "is missing")
@@ -141,6 +148,7 @@ def _schema(kind: str) -> Any:
 
 
 def _resolve(schema: Any, node: Any) -> Any:
+    """Returns the definition that a JSON Schema node refers to with `$ref`, or else the node itself."""
     for option in node.get("anyOf", []):
         if "$ref" in option:
             node = option

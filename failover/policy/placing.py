@@ -1,4 +1,8 @@
-"""Turns the placement of a workload into one rule for each cluster, and reads time windows and prices."""
+"""Compiles the placement settings of policy documents, which say where workloads may run, into values for each cluster.
+
+For example, the entry `{domain: fleet, weight: 2}` becomes one rule with weight 2 for `east` and one for `west`. Also converts
+workload entries, resource amounts, time windows, and the settings that a cluster inherits from its failure domains.
+"""
 
 from collections.abc import Iterable, Mapping
 from decimal import Decimal
@@ -78,7 +82,7 @@ def needs_several_clusters(document: WorkloadDocument, rules: Iterable[Placement
 
 
 def workloads_of(index: FleetIndex, document: WorkloadDocument) -> list[Workload]:
-    """One workload for each name."""
+    """Compiles an entry of an Application's `workloads` into one `Workload` for each name in the entry."""
     each = document.replicas == "each"
     default = Writers.SINGLE if document.kind == "StatefulSet" and not each else Writers.MANY
     rules = resolve_placement(index, document).rules
@@ -165,6 +169,7 @@ def window_of(index: FleetIndex, document: WindowDocument) -> Window:
 
 
 def _by_cluster(index: FleetIndex, told: Mapping[str, int]) -> tuple[tuple[ClusterName, int], ...]:
+    """Expands values keyed by domain into (cluster, value) pairs. The narrowest domain of a cluster wins."""
     levels = list(DomainKind)
     domains = [(domain, value) for text, value in told.items() if (domain := index.named(text)) is not None]
     domains.sort(key=lambda pair: (levels.index(pair[0].kind), pair[0].name))

@@ -26,9 +26,12 @@ SINGLETON_KINDS = ("Fleet", "Guards")
 
 @dataclass(slots=True)
 class ReadDocuments:
-    """Documents of some files. `broken`: those that are invalid and could not be repaired.
+    """Accumulates the documents, problems and warnings of the policy files read so far.
 
-    `sure`: kind and name of the documents in `.yaml` and `.yml` files, and the file.
+    `parsed` holds the documents that are valid, if necessary after dropping invalid fields. `broken` holds the other invalid
+    documents, and `left_out` what was skipped. `sure` maps the (kind, name) of each document in a `.yaml` or `.yml` file to
+    that file, so that a copy in another type of file is skipped. `vantages_follow` and `pushes` only carry the arguments of
+    `loader.load`.
     """
 
     vantages_follow: bool = False
@@ -126,7 +129,11 @@ class ReadDocuments:
         return files
 
     def should_skip(self, marked: MarkedDocument, *, sure: bool) -> bool:
-        """Whether to skip a document, because it belongs to another program or duplicates a document in a `.yaml` file."""
+        """Whether to skip a document, because it belongs to another program or duplicates a document in a `.yaml` file.
+
+        Records the reason. `sure` says that this document is itself in a `.yaml` or `.yml` file, so it is never skipped as a
+        copy.
+        """
         if other := _foreign_kind(marked):
             self.left_out.append(SkippedPolicyFile(file=marked.file, line=marked.place(())[0], reason=other))
             return True

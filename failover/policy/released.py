@@ -1,6 +1,7 @@
-"""Adds the workloads of the deployed ("released") manifests to a policy, with the defaults derived from those manifests.
+"""Adds the workloads that were actually deployed to a policy, with the defaults derived from their manifests.
 
-A failover therefore moves the deployed workloads, even if the manifests folder has changed or cannot be read or rendered.
+A "release" is the recorded version of an application's manifests that `failover deploy` deployed. A failover must move the
+release's workloads, even if the manifests folder has since changed, or cannot be read or rendered.
 """
 
 from collections.abc import Collection, Iterable
@@ -61,7 +62,11 @@ def _default_workload(application: Application, ref: WorkloadRef) -> Workload:
 
 
 def default_mode(replicas: int | None, traits: Traits, *, several: bool) -> ReplicaMode:
-    """Returns EACH if the manifest omits `replicas`, or has 1 replica and is one of `several` workloads. Otherwise DIVIDED."""
+    """Returns how to apply a workload's replica count if the policy does not say: in full in EACH cluster, or DIVIDED among them.
+
+    The default is EACH if the manifest omits `replicas`, or if it asks for 1 replica and the application has `several`
+    workloads.
+    """
     return (
         ReplicaMode.EACH if traits.replicas_left_out or (several and replicas == 1) else ReplicaMode.DIVIDED
     )

@@ -53,7 +53,9 @@ _INT64 = range(-(2**63), 2**63)
 
 
 def kubernetes_value(text: str) -> Any:
-    """As `kubectl` reads it, by YAML 1.1: `on` and `y` are true, the file mode `0644` is octal, `08` and `1_000` are numbers."""
+    """Converts an unquoted scalar as `kubectl` does (YAML 1.1): `on` and `y` are true, `0644` is octal, `08` and `1_000` are
+    numbers.
+    """
     if text in _KUBERNETES_WORDS:
         return _KUBERNETES_WORDS[text]
     if text[0] not in "+-.0123456789" or (text[0] == "." and not _FRACTION.fullmatch(text)):
@@ -88,7 +90,10 @@ def kubernetes_key(value: Any) -> str | None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dialect:
-    """How a kind of file is read. `plain`: the value of a text without quotes. `secret`: no problem may quote a value."""
+    """Holds the YAML rules for one kind of file: policies or manifests.
+
+    `plain` converts an unquoted scalar, and `depth_max` limits nesting. With `secret`, error messages must not quote values.
+    """
 
     plain: Callable[[str], Any]
     depth_max: int
@@ -97,4 +102,4 @@ class Dialect:
 
 POLICY = Dialect(plain=plain_value, depth_max=32)
 KUBERNETES = Dialect(plain=kubernetes_value, depth_max=100, secret=True)
-"""The schema of a CustomResourceDefinition is nested 50 levels deep and more."""
+"""The rules for manifests. The depth limit is high because a CustomResourceDefinition can nest 50 levels or more."""

@@ -1,4 +1,8 @@
-"""The `team` field of an Application: what a team may push with its own token."""
+"""Defines the `team` field of an Application, which limits what the application's team may deploy with `failover app deploy`.
+
+The "platform" means the administrators who own the policy and set this field. The team sends ("pushes") its manifests and its
+own Application document from its own repository, with its own token.
+"""
 
 from typing import Annotated, Literal
 

@@ -1,5 +1,7 @@
-"""Warns of misspelt kinds and fields in objects of Kubernetes' own APIs. They are warnings because a cluster may be newer
-than the models.
+"""Warns of misspelt kinds and fields in manifests of built-in Kubernetes kinds, such as `replica` for `replicas`.
+
+Objects are compared with "models", which list the fields of API types such as `V1Container`. A mismatch is only a warning,
+because a cluster may be newer than the models.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -18,7 +20,10 @@ GROUP_TYPO_SIMILARITY = 0.93
 
 
 class BuiltInKinds(Protocol):
-    """The kinds of Kubernetes itself. A type is a model's name, `list[TYPE]`, `dict[str, TYPE]`, or anything else for a plain value."""
+    """Looks up the built-in Kubernetes kinds and their fields.
+
+    A field's type is a string: a model's name, `list[TYPE]` or `dict[str, TYPE]`. Any other string means a plain value.
+    """
 
     def kinds(self, api_version: str) -> Mapping[str, str]:
         """The model of each kind of an API; empty for an unknown API."""
@@ -70,7 +75,7 @@ def _suggest_kind(kind: str, of_its_api: Mapping[str, str]) -> str:
 
 
 def _unknown_fields(data: Any, model: str, known: BuiltInKinds) -> Iterator[tuple[Path_, str]]:
-    """Each field that its model lacks, with a sentence. Values of a wrong type are left to the API server."""
+    """Yields (path, message) for each field in `data` that the models do not know. Leaves wrong types to the API server."""
     todo: list[tuple[Path_, Any, str, str]] = [((), data, model, "")]
     while todo:
         path, value, type_, outer = todo.pop()
@@ -97,7 +102,7 @@ def _element_type(type_: str) -> str:
 
 
 def _suggest_field(key: str, fields: Mapping[str, str], outer: str, known: BuiltInKinds) -> str:
-    """The level at which a field of that name exists, or else the field that was probably meant."""
+    """Returns a hint for an unknown field: a similar name, or the nesting level where it belongs. `outer` is the parent's model."""
     near = closest_name(key, fields)
     if near and SequenceMatcher(None, key.lower()[:120], near.lower()).ratio() >= 0.8:
         return f": did you mean {near!r}?"

@@ -1,6 +1,6 @@
 """Extracts the workload properties ("traits") that the planner needs from manifests, such as whether a Service selects the pods.
 
-Also warns if a single writer ties its whole application to one cluster.
+Also warns if a single writer, a workload that must never run in two places, ties its whole application to one cluster.
 """
 
 from collections import defaultdict
@@ -21,7 +21,7 @@ _SINGLE_NODE_MODES = ("ReadWriteOnce", "ReadWriteOncePod")
 
 
 class ObjectRelations:
-    """The claims and Services among the objects of one application."""
+    """Relates an application's workloads to the PersistentVolumeClaims and Services in the same manifests."""
 
     def __init__(self, objects: Mapping[ObjectRef, ValidatedObject]) -> None:
         self._objects = objects
@@ -44,7 +44,7 @@ class ObjectRelations:
                     self._selectors[ref.namespace].append(selector)
 
     def mounts_single_node_claim(self, workload: ValidatedObject) -> bool:
-        """Whether its pods mount a claim that only one node may write."""
+        """Whether the workload's pods mount a PersistentVolumeClaim that only one node may write."""
         volumes = template_of(workload, self._objects).written.get("spec", "template", "spec", "volumes")
         claims = (
             [one.get("persistentVolumeClaim") for one in volumes if isinstance(one, dict)]
@@ -93,7 +93,7 @@ def single_writer_warnings(
     objects: Sequence[Manifest],
     written: Mapping[ObjectRef, ValidatedObject],
 ) -> Iterator[Problem]:
-    """Warns of each single writer that a Service selects: the workloads that stay together with it run in its cluster alone."""
+    """Warns of each single writer that a Service selects, because `together` then keeps the other workloads in its cluster too."""
     if item.document.spec.together is False:
         return
     groups: dict[frozenset[str], list[tuple[Manifest, Workload]]] = defaultdict(list)

@@ -1,4 +1,9 @@
-"""Finds the workloads behind an application's own webhooks and APIServices, and the objects that provide their certificates."""
+"""Finds the objects that an application's own admission webhooks and APIServices depend on, so a deploy can order them.
+
+A "registration" is a webhook configuration or an APIService. A "server" is a workload behind a registration's Service. A
+"helper" may provide the server's certificate, as a cert-manager Certificate does. A "patcher" is a Job that writes the
+certificate into the registration.
+"""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -115,7 +120,7 @@ def _unfilled_secrets(objects: Objects, server: ValidatedObject) -> Iterator[str
 
 
 def _patching_accounts(objects: Objects) -> list[tuple[Any, Any]]:
-    """Namespace and name of the service accounts that the manifests allow by name to change registrations."""
+    """Returns (namespace, name) of the accounts bound to a ClusterRole that explicitly allows changing registrations."""
     roles = [
         ref.name
         for ref, read in objects.items()

@@ -1,6 +1,7 @@
-"""Decides which objects are workloads when the kind alone is not enough: custom resources, and "holders".
+"""Decides which objects in the manifests are workloads, whose replicas `failover` scales, where the kind alone does not tell.
 
-A holder only provides the pod template of an Argo Rollout, through `workloadRef`.
+A custom resource becomes a workload when the Application lists it under `workloads`. A "template holder", such as a Deployment
+that only provides the pod template of an Argo Rollout through `workloadRef`, is not a workload.
 """
 
 from collections.abc import Iterator, Mapping
@@ -32,7 +33,7 @@ def with_roles(item: Parsed, objects: Objects) -> tuple[dict[ObjectRef, Validate
 
 
 def template_holder(read: ValidatedObject) -> ObjectRef | None:
-    """The object of a Rollout's `workloadRef`."""
+    """Returns the object that an Argo Rollout's `workloadRef` names, or None if `read` is not such a Rollout."""
     workload, target = read.ref.workload, read.written.get("spec", "workloadRef")
     if workload is None or not workload.is_rollout or not isinstance(target, dict):
         return None

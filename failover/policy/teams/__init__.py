@@ -1,4 +1,5 @@
-"""Handles team pushes: a team sends one application from its own repository, which is merged into the platform's policy.
+"""Handles team pushes: with `failover app deploy`, a team sends one application from its own repository to the controller.
 
-A team sends plain objects. The controller assembles and checks them itself, so it trusts nothing that a client has computed.
+The push is merged into the policy of the "platform", the administrators of the fleet. A team sends plain Kubernetes objects.
+The controller assembles and checks them itself, so it trusts nothing that a client has computed.
 """

@@ -1,4 +1,9 @@
-"""Checks a team's push against its "boundary": the `team` field of the platform's Application. Anything not allowed is refused."""
+"""Checks that a team deploys only what the fleet's administrators (the "platform") allow. Anything else is refused.
+
+A "push" is the Application document and Kubernetes objects that a team sends with `failover app deploy`. The team's "boundary"
+is the `team` field in the platform's document for the same application. For example, with `team.namespaces: [shop]`, a
+Deployment in `kube-system` is refused.
+"""
 
 import json
 import re
@@ -20,11 +25,14 @@ from failover.policy.teams.permissions import required_permissions
 Breach = tuple[Path_, str]
 _API_VERSION = re.compile(r"([a-z0-9][-a-z0-9.]*/)?v[0-9][a-z0-9]*")
 _NAME = re.compile(r"[A-Za-z0-9][-A-Za-z0-9_.:]*")
-"""Version and name become parts of the URL that the controller requests."""
+"""Names and API versions are restricted because they become parts of the URL that the controller requests."""
 
 
 def field_problems(team: Team, own: Parsed) -> Iterator[Problem]:
-    """Checks the team's Application. A field that only repeats the platform's value is accepted, and stays the platform's."""
+    """Yields an error for each field that the team sets in its `own` Application document without permission.
+
+    A field that only repeats the platform's value is accepted, and stays under the platform's control.
+    """
     for name, value in own.marked.get("spec").items():
         if team.boundary.may_set(name) or value == team.platform.marked.get("spec", name):
             continue
@@ -41,7 +49,7 @@ def field_problems(team: Team, own: Parsed) -> Iterator[Problem]:
 
 
 class BoundaryCheck:
-    """Checks the teams of one loaded policy."""
+    """Checks team pushes against their boundaries, and against the objects and host names of the policy's other applications."""
 
     def __init__(self, result: LoadResult) -> None:
         self._hosts = claimed_hosts(result)
@@ -99,6 +107,9 @@ class BoundaryCheck:
                 yield team.merged.marked.problem(at or (), f"{dotted(path)} of {item.ref}: {sentence}")
 
     def _check_identity(self, team: Team, item: Manifest) -> Iterator[Breach]:
+        """Checks that the team may use an object's API version, kind, name and namespace, and that no other application has the
+        object.
+        """
         ref = item.ref
         if not _API_VERSION.fullmatch(item.api_version):
             yield ("apiVersion",), "is not an API version such as apps/v1"

@@ -1,4 +1,9 @@
-"""Finds the host names that objects claim, and decides whether a team may use one."""
+"""Keeps a team that deploys its own application (`failover app deploy`) from taking another application's host names.
+
+An Ingress, route or Certificate "claims" the host names that it lists. The fleet's administrators grant hosts to a team in the
+Application's `dns` and `team.hosts`. For example, `*.shop.example.com` grants `api.shop.example.com`, unless another
+application claims that name.
+"""
 
 import json
 from collections.abc import Iterator

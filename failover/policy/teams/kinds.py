@@ -1,4 +1,8 @@
-"""The kinds that a team may deploy."""
+"""Decides which Kubernetes objects a team may deploy with `failover app deploy`, by their kind and namespace.
+
+`boundary` is the Application's `team` field, in which the fleet's administrators list the team's namespaces and any further
+kinds.
+"""
 
 from failover.model.objects import ObjectRef
 from failover.policy.team_document import TeamDocument

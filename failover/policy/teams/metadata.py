@@ -1,6 +1,8 @@
-"""Checks the metadata of a team's objects.
+"""Checks the labels, annotations and owner references of the objects that a team deploys with `failover app deploy`.
 
-Annotations instruct other controllers: one can publish a DNS name, take a cloud role, or add text to the ingress's configuration.
+Annotations are restricted because they instruct other controllers, for example to publish a DNS name, assume a cloud role, or
+add text to the ingress's configuration. The fleet's administrators can allow more in the Application's `team` field
+(`boundary`).
 """
 
 from collections.abc import Iterable, Iterator
@@ -43,7 +45,7 @@ _ADDED_BY_FAILOVER = (ANNOTATION, DUE_ONCE, PAUSES_IN_STANDBY)
 def metadata_faults(
     ref: ObjectRef, data: dict[str, Any], boundary: TeamDocument
 ) -> Iterator[tuple[Path_, str]]:
-    """Yields a path and a sentence for each refused field, also in templates of pods and claims."""
+    """Yields (path, message) for each refused metadata field, including those in templates of pods and PersistentVolumeClaims."""
     for path, metadata in walk(data):
         if path[-1:] != ("metadata",) or not isinstance(metadata, dict):
             continue

@@ -1,6 +1,8 @@
-"""Merges teams' pushes into the platform's Applications, and assembles their manifests for the current clusters.
+"""Merges what teams have deployed into the policy's Applications, and assembles the teams' manifests for the current clusters.
 
-The merge happens at each load, so a team need not push again when the platform adds a cluster to a placement.
+Such an application has two Application documents. The fleet's administrators (the "platform") keep one in the policy; its
+`team` field, the "boundary", says what the team may set. The team sends the other with its Kubernetes objects, as a "push". The
+merge happens at each load of the policy, so a team need not push again when the platform adds a cluster to a placement.
 """
 
 import json
@@ -46,13 +48,13 @@ class Team:
 
     @property
     def own_fields(self) -> tuple[str, ...]:
-        """The fields whose value in force is the team's."""
+        """The Application fields that take the team's value: the team pushed them, and is allowed to set them."""
         return tuple(filter(self.boundary.may_set, self.push.fields)) if self.push else ()
 
 
 @dataclass(slots=True)
 class _MergedTeamDocument(MarkedDocument):
-    """Reports a problem in the file that has set the field."""
+    """The merged Application document. It reports each problem in the file that set the field, the team's or the platform's."""
 
     origins: Mapping[Path_, MarkedDocument] = field(default_factory=dict)
 

@@ -1,7 +1,8 @@
-"""Finds the fields of a Kubernetes object that need a permission in `team.allow`.
+"""Finds the fields of a Kubernetes object that a team may deploy only with a permission in the Application's `team.allow`.
 
-The lists name what is harmless, so a field that a later Kubernetes adds needs a permission too. The rules for pods follow the
-Pod Security Standard "baseline".
+For example, a `hostPath` volume needs `host-access`. The allow-lists below name the harmless fields, so a field that a later
+Kubernetes version adds needs a permission too. The rules for pods follow the Pod Security Standard "baseline". A "claim" is a
+PersistentVolumeClaim.
 """
 
 from collections.abc import Collection, Iterator

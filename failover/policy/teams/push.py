@@ -1,4 +1,7 @@
-"""A team's push, as it is sent and stored."""
+"""Defines a team push: the Application file and Kubernetes objects that a team sends with `failover app deploy`.
+
+The controller stores the push, and merges it into the policy of the fleet's administrators (the "platform").
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -13,7 +16,7 @@ class PushedObject:
 
     file: str
     body: str
-    """JSON. A stored Secret has a `digest` instead of its values."""
+    """The object as JSON. In the controller's store, a Secret has a `digest` instead of its values."""
     lines: Mapping[str, tuple[int, int]] = field(default_factory=dict)
     """Line and column by dotted path, for error messages. Empty in the store, and for the output of Helm or Kustomize."""
 
