@@ -1,4 +1,9 @@
-"""Loads the policy for a command: either the controller's active policy (`FetchedPolicy`) or the user's local files."""
+"""Loads the policy for a command: either the controller's active policy (`FetchedPolicy`) or the user's local files.
+
+A `Bundle` is a policy folder packed for `failover policy push`. A `TeamPush` is one application that its own team has sent with
+`failover app deploy`, on top of that bundle. The controller stores only digests of Secrets, so a deploy reads their contents
+from the local files.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -21,7 +26,11 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FetchedPolicy:
-    """The controller's active policy, decoded from `api_answers.PolicyInForce`. `key`: empty for a user who may not push."""
+    """The controller's active policy, decoded from `api_answers.PolicyInForce`.
+
+    `takes_pushes`: False if the controller reads a folder on its own machine. `key`: the key for computing the digests of
+    Secrets; empty for a user who may not push.
+    """
 
     revision: int
     takes_pushes: bool
@@ -31,7 +40,7 @@ class FetchedPolicy:
 
     @property
     def with_teams(self) -> "Bundle":
-        """The platform's bundle with the teams' pushes: the policy that the controller follows."""
+        """The fleet-wide bundle plus the applications that teams have pushed: the complete policy that the controller follows."""
         return replace(self.bundle, teams=self.teams)
 
 

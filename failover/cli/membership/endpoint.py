@@ -1,4 +1,8 @@
-"""Finds the endpoint (`service_endpoint`) at which clients reach a joining cluster, from the options and the cluster's Services."""
+"""Finds the endpoint of a cluster for `failover join`: the address and port at which clients reach it, and which vantages probe.
+
+The user names an address, a host name or a LoadBalancer Service. With `--responder`, small pods answer the probes instead, for
+example in a cluster that runs no application yet.
+"""
 
 import re
 from contextlib import suppress

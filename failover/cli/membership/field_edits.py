@@ -19,7 +19,7 @@ def write_texts(texts: Mapping[str, str]) -> None:
 
 
 def set_field(texts: dict[str, str], kind: str, name: str, key: str, value: Any) -> None:
-    """Changes the text that has the document of this kind and name. `key`: a field of its `spec`."""
+    """Set `spec.KEY` to `value` in the document with this kind and name. `texts` maps file paths to their text, and is updated."""
     for file, text in texts.items():
         for document in yaml.compose_all(text):
             fields = _fields(document)

@@ -1,4 +1,8 @@
-"""The files of a cluster that has joined: its document beside the policies, and the controller's kubeconfig."""
+"""Reads and writes the two files that `failover join` creates for a cluster.
+
+The Cluster document goes into the policy folder. The kubeconfig, with which the controller accesses the cluster, goes into the
+state directory.
+"""
 
 import os
 from collections.abc import Mapping
@@ -29,9 +33,10 @@ def read_join_notes(kubeconfig: Path) -> dict[str, str]:
 
 
 def document_text(before: str, document: Mapping[str, Any], growth: Growth | None) -> str:
-    """Render a Cluster document, adding `assumedFree` if the cluster autoscales and the field is not set.
+    """Render a Cluster document as YAML. If the existing text (`before`) has the same content, it keeps its comments.
 
-    Existing text with the same content keeps its comments.
+    `growth` is the capacity that the cluster's autoscaler can add. It is written as `assumedFree`, unless that field is set
+    already, and is commented out if it is not certain.
     """
     spec = dict(document["spec"])
     text = (

@@ -29,7 +29,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.text import join_abbreviated, one_line
 
 RunningWorkloads = Mapping[WorkloadRef, Mapping[str, SurveyedWorkload]]
-"""Each workload, by the clusters that have it."""
+"""Maps each workload to what was found about it in each cluster that has it."""
 
 FLEET = (
     "# Written by `failover init`. Every field: docs/reference/policy.md\n"

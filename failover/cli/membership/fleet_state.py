@@ -1,4 +1,8 @@
-"""Reads what `join` needs beyond the policy folder: from the store on this machine, or from the fleet's controllers."""
+"""Reads what `failover join` must know beyond the local policy folder: from this machine's store, or from the controllers.
+
+The deployed objects and the controllers' active policy tell `join` which permissions it must not revoke. The clusters'
+identities let it notice, for example, that a context leads to a cluster that has already joined as `east`.
+"""
 
 from collections.abc import Mapping
 from contextlib import suppress
@@ -21,10 +25,10 @@ from failover.store.reader import has_store
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FleetState:
-    """The fleet's stored state, as read from `store`.
+    """The fleet's stored state, and where it was read (`store`).
 
-    `pushed`: the controllers' policy, unless they follow the folder. `identities`: the UIDs of the folder's clusters.
-    `was_read`: a store has answered.
+    `pushed`: the controllers' active policy; None if they read the local folder. `identities`: the UID of each cluster in the
+    local policy, by name. `was_read`: False if no store exists or none answered.
     """
 
     store: Place

@@ -1,6 +1,7 @@
-"""`failover join`: adds clusters to the fleet, with a Cluster document, a kubeconfig and permissions for each.
+"""Implements `failover join`: adds clusters to the fleet, with a Cluster document, a kubeconfig and permissions for each.
 
-In this module, `member` is the joining cluster and `way_in` is its endpoint.
+`member` is the joining cluster, and `way_in` the endpoint at which clients reach it. The responder is a pair of small pods that
+answer probes. A witness is a cluster that runs a controller but no applications.
 """
 
 import asyncio

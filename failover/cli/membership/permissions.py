@@ -1,4 +1,8 @@
-"""Gives the controller its permissions (`rights`) and its token in a joining cluster."""
+"""Gives the controller its RBAC permissions (`rights`) and its service account token in a cluster, during `failover join`.
+
+The permissions cover the local policy folder, the policy that the controllers use (`pushed`), and objects that are already
+deployed. Others are revoked. If the user may not grant permissions, a manifest is written for an administrator to apply.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
@@ -47,7 +51,11 @@ LIFETIME_TOLERANCE_S = 5
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinOptions:
-    """The options of `join`. Empty ones are read from the cluster."""
+    """The options of `failover join`. An empty provider, region or datacenter is read from the cluster's nodes.
+
+    `responder`: start pods that answer probes. `witness`: the cluster runs a controller but no applications. `namespaces`: let
+    failover list all objects, to check that a namespace is empty before deleting it. `named_state`: `--state` was given.
+    """
 
     kubeconfig: str
     name: str = ""
@@ -145,7 +153,10 @@ async def grant_permissions(
 
 
 def _with_new_cluster(cluster: ClusterName, pushed: LoadResult, folder: Policy) -> LoadResult:
-    """Adds a new cluster to the controllers' manifests, such as a team's, where the folder's placement includes that cluster."""
+    """Return `pushed` with the new cluster added to the manifests of each application that the local policy places there.
+
+    This covers manifests that only the controllers have, such as those pushed by an application's team.
+    """
     placed = {
         application.name
         for application in folder.applications

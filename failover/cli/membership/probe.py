@@ -1,4 +1,8 @@
-"""Tries probes against a joining cluster's endpoint (`way_in`) to choose one, and runs the probe in its final policy."""
+"""Chooses the health probe that `failover join` writes for a cluster, by trying the cluster's endpoint (`way_in`) from this
+machine.
+
+HTTPS is preferred, then HTTP, then a plain TCP connection. `run_probe` afterwards tests the probe as the policy defines it.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -66,7 +70,7 @@ def _candidate_probes(way_in: ServiceEndpoint) -> Iterator[tuple[ProbeKind, int]
 
 
 async def run_probe(policy: Policy, cluster: ClusterName) -> ProbeResult | None:
-    """The result of a cluster's data-plane probe from here; None without an endpoint."""
+    """Probe the cluster's endpoint once from this machine. Returns None if the cluster has no endpoint."""
     alone = replace(
         policy, fleet=replace(policy.fleet, clusters=(policy.fleet.cluster(cluster),)), applications=()
     )
