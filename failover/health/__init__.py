@@ -1,7 +1,9 @@
-"""Pure: turns probe results into verdicts. `judge(state, inputs, now) -> (state, Judgement)`.
+"""Turns the vantages' probe results into health verdicts, such as "cluster `east` is DOWN".
 
-Votes, quorum, confirmation, flap damping, warm-up and freeze live here. Clocks, I/O, randomness and the reaction to a verdict
-do not. Times are the controller's monotonic seconds; only what survives a restart is wall time.
+The entry point is the pure function `judge(state, inputs, now) -> (state, Judgement)`. It counts votes, confirms outages and
+damps flapping. It also says when automation must wait: after a start ("warm-up"), or when too many regions fail at once
+("freeze"). Clocks, I/O, randomness and the reaction to a verdict are elsewhere. Times are the controller's monotonic seconds;
+only what survives a restart is wall time.
 """
 
 from failover.health.detection_model import describe_detection_quality

@@ -1,12 +1,12 @@
-"""Confirms outages: automation may act only after a quorum has seen an outage for the policy's `confirm` time. The "confirm clock"
-measures that time.
+"""Confirms outages: automation may act only after a quorum of vantages has seen an outage for the policy's `confirm` time. The
+"confirm clock" measures that time.
 
-With many vantages (five, quorum 3, all reporting), the clock starts when every outside vantage has failed once, and runs while
-the remaining `fall` failures are counted. Otherwise the clock starts with the "down" votes, after the `fall` failures: 3 s + 2
-s in profile `fast`.
+A vantage votes "down" after `fall` failed probes in a row. Normally the clock starts with those votes: 3 s + 2 s in profile
+`fast`. With many vantages (five, quorum 3, all reporting), it starts earlier, when every vantage outside the cluster's region
+has failed once.
 
-Any successful outside probe resets the clock. If a dissenting vantage is cordoned or abstains, the clock starts now and is
-never backdated.
+Any successful outside probe resets the clock. If a vantage that still reaches the cluster (a "dissenter") is cordoned or
+abstains, the clock starts now and is never backdated.
 """
 
 from msgspec import Struct
@@ -48,7 +48,8 @@ def confirmation(
     timing: Timing,
     now_mono: float,
 ) -> Confirmation:
-    """DOWN needs both signals confirmed; every other outage only the data plane.
+    """Works out how far an outage is confirmed. DOWN needs the clocks of both the data plane (the cluster's endpoint) and the
+    control plane (its API server); every other outage needs only the first.
 
     With exactly a quorum of outside votes no vantage is left that could contradict, so the policy's longer
     `confirm_without_dissent_s` (30 s) applies.

@@ -1,9 +1,8 @@
-"""Flap damping: a cluster that often changes between serving and not serving is held down, and is no target meanwhile.
+"""Damps flapping: a cluster that often changes between serving and not serving is "held down", and gets no new replicas meanwhile.
 
-Only changes between serving and not serving count. One outage passes through PATH_PROBLEM and UNKNOWN and is still two
-changes; split or missing votes say nothing about the cluster (I1).
-
-A cluster that fails intermittently (`health/intermittent.py`) is held down as well, from when that was last seen.
+Only those changes (`turns`) count. One outage passes through PATH_PROBLEM and UNKNOWN and is still two changes, because split
+or missing votes say nothing about the cluster (invariant I1). A cluster that fails intermittently (`health/intermittent.py`) is
+held down as well, from when that was last seen.
 
 The n-th hold-down lasts `min(base * 2^(n-1), max)`; n falls by one per quiet day. A change during a hold-down starts it again.
 """
@@ -51,7 +50,9 @@ def note_verdict(
 def _with_kind(
     history: VerdictHistory, kind: VerdictKind, now_mono: float, *, failing: bool
 ) -> VerdictHistory:
-    """A short time without a verdict, as during a restart of the controllers, does not begin the wait for `stable` anew."""
+    """Sets the history's current verdict. A short gap in monitoring, as during a controller restart, does not reset the time since
+    which the cluster has been healthy, on which a failback depends.
+    """
     since_mono = history.since_mono if kind is history.kind else now_mono
     healthy = history.healthy or (
         (history.since_mono, now_mono) if history.kind is VerdictKind.HEALTHY else None

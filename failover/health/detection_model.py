@@ -65,7 +65,11 @@ def confirm_s(timing: Timing, *, outside: int, quorum: int) -> float:
 
 
 def detection_s(timing: Timing, *, outside: int, quorum: int, silent: bool, share: float) -> float:
-    """Seconds from a region's death to its confirmed verdict in this share of cases, without transport and ticks."""
+    """Returns the seconds within which `share` (such as 0.99) of region outages are confirmed, without network and controller
+    delays.
+
+    `outside` counts the vantages outside the region. `silent` means that probes time out instead of being refused.
+    """
     low, high = 0.0, (timing.fall + 1) * (timing.interval_s * (1 + timing.jitter) + timing.timeout_s)
     for _ in range(50):
         middle = (low + high) / 2
@@ -130,9 +134,11 @@ def false_evacuations(
     blips_per_year: float = BLIPS_PER_YEAR,
     dissent: bool = True,
 ) -> float:
-    """Expected false alarms per 1,000 region-years with `outside` working vantages outside the region.
+    """Returns the expected false alarms per 1,000 region-years, with `outside` working vantages outside the region.
 
-    `dissent`: as shipped; without it, for comparison, a quorum of failing vantages would be enough.
+    A "blip" is a brief failure of one vantage's network path, during which the path is "dark". With `dissent`, as in the
+    product, one vantage that reaches the region blocks the verdict. Without it, for comparison, a quorum of failing vantages is
+    enough.
     """
     if outside < quorum:
         return 0.0

@@ -1,7 +1,8 @@
 """Decides whether each step of a run may start, must wait or fails, and why. The runner and `status` both call `may_go`.
 
-The inputs are the journal and the reason why the last attempt was blocked. Guards are evaluated only on an attempt, so a
-blocked step is retried until its timeout.
+The inputs are the journal and the reason why the last attempt was blocked. Safety rules ("guards") are evaluated only on an
+attempt, so a blocked step is retried until its timeout. An aborted run continues to a "safe point", where nothing is left half
+moved. A run is "superseded" if it was aborted so that another run can take over.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -87,9 +88,9 @@ class StepAnswer:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BlockedStep:
-    """What blocked a step at its last attempt (None: nothing that is still known to).
+    """Remembers why a step's last attempt was blocked. `refusal` is None if that reason no longer applies.
 
-    `blocked_s`: how long guards have blocked it; `refused_mono`: when one did so last.
+    Guards have blocked the step for `blocked_s` in total, most recently at `refused_mono`.
     """
 
     refusal: Refusal | None = None
@@ -97,7 +98,7 @@ class BlockedStep:
     blocked_s: float = 0.0
 
     def again(self, refusal: Refusal, now_mono: float) -> "BlockedStep":
-        """After one more refusal. Only time blocked by guards counts towards `BLOCKED_TIMEOUT_S`."""
+        """Returns the state after one more refusal. Only time blocked by guards counts towards `BLOCKED_TIMEOUT_S`."""
         if refusal.code in MOMENTARY_REFUSALS:
             return replace(self, refusal=None)
         if refusal.code in CODES_WITH_OWN_TIMEOUT:
@@ -116,10 +117,10 @@ GO = StepAnswer(may=StepClearance.GO)
 def may_go(
     run: Run, now: datetime, blocked: Blocked = NONE_BLOCKED, busy: Collection[str] = ()
 ) -> dict[StepId, StepAnswer]:
-    """The answer for every step whose turn has come, in plan order. `busy`: workers that are not asked about (`worker_of`).
+    """Decides go, wait or fail for every step whose turn has come, in plan order. Skips the steps of the `busy` workers.
 
-    Left out are steps that are over, that need a step which is not done, or that an aborted run no longer begins; and all
-    steps of a run that is over, halted or unapproved.
+    Left out are steps that are over, that need a step which is not done, or that an aborted run no longer begins; and all steps
+    of a run that is over, halted or unapproved.
     """
     if run.state is not RunState.RUNNING:
         return {}
@@ -219,8 +220,9 @@ def retry_order(steps: Sequence[ScaleStep], blocked: Blocked) -> list[ScaleStep]
 def is_stopping(run: Run) -> bool:
     """Whether the run stops because of an abort.
 
-    A person's abort stops it at the next safe point. Automation stops an evacuation or steering, whose source serves again, only
-    before the first record change; afterwards the run is finished (I21). A planned run gives way to a loss at any time.
+    A person's abort stops any run at the next safe point, and a planned run gives way to an outage at any time. If the failed
+    cluster recovers, automation stops an evacuation or steering only before its first record change; after that, the run is
+    carried through (I21).
     """
     if run.abort is None:
         return False
@@ -343,7 +345,7 @@ def _recreation_steps(plan: Plan, begun: Collection[StepId]) -> set[StepId]:
 
 
 def stops_a_writer(step: Step) -> bool:
-    """Whether the step stops a single writer, wholly or in part: the only removals before the release phase."""
+    """Whether the step scales down a single writer, a workload that must stop before it may start elsewhere."""
     return isinstance(step, ScaleStep) and step.after < step.before and step.phase is Phase.CAPACITY
 
 

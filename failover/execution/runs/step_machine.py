@@ -1,6 +1,7 @@
-"""The step machine: which actions a run takes next, and when it is over. Pure: the runner carries the actions out.
+"""Decides which actions a run takes next, and when it is over. This module is pure: the controller carries the actions out.
 
-A crash may fall between any two actions: a step with a journaled intent and no known effect is read back first (I17, I19).
+Each change is announced in the journal (its "intent") before it is sent, and its result (its "effect") is journaled afterwards.
+A crash may fall in between, so a step with an intent and no known effect is read back first (invariants I17, I19).
 """
 
 from collections.abc import Collection
@@ -24,14 +25,14 @@ BACK_OFF_MAX_S = 15.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Attempt:
-    """Read the target, ask for a permit, journal the intent, send, journal the effect."""
+    """Make the step's change: read the cluster or zone, check the safety rules, journal the intent, send, journal the effect."""
 
     step: ChangeStep
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReadBack:
-    """An intent without a known effect: read the target and settle it."""
+    """Read the cluster or zone to find out whether a change with an unknown result was applied."""
 
     step: ChangeStep
 
@@ -80,9 +81,9 @@ class Agenda:
 def next_actions(
     run: Run, now: datetime, blocked: Blocked = NONE_BLOCKED, busy: Collection[str] = ()
 ) -> Agenda:
-    """All actions that are possible now, in plan order. None for a run that is over, halted or unapproved.
+    """Lists the actions that are possible now, in plan order. There are none for a run that is over, halted or unapproved.
 
-    `busy`: workers that are at work (`worker_of`); their steps come when they are done.
+    The steps of the `busy` workers (see `worker_of`) are left out until those workers are free.
     """
     if run.state is not RunState.RUNNING:
         return Agenda(actions=())

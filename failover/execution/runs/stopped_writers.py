@@ -1,4 +1,8 @@
-"""Restarts a stopped single writer in its original cluster if it cannot start in the planned one, so that it still runs somewhere."""
+"""Restarts a stopped single writer in its original cluster if it cannot start in the planned one, so that it still runs somewhere.
+
+A single writer is a workload that must never run in two places, so a run stops it in `east` before starting it in `west`. If
+that start fails and certainly had no effect, this module adds a step that scales it up in `east` again.
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -36,7 +40,7 @@ def with_restarts(run: Run) -> Plan | None:
 def _without_writer_moves(
     part: ApplicationPlan, back: Mapping[tuple[ApplicationName, WorkloadRef, ClusterName], int]
 ) -> ApplicationPlan:
-    """The application's part without the moves of these writers: their replicas are replaced nowhere."""
+    """Corrects an application's planned replica counts for the writers that stay. `back` has their counts after the restart."""
     moved = {(application, workload) for application, workload, _ in back}
     rows = tuple(
         replace(row, after=back.get((part.application, row.workload, row.cluster), row.before))

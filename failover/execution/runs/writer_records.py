@@ -1,5 +1,7 @@
-"""Rebuilds each database's writer history from the journal: the promoted database member, the replaced primaries (`deposed`), and
-the failback destinations (`homes`).
+"""Rebuilds from the journal which cluster holds each database's primary ("writer"), and how it got there.
+
+For example, an evacuation of `east` promotes the standby in `west`. The record then has `west` as `writer`, and `east` both in
+`deposed` (replaced primaries that have not rejoined as standbys) and in `homes` (where a failback returns the primary).
 """
 
 from dataclasses import replace
@@ -22,7 +24,9 @@ WriterRecords = dict[DatabaseName, WriterRecord]
 
 
 def note_step(records: WriterRecords, run: Run, event: IntentRecorded | StepDone, at: datetime) -> None:
-    """Records a database step. A change counts from its intent, since an unanswered change may have been applied and no other
+    """Updates `records` for a database step's journal entry.
+
+    A change counts as soon as it is announced (its intent): even without an answer it may have been applied, and no other
     member may then be chosen.
     """
     step = run.plan.by_id.get(event.step if isinstance(event, StepDone) else event.intent.step)

@@ -1,4 +1,5 @@
-"""Pure: turns the answers to application checks into `serving`, `failing` or `unverified`.
+"""Judges whether an application answers requests in a cluster: `serving`, `failing` or `unverified`.
 
-No verdict depends on them, so a check never starts an automatic move. Clocks and I/O do not live here.
+A "check" is the vantages' request for one DNS name at one cluster. No cluster's verdict depends on checks, so a check never
+starts an automatic move. This package is pure: no clocks and no I/O.
 """

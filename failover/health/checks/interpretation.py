@@ -1,4 +1,8 @@
-"""Decides whether one answer to an inferred check is a pass, a failure, or no evidence. docs/guides/checks.md has the table."""
+"""Decides whether one answer to an inferred check is a pass, a failure, or no evidence. docs/guides/checks.md has the table.
+
+An inferred check is a request that failover derives from an application's DNS name, without being told what a good answer is.
+So it compares: a 404 from `shop` in `east` is a failure only if the same request passes in another cluster.
+"""
 
 from failover.model.checks import Answer, Certificate
 

@@ -32,7 +32,10 @@ class CheckSample(NamedTuple):
 
 
 class CheckSeries:
-    """Keeps samples only from a failure until its end, so a passing check costs almost no memory."""
+    """The results of one check. `failing` says that it fails now, and `lasting` that it has failed long enough to page.
+
+    Samples are kept only from a failure until its end, so a passing check costs almost no memory.
+    """
 
     __slots__ = (
         "_failure",
@@ -54,7 +57,10 @@ class CheckSeries:
     def add(
         self, at_mono: float, vantage: str, passed: bool | None, detail: str, *, vantages: int, fresh_s: float
     ) -> None:
-        """`passed`: None if the answer proves nothing. `vantages`: how many must see a failure. `fresh_s`: how long an answer counts."""
+        """Records one vantage's result. `passed` is None if the answer proves nothing.
+
+        `vantages` is how many must see a failure, and `fresh_s` is how long an answer counts.
+        """
         if at_mono - self._known_mono > fresh_s:
             self._end()
         if passed is None:
@@ -70,6 +76,7 @@ class CheckSeries:
             self._judge(at_mono, vantages)
 
     def finding(self, now_mono: float, fresh_s: float) -> CheckFinding:
+        """Says whether the check now counts as serving, failing or unverified, and why."""
         if now_mono - self._known_mono > fresh_s:
             why = (
                 f"the response to the check is inconclusive ({self._unproven})"
@@ -108,6 +115,7 @@ class CheckSeries:
         self._samples, self.failing, self.lasting = [], False, False
 
     def _judge(self, now_mono: float, vantages: int) -> None:
+        """Updates `failing` and `lasting` from the samples, and drops the samples after a recovery."""
         samples = self._samples
         failed = [one for one in samples if not one.passed]
         # One vantage that fails alone neither begins a failure nor keeps it going.
