@@ -49,7 +49,9 @@ class LabCommand:
 
 
 def write_page(page: str, folder: Path | None) -> Path:
-    """Writes a drill's report into a lab's folder that is kept, or else into a new file that outlives the lab."""
+    """Writes a drill's HTML report into `folder`, and returns its path. Without a folder, uses a new temporary one that outlives
+    the lab.
+    """
     path = (folder or Path(tempfile.mkdtemp(prefix="failover-drill-"))) / "drill.html"
     path.write_text(page, encoding="utf-8")
     return path

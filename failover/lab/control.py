@@ -1,4 +1,7 @@
-"""The control socket of a lab process: each request is one line of JSON, each answer one line: `ok`, JSON, or the error."""
+"""The Unix socket through which the lab injects faults into one of its server processes, or asks for its state.
+
+Each request is one line of JSON. Each answer is one line: `ok`, JSON, or the error.
+"""
 
 import asyncio
 import json

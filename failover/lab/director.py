@@ -1,6 +1,8 @@
-"""Plays a scenario in a running lab: executes its steps, prints a timeline, and checks the expected end.
+"""Plays a scenario in the lab: executes its steps, prints a timeline, and checks the expected end state.
 
-The checks ask the lab's own servers (`truth`), not the controller.
+A scenario is a list of steps such as "kill a region" and "wait until the evacuation is done". Replicas and DNS answers are
+checked at the lab's own servers, not taken from the controller's word. An "epoch" is the number of a leader, which rises with
+each takeover.
 """
 
 import signal
@@ -188,6 +190,7 @@ class Director:
         self.say(f"{count} clusters are healthy, seen from {len(self.lab.lab.vantages)} vantages")
 
     def _fault(self, argument: dict[str, Any]) -> None:
+        """Injects the fault `kind` into `target`."""
         options = {key: value for key, value in argument.items() if key not in ("kind", "target")}
         self._fault_at = time.monotonic()
         self.say(f"FAULT {argument['kind']} {argument['target']}")
@@ -225,12 +228,14 @@ class Director:
         self._poll_until(reached, float(argument["within"]), f"{argument['cluster']} {argument['verdict']}")
 
     def _wait_frozen(self, argument: dict[str, Any]) -> None:
+        """Waits until the controller has frozen all automation."""
         self._poll_until(
             lambda status: status["freeze"] is not None, float(argument["within"]), "automation frozen"
         )
         self.say("all automation is frozen")
 
     def _wait_placed(self, argument: dict[str, Any]) -> None:
+        """Waits until the applications have the given numbers of ready replicas in the given places."""
         wanted = {name: rows for name, rows in argument.items() if name != "within"}
         deadline = time.monotonic() + float(argument["within"])
         while wrong := check_placed(self.lab, wanted):
@@ -244,6 +249,7 @@ class Director:
             self.say(f"{name} is ready: {placed}")
 
     def _wait_unnamed(self, argument: dict[str, Any]) -> None:
+        """Waits until no name server returns an address of the failure domain `domain`."""
         deadline = time.monotonic() + float(argument["within"])
         while wrong := check_removed_from_dns(self.lab, str(argument["domain"])):
             if time.monotonic() > deadline:
@@ -255,6 +261,8 @@ class Director:
         self.say(f"no name server returns addresses of {argument['domain']} any more")
 
     def _wait_copy(self, argument: dict[str, Any]) -> None:
+        """Waits until the controller sees a standby database that replicates from the primary."""
+
         def follows(status: dict[str, Any]) -> bool:
             return any(
                 one["safe_until"] and one["follows"] for row in status["databases"] for one in row["members"]
@@ -268,6 +276,8 @@ class Director:
         )
 
     def _wait_finding(self, argument: dict[str, Any]) -> None:
+        """Waits until the status reports a database problem with this `code`."""
+
         def sentences(status: dict[str, Any]) -> list[str]:
             found = (one for row in status["databases"] for one in row["findings"])
             return [one["sentence"] for one in found if one["code"] == argument["code"]]
@@ -278,6 +288,7 @@ class Director:
         self.say(f"status says: {sentences(status)[0]}")
 
     def _wait_writers(self, argument: dict[str, Any]) -> None:
+        """Waits until the database accepts writes in exactly the clusters listed in `are`."""
         wanted = list(argument["are"])
         self._poll_until(
             lambda _: truth_of(self.lab)["writers"] == wanted,
@@ -306,6 +317,7 @@ class Director:
         self.lab.send_signal("controller", signal.SIGSTOP)
 
     def _wait_asleep(self, argument: dict[str, Any]) -> None:
+        """Waits until the lab has suspended the controller just before its DNS change."""
         deadline = time.monotonic() + float(argument["within"])
         while not self.lab.asleep.exists():
             if time.monotonic() > deadline:
@@ -331,7 +343,9 @@ class Director:
         self._wait_command(None)
 
     def _wait_for_first_checks(self, drill_command: list[str]) -> None:
-        """A drill is refused until every vantage has requested an application by its DNS name, some seconds after the start."""
+        """Waits until every vantage has requested an application by its DNS name, some seconds after the start. A drill is refused
+        before that.
+        """
 
         def are_done(_: dict[str, Any]) -> bool:
             try:
@@ -417,7 +431,7 @@ class Director:
         }
 
     def _stale_writes(self) -> list[str]:
-        """Problems with fencing: an earlier leader still wrote to the journal, or to DNS past its successor's fence."""
+        """Reports signs that a former leader still wrote to the journal or to DNS after its successor took over."""
         epochs = _epochs(self._entries())
         wrong = []
         if epochs != sorted(epochs):

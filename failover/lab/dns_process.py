@@ -1,7 +1,7 @@
-"""The lab's DNS process: the API and name servers of each provider, and their faults.
+"""The lab's DNS process: runs the API and name servers of each DNS provider, and injects their faults.
 
-`rfc2136` is a primary with a secondary. The other providers are the fakes in `lab.providers`. Several providers serve the same
-zone.
+`rfc2136` is a primary name server with a secondary. The other providers are the fakes in `lab.providers`; a "switch" among them
+is a global load balancer or routing control. Several providers serve the same zone.
 """
 
 import asyncio
@@ -53,6 +53,7 @@ async def serve(config: dict[str, Any], control: Path) -> None:
     servers = [server for provider in providers for server in _servers(provider)]
 
     async def switch(request: dict[str, Any]) -> None:
+        """Handles one request from the control socket."""
         if "server" in request:
             servers[request["server"]].faults = Faults(**request["faults"])
             return

@@ -1,4 +1,8 @@
-"""Sets up a lab with an etcd member and a controller in each region: ports, relays and the launcher for etcd."""
+"""Sets up a lab with an etcd member and a controller in each region: ports, relays and the launcher for etcd.
+
+A "relay" is a TCP forwarder on loopback. Traffic to etcd goes through relays, so that the lab can add the latency between
+regions.
+"""
 
 import os
 import shutil
@@ -84,7 +88,9 @@ def member_arguments(site: LabSite, sites: tuple[LabSite, ...], data: Path) -> l
 
 
 def routes_of(site: LabSite, sites: tuple[LabSite, ...], distance_s: float) -> list[str]:
-    """The arguments of the relay between a controller and the members."""
+    """Returns the arguments of the relay from one controller to each etcd member, as `PORT:MEMBER_PORT:DELAY`. `distance_s` is the
+    round-trip time to another region.
+    """
     members = [site, *(one for one in sites if one is not site)]
     return [
         f"{port}:{one.client}:{0 if one is site else distance_s / 2}"

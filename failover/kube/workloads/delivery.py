@@ -1,4 +1,9 @@
-"""Detects, from field managers and annotations, whether Argo CD, Flux or Helm would revert a change to an object's replicas."""
+"""Detects whether a delivery tool (Argo CD, Flux or Helm) would revert a replica count that failover sets.
+
+For example, if the manifest in Git says `replicas: 4`, the next sync undoes a scale-up to 6. The evidence is the object's field
+managers and its "marks": the labels and annotations that the tools leave. A tool's "source" is the name of its Argo CD
+Application, Flux Kustomization or Helm release.
+"""
 
 import json
 from collections.abc import Mapping
@@ -26,7 +31,9 @@ MARKS = {
     Tool.FLUX_HELM: "helm.toolkit.fluxcd.io/name",
     Tool.HELM: "meta.helm.sh/release-name",
 }
-"""The annotation or label in which each tool names its source. A manager of another name that wrote it is that tool."""
+"""The annotation or label in which each tool names its source. A field manager that wrote this key counts as that tool, whatever
+its own name.
+"""
 ARGO_LABELS = ("argocd.argoproj.io/instance", "app.kubernetes.io/instance")
 FLUX_OPT_OUTS = {
     "kustomize.toolkit.fluxcd.io/reconcile": ("disabled",),
@@ -88,7 +95,9 @@ def delivery_of(item: Mapping[str, Any], field: str) -> Delivery | None:
 
 
 def _tool(entry: ManagedFields) -> Tool | None:
-    """The tool behind a field manager. One that wrote only metadata, as `kubectl annotate` does, is none."""
+    """Returns the tool behind a `managedFields` entry, or None. An unknown manager that wrote only metadata, as `kubectl annotate`
+    does, is not a tool.
+    """
     fields = entry.get("fieldsV1") or {}
     if (named := MANAGERS.get(entry.get("manager", ""))) is not None or "f:spec" not in fields:
         return named

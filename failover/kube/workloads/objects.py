@@ -50,7 +50,7 @@ def selector_text(selector: dict[str, Any]) -> str:
 
 
 def mounted_claims(pod: dict[str, Any]) -> tuple[str, ...]:
-    """The claims that a pod spec mounts and may write."""
+    """The names of the PersistentVolumeClaims that a pod spec mounts writable."""
     sources = [volume.get("persistentVolumeClaim") or {} for volume in pod.get("volumes") or []]
     found = (str(one["claimName"]) for one in sources if one and not one.get("readOnly"))
     return tuple(dict.fromkeys(found))

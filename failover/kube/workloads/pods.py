@@ -1,4 +1,8 @@
-"""Reads from pods why replicas are not ready, in the words of the scheduler, the kubelet or the API server."""
+"""Summarizes the pods of each workload: where they run, how long they took to start, and why some are not ready.
+
+`ReplicaReader` reduces each pod to a small `Replica` record for the controller's cache, and `PodSummaries` adds these up per
+workload. Reasons for waiting are quoted from the scheduler, the kubelet or the API server.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
@@ -48,10 +52,11 @@ class Template:
 
 
 class Replica(Struct, frozen=True, gc=False):
-    """The age, template and readiness of one pod of a workload. Times are seconds since the epoch; None where it does not say.
+    """The age, template and readiness of one pod of a workload.
 
-    `template`: None while it terminates. `waits`: (cause, reason, message) unless it is ready. `since`: when that began, or when it
-    got ready. `told`: its state could be read.
+    `template` is None while the pod terminates. `told` says that the pod's status could be parsed. `waits` is (cause, reason,
+    message) for a pod that is not ready. `since` is when the pod began to wait or became ready, and `scheduled` when it got a
+    node; both are Unix times, or None if unknown.
     """
 
     workload: WorkloadRef
@@ -124,9 +129,9 @@ class ReplicaReader:
 class PodsOfWorkload:
     """A summary of the pods of one workload.
 
-    `waiting`: by cause, reason and time: (replicas, message). `newest`: its newest pod. `nodes`:
-    where its pods run. `on_nodes`, `refused`: pods that have a node, and pods for which the scheduler finds none; without those
-    that terminate.
+    `waiting` maps (cause, reason, start time) to (pod count, message). `starts_s` holds each ready pod's startup time. `nodes`
+    counts pods by node. `on_nodes` counts the pods that have a node, and `refused` those for which the scheduler finds none;
+    both exclude terminating pods.
     """
 
     waiting: dict[WaitGroup, tuple[int, str]] = field(default_factory=dict)
@@ -138,7 +143,9 @@ class PodsOfWorkload:
 
 
 class PodSummaries:
-    """Sums up the pods of each workload at one moment. `replicas`: each with its node, "" for none."""
+    """Sums up the pods of each workload at one moment. `replicas` holds pairs of node name and pod; the name is empty for an
+    unscheduled pod.
+    """
 
     def __init__(self, replicas: Iterable[tuple[str, Replica]], now: Now) -> None:
         self._now, self._wall = now, now.wall.timestamp()

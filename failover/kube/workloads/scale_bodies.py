@@ -1,4 +1,6 @@
-"""Builds the requests that go with a change of replicas, and reads the answer."""
+"""Builds the Kubernetes request bodies for scaling a workload (a patch of its `scale` subresource, and an Event), and parses the
+response.
+"""
 
 from dataclasses import replace
 from typing import Any
@@ -26,12 +28,13 @@ def conditional_scale_patch(change: ScaleChange, uid: str) -> list[dict[str, Any
 def state_after_scale(
     change: ScaleChange, answer: dict[str, Any], before: WorkloadState | None, manager: str
 ) -> WorkloadState:
-    """The workload after a scale request. The answer tells no readiness, so that is as last read (`before`).
+    """Returns the workload's state after a scale request, from the server's `answer` and the state last read (`before`).
 
-    The answer names no field managers either. `manager` owns the number now, unless it is 0 or had no owner.
+    A Scale object shows neither readiness nor field managers, and omits `spec.replicas` at 0. Readiness therefore comes from
+    `before`, and `manager` counts as the owner of the replica count, unless that count is 0 or had no owner.
 
-    A server leaves out `spec.replicas` where it is 0. Raises OutcomeUnknown for an answer that is no Scale: the request
-    was sent, so only a read-back can tell (I19).
+    Raises OutcomeUnknown if the answer is not the expected Scale: the request was sent, so only a read-back can tell (invariant
+    I19).
     """
     try:
         if answer.get("kind") != "Scale":

@@ -83,7 +83,7 @@ def needs_a_pause(item: Item) -> bool:
 
 
 def paused(item: Item) -> dict[str, Any]:
-    """The body with our pause, unless its manifest has the annotation itself."""
+    """Returns the manifest with failover's pause annotations added, unless it already sets one of them."""
     pause = pause_annotations(item["kind"])
     if not pause.keys().isdisjoint(_annotations(item)):
         return dict(item)

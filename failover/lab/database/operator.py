@@ -1,5 +1,7 @@
-"""A fake CloudNativePG operator for one lab cluster. Passes the Cluster object's settings to the fake database (the `twin`), and
-answers status requests like an instance.
+"""A fake CloudNativePG operator for one lab cluster, so that the real database driver can run without PostgreSQL.
+
+The lab's fake database runs in its own process, and has one "member" (primary or standby) per cluster. The operator passes the
+Cluster object's settings to that process, and answers status requests as a CloudNativePG pod would.
 """
 
 import asyncio
@@ -30,8 +32,8 @@ DEFINITION = {
 
 
 class Operator:
-    """The operator of one cluster. `members`: the clusters of all database members, starting with the initial writer. `twin`: the
-    fake database's socket.
+    """The operator of one cluster. `members`: the clusters of all database members, starting with the initial primary. `fake`: the
+    path of the fake database's socket.
     """
 
     def __init__(self, store: ObjectStore, cluster: str, members: list[str], fake: str) -> None:
@@ -94,6 +96,7 @@ class Operator:
         return look
 
     async def _ask(self, request: dict[str, Any]) -> Any:
+        """Sends one request to the fake database's process, and returns its answer."""
         reader, writer = await asyncio.open_unix_connection(self._fake)
         try:
             writer.write(json.dumps(request).encode() + b"\n")

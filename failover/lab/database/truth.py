@@ -1,5 +1,7 @@
-"""Asks the lab's fake database which member is the writer and which writes were really lost (the "truth"). Compares that with the
-recovery point that the controller reported.
+"""Checks in the lab that the controller did not understate the data loss of a database failover.
+
+The fake database knows the "truth": which cluster has the primary (the "writer"), and which acknowledged writes were lost. No
+lost write may be older than the plan's recovery point, the time up to which it declared writes safe.
 """
 
 from collections.abc import Iterable
@@ -12,15 +14,19 @@ from failover.model.journal import Run
 
 
 def truth_of(lab: LabProcesses) -> dict[str, Any]:
-    """Returns `writers`, `latest_writer`, the number of `acknowledged` writes, how many of them the latest writer has `lost`, and
-    the time of the first (`first_lost`).
+    """Asks the fake database for its actual state.
+
+    The result names the clusters that accept writes (`writers`) and the one promoted last (`latest_writer`). It counts the
+    `acknowledged` writes and those that the latest writer has `lost`. `first_lost` is the time of the first lost write.
     """
     found: dict[str, Any] = lab.ask("database", {})
     return found
 
 
 def report_of(lab: LabProcesses, runs: Iterable[Run]) -> dict[str, Any]:
-    """`truth_of`, plus `safe_until`: the recovery point in the plan of the first lossy promotion."""
+    """Returns the database's actual state plus `safe_until`: the recovery point in the plan of the first promotion that could lose
+    writes.
+    """
     moves = (part.database for run in runs for part in run.plan.applications)
     printed = (one.safe_until for one in moves if one is not None and one.way is not None and one.way.lossy)
     return {**truth_of(lab), "safe_until": to_plain(next(printed, None))}
