@@ -1,4 +1,8 @@
-"""Carries out `failover policy`: diff, push, get, history, rollback."""
+"""Implements `failover policy diff`, `push`, `get`, `history` and `rollback`.
+
+A push packs the local policy folder and its rendered manifests into a `Bundle`, which replaces the controller's active policy
+(`held`) as a new numbered revision. The user first sees the changed fields and their consequences for the running fleet.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
@@ -146,6 +150,10 @@ def _replace_policy(
     undoes: Sequence[str],
     restores_tokens: bool = False,
 ) -> None:
+    """Have the controller check the bundle, show the changes, ask for confirmation, and push it.
+
+    `undoes`: applications whose version from `failover app deploy` is discarded. `restores_tokens`: revoked tokens may return.
+    """
     request = api.Pushing(
         bundle=to_plain(bundle), base=held.revision, reason=reason, restores_tokens=restores_tokens
     )

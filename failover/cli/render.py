@@ -100,7 +100,7 @@ def is_machine_format(output: Format) -> bool:
 
 
 def data(value: Any, output: Format) -> bool:
-    """Write JSON or YAML; False where a table is wanted instead."""
+    """Print `value` and return True if `output` is JSON or YAML. Otherwise return False, so that the caller prints a table."""
     if is_machine_format(output):
         block(_document(value, output, indent=2))
     return is_machine_format(output)
@@ -188,7 +188,7 @@ _CODES = {_RESET_MARK: "\x1b[0m", **{mark: f"\x1b[{colour}m" for colour, mark in
 
 
 def paint(text: str, colour: Colour, to: Screen | None = None) -> str:
-    """Text in a colour, where the screen has colours. `to`: the one of stdout by default."""
+    """Return the text marked with a colour, if the screen `to` supports colours. The default screen is stdout's."""
     to = to or screen()
     return f"{_COLOUR_MARKS[colour]}{text}{_RESET_MARK}" if to.colours else text
 
@@ -248,9 +248,9 @@ def _write(text: str) -> None:
 
 @contextmanager
 def full_screen() -> Iterator[Callable[[str], None]]:
-    """The whole terminal, for text that is drawn again and again in place, without flicker.
+    """Take over the whole terminal, and yield a function that redraws it with new text, without flicker.
 
-    Yields the function that draws. The shell's screen comes back at the end, with the last text on it.
+    The shell's screen comes back at the end, with the last text on it.
     """
     shown = ""
 

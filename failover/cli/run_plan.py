@@ -1,4 +1,10 @@
-"""Requests a plan, asks the person to confirm it, and starts and follows its run."""
+"""Implements the steps that commands such as `evacuate` and `deploy` share: request a plan, confirm it, start its run and follow
+it.
+
+In the controller's `answer`, `refusals` lists the safety rules that block the plan, and `missing_rights` the permissions that a
+deploy lacks. `owes_more` means that a change is saved for clusters that are unreachable now. `alone` means that this process
+did the work itself, without a controller.
+"""
 
 import json
 import sys
@@ -46,9 +52,9 @@ def confirm(
     if_declined: str = NOTHING_CHANGED,
     what: str = "carry out this plan",
 ) -> None:
-    """Ask to type the domain's name; without a terminal only `--yes` will do. Raises Stop.
+    """Ask the user to confirm the action `what` by typing `name`. Without a terminal, `--yes` is required. Raises Stop.
 
-    `if_declined`: tells the person what the command has changed if it stops here.
+    `if_declined`: tells the user what the command has changed if it stops here.
     """
     if yes:
         return

@@ -1,4 +1,9 @@
-"""Carries out `failover store backup`, `store copy`, `store detach` and `store attach`."""
+"""Implements `failover store backup`, `copy`, `detach` and `attach`, which copy or move the controllers' state.
+
+When etcd has lost its quorum, `detach` lets the last surviving controller continue on its local copy, and `attach` later copies
+that back. The detached controller locks out earlier leaders by writing a higher leader number (`epoch`) into a marker (`fence`)
+in each cluster and DNS zone. A journal's `head` is its last entry.
+"""
 
 import asyncio
 import time
@@ -116,7 +121,10 @@ def _back_up_remote(place: Place, target: Path) -> int:
 
 
 def mark_unverified(stored: str) -> str:
-    """Mark a backup's journal as unverified, so that a controller started from it waits for `failover resume` (I28)."""
+    """Return the operator state's JSON (`stored`) with the journal marked as unverified.
+
+    A backup lacks later changes, so a controller started from it must wait for `failover resume` (safety rule I28).
+    """
     people = OperatorState.from_json(stored) if stored else OperatorState()
     doubt = (
         f"this store is a backup taken at {SystemClock().now().wall:%Y-%m-%d %H:%M} UTC, and lacks "

@@ -1,4 +1,8 @@
-"""Carries out `failover app`: pushes one application with a team's token, and deploys it."""
+"""Implements `failover app`, with which a team deploys its own application from its own repository.
+
+A push sends the application's document and manifests to the controller as a new numbered revision, leaving the rest of the
+policy unchanged. A deploy then rolls that revision out to the clusters.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -24,7 +28,7 @@ from failover.policy.teams.repository import secret_bodies
 from failover.policy.teams.review import accept, application_bundle, team_named
 
 PLANS_MAX = 10
-"""Another team's release can outdate a plan before it starts. The deploy is then planned again, up to this many times."""
+"""Another team's deploy can outdate a plan before it starts. The deploy is then planned again, up to this many times."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

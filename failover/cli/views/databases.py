@@ -1,4 +1,8 @@
-"""Shows databases: their members as a table, and what is wrong with each."""
+"""Prints `failover database status`: a table of each database's members (its instances, one per cluster), then its problems.
+
+The `writer` is the primary. SAFE UNTIL is a standby database's recovery point: promoting it may lose writes made after that
+time.
+"""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,8 @@
-"""Shows the results of `dns discover`, with a block for each DNS name."""
+"""Prints the results of `failover dns discover`, which finds a zone's existing DNS names that point to the fleet's clusters.
+
+Each DNS name gets a block with its routing records (`members`), such as one weighted record per cluster, and the line to add to
+the policy.
+"""
 
 import math
 from typing import Any

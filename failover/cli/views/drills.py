@@ -69,6 +69,7 @@ def write_drills(rows: list[dict[str, Any]], output: render.Format) -> None:
 
 
 def show_drill(made: DrillReport, output: render.Format) -> None:
+    """Print a drill's report: its outcome, objectives (`promises`), failed requests, phases, and the last year's drills."""
     if render.data(to_plain(made), output):
         return
     render.paragraph(Coloured(made.verdict, COLOURS.get(made.outcome, Colour.YELLOW)))
