@@ -9,7 +9,7 @@ from failover.policy.fields import Document, Name, TokenDigests, quote_value
 
 
 def parse_moment(value: Any) -> datetime:
-    """A date, which begins at midnight UTC, or a time in RFC 3339. Raises ValueError."""
+    """Parses an RFC 3339 time, or a date, which means midnight UTC. Raises ValueError."""
     try:
         found = datetime.fromisoformat(str(value))
         return found.astimezone(UTC) if found.tzinfo else found.replace(tzinfo=UTC)

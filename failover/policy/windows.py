@@ -1,6 +1,8 @@
-"""Evaluates time windows: which window is active, when it started, and which starts daylight saving time skips.
+"""Evaluates time windows: which window is active, when it started, and whether a clock change skips one of its starts.
 
-A window starts whenever its cron expression fires in its time zone. Its duration is elapsed time, unaffected by clock changes.
+A window is a recurring period in which an application has different placement weights or groups, for example to prefer `east`
+by day. It starts whenever its cron expression fires in its time zone. Its duration is elapsed time, unaffected by clock
+changes.
 """
 
 import zoneinfo

@@ -1,4 +1,8 @@
-"""Computes the digests that replace Secrets in a pushed policy. The values are "withheld": a pushed policy never contains them."""
+"""Builds the placeholders that replace Kubernetes Secrets in a policy that is pushed to the controller (a "bundle").
+
+The values are "withheld": a bundle never contains them. It has a keyed digest instead, which still shows whether a Secret has
+changed.
+"""
 
 import hmac
 import json

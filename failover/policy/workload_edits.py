@@ -1,4 +1,7 @@
-"""Applies updates to the `workloads` of Applications in the text of a policy file. Comments and layout stay as they are."""
+"""Adds, renames and removes entries under an Application's `workloads`, directly in the text of a policy file.
+
+The edits use the YAML parser's character offsets, so the user's comments and layout stay as they are.
+"""
 
 import json
 import math
@@ -15,12 +18,12 @@ from failover.model.policy_update import PolicyUpdate, UpdateKind
 from failover.policy.yaml_reader import PARSER, read_text
 
 ADDITIONS_FIRST = (UpdateKind.ADD, UpdateKind.RENAME)
-"""An addition may copy the placement of an entry that is then renamed or removed."""
+"""The order of edits. Additions come first because they may copy the placement of an entry that is then renamed or removed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EditedApplication:
-    """A document's text before and after editing. `kept`: missing workloads left in place so the application is not empty."""
+    """Holds an Application's text before and after editing. `kept` lists workloads not removed because none would have been left."""
 
     name: ApplicationName
     before: str

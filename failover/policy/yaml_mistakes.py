@@ -87,7 +87,7 @@ def _describe_mistake(source: Source, at: int, opened: int, context: str, proble
 
 
 def _value_at(text: str, at: int, *, inline: bool) -> str:
-    """The text that begins here. `inline`: within braces."""
+    """Returns the unquoted value that starts at offset `at`. `inline` means inside [] or {}, where a comma or bracket ends it."""
     line = _BREAK.split(text[at : at + 200])[0].split(" #")[0]
     return (re.split(r"[],}]", line)[0] if inline else line).rstrip()
 

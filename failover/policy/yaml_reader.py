@@ -1,8 +1,8 @@
-"""Reads the YAML and JSON of policies strictly, with the place of every value.
+"""Parses the YAML and JSON of policy files strictly, and records each value's position (its "spot") for error messages.
 
-No aliases, merge keys or duplicate keys; limits on size, depth and number. PyYAML's
-`safe_load` reads `no` as False, lets the last duplicate win, and needs 800 MB for a 702-byte merge bomb. Its parser,
-libyaml where PyYAML was built with it, gives the events; they are read here.
+Aliases, merge keys and duplicate keys are rejected, and the nesting depth and number of documents are limited. Values are built
+here from the events of PyYAML's parser (libyaml, if available), because `safe_load` reads `no` as False, lets the last
+duplicate key win, and needs 800 MB for a 702-byte merge bomb.
 """
 
 import re
@@ -29,7 +29,7 @@ _SURROGATE = re.compile("[\ud800-\udfff]")
 def read_text(name: str, text: str) -> tuple[list[MarkedDocument], list[Problem]]:
     """Returns all documents and problems in a text.
 
-    A document with a syntax error becomes an `unread` placeholder, and reading resumes at the next `---`.
+    A document with a syntax error becomes an `unreadable_document` placeholder, and reading resumes at the next `---`.
     """
     reading = TextReader(name, text, POLICY)
     reading.read()
@@ -57,7 +57,7 @@ class TextReader:
         self._base = 0
         """Where in the text the parser began."""
         self._begun = 0
-        """Where the document begins that is being read."""
+        """The offset at which the current document begins."""
         self._path: list[str | int] = []
         self._marked = unreadable_document(self._source)
         self.documents: list[MarkedDocument] = []
@@ -141,7 +141,7 @@ class TextReader:
     # -- values --------------------------------------------------------------------------------------------------------
 
     def _value(self, parser: Any, event: Any, key: int) -> tuple[Any, Spot]:
-        """A value that begins with this event, and its spot. `key`: where its key begins."""
+        """Reads the value that begins with `event`, and returns it with its position. `key` is the offset of the value's key."""
         at = self._base + event.start_mark.index
         if type(event) is yaml.ScalarEvent:
             return self._scalar(event, at), (at, key, None)

@@ -24,9 +24,10 @@ ADDRESSES_KEPT = 64
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Resolution:
-    """A resolver's answer. `aliases`: the targets of its CNAMEs. `silence`: why there is no answer; "" if there is one.
+    """Holds the result of one DNS lookup.
 
-    Host names are in lower case, without the final dot.
+    `aliases` are the targets of CNAMEs, in lower case and without the final dot. `silence` says why the resolver did not
+    answer, or is "" if it did.
     """
 
     addresses: tuple[str, ...] = ()
@@ -45,13 +46,18 @@ class _CachedResolution:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddressedRequest:
-    """The next request, directed at one address. The subject of `request` names the cluster with that address, or ""."""
+    """Holds the next request, directed at one address of the DNS answer.
+
+    The subject of `request` names the cluster with that address, or "" if none is known. `leads_to` lists the clusters of all
+    addresses in the answer, and `answer_ttl_s` is the time until the answer expires.
+    """
 
     request: ProbeDefinition
     leads_to: tuple[ClusterName, ...]
     answer_ttl_s: float
 
     def completed(self, result: ProbeResult) -> ProbeResult:
+        """Returns the request's result with the reached cluster and the details of the DNS answer added."""
         where = self.request.subject.cluster or self.request.address
         plain = result.outcome.is_success and not result.detail
         detail = "" if plain else f"{result.detail or result.outcome} at {where}"
@@ -95,7 +101,7 @@ class NameClient:
         )
 
     def aim(self, definition: ProbeDefinition, now_mono: float) -> AddressedRequest | ProbeResult:
-        """The next request, or its result if there is no address to send it to."""
+        """Picks the next cached address in turn, and returns the request for it. Without any address, returns the final result."""
         clusters = self._clusters_by_address(definition)
         cached = self._cached(by_name_of(definition), definition.address)
         if not clusters:

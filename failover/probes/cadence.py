@@ -1,7 +1,9 @@
-"""Runs each probe at its interval: one task per target, monotonic time, jitter, and never two probes of a series at
-once.
+"""Runs each of a vantage's probes repeatedly at its interval, with jitter, and reports each result as an observation.
 
-A late, stuck or dead prober yields no observation, and never `down` (I1).
+A "series" is the repetition of one probe. Each series has its own task, uses monotonic time, and never runs two probes at once.
+A "check" is a request that tests an application; after its outcome changes, it runs at its shortest interval (`quickest_s`) for
+a while. The outcome `local` blames the vantage instead of the target: a late, stuck or dead prober never counts as `down`
+(invariant I1).
 """
 
 import asyncio
@@ -30,10 +32,13 @@ from failover.supervision import Report, log_task_error, start_task
 STUCK_MARGIN_S = 1.0
 EXPIRY_MARGIN_S = 0.1
 ROUNDS_BY_NAME = 3
-"""Two rounds of lookups and the request have a timeout each."""
+"""How many timeouts a request through DNS may take: one for each of two rounds of lookups, and one for the request."""
 ROUNDS_KEEPALIVE = ROUNDS_BY_NAME + ADDRESSES_TRIED
 ROUNDS_INFERRED = 8
-"""Lookups, and for two addresses a TLS handshake, a plain connection and the request."""
+"""How many timeouts an inferred check (of an application without a `probe`) may take.
+
+It needs the lookups, and then a TLS handshake, a plain connection and the request for each of two addresses.
+"""
 FIRST_CHECKS_PER_S = 50.0
 """New checks start immediately, at this rate, so that an application is soon verified."""
 OUTAGE_INTERVALS, MIN_INTERVAL_SHARE = 12, 0.2
@@ -84,11 +89,11 @@ class LagMeter:
 
 
 class ProbeRunner:
-    """All probe series of one vantage. `boot_id` and a sequence number let the controller recognise repeated
-    observations.
+    """Runs all probe series of one vantage, and passes their observations to `sink`.
 
-    `meter`: measure the lag of our own event loop. A virtual clock has none.
-    `gives_way`: while it is true, one probe starts at a time, so that TLS handshakes leave CPU for other work of a busy loop.
+    `boot_id` and a sequence number let the controller recognise repeated observations. `meter` enables measuring the event
+    loop's lag, which a virtual clock does not have. While `gives_way()` is true, probes start one at a time, so that TLS
+    handshakes leave CPU for the other work of a busy loop.
     """
 
     def __init__(
@@ -142,7 +147,8 @@ class ProbeRunner:
             self._series[definition.key] = (definition, start_task(run, self._report, restart=True))
 
     def keep(self, order: KeptOrder | None) -> None:
-        """Holds open exactly the drill connections that `order` lists. Call `update` first to define their requests.
+        """Holds open exactly the keep-alive connections that a drill requests in `order`. Call `update` first to define their
+        requests.
 
         A connection stays open when its request definition changes, because a new connection would miss the drill's traffic
         move.

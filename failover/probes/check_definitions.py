@@ -1,6 +1,8 @@
-"""Builds the requests that check applications, both directly at each cluster and through public DNS ("by name").
+"""Builds the requests ("checks") with which vantages test that applications serve clients. The requests hold no secrets.
 
-An "inferred" check is derived from the cluster's probe, for an application without a `probe`. The requests hold no secrets.
+Some go directly to a cluster, such as `shop.example.com` at the address of `east`. Others resolve the DNS name as a client does
+("by name"). An application without a `probe` gets an "inferred" check, which takes its port and protocol from the cluster's
+probe.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -13,13 +15,13 @@ from failover.model.policy import Application, DataProbe, Policy
 from failover.probes.definitions import cluster_addresses
 
 CHECK_EVERY_S = 10.0
-"""A vantage sends an application in one cluster at most one inferred check in this time."""
+"""The minimum time between two inferred checks that one vantage sends to the same application and cluster."""
 CHECKS_PER_S = 50.0
 """The most checks a second that one vantage sends while no answer changes. A fleet with more checks gets a longer interval."""
 CERTIFICATE_EVERY_S = 60.0
 HTTP_PORT, HTTPS_PORT = 80, 443
 RoutingTargets = Mapping[tuple[str, str], tuple[str, ...]]
-"""By steered DNS name and cluster: the targets of its routing record."""
+"""Maps (DNS name, cluster) to the addresses or host names of that cluster's routing record, for DNS names with `steer`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,14 +37,19 @@ CheckScopes = Mapping[ApplicationName, CheckScope]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckBuilder:
-    """Builds the application checks of a policy. `read_ca(path)` returns the PEM text of a CA bundle."""
+    """Builds the application checks of a policy.
+
+    `read_ca(path)` returns the PEM text of a CA bundle. `members` says where each cluster's routing record points.
+    """
 
     policy: Policy
     read_ca: Callable[[str], str]
     members: RoutingTargets
 
     def build(self, duties: CheckScopes) -> tuple[tuple[ProbeDefinition, ...], tuple[ProbeDefinition, ...]]:
-        """Returns the checks sent directly to clusters, and the requests sent through DNS."""
+        """Returns the checks sent directly to clusters, and the requests sent through DNS. `duties` says where to check each
+        application.
+        """
         checks, by_name = list[ProbeDefinition](), list[ProbeDefinition]()
         for application in self.policy.applications:
             duty = duties.get(application.name)
@@ -84,7 +91,11 @@ class CheckBuilder:
                 yield _directed_at_cluster(request, cluster, targets)
 
     def _targets(self, application: Application, name: str, cluster: ClusterName) -> tuple[str, ...]:
-        """Where clients reach the cluster. A routing record may lead to a load balancer of the application's own."""
+        """Returns the addresses or host names at which clients of `name` reach the cluster.
+
+        This is the cluster's endpoint, unless the policy names a routing record, which may point to the application's own load
+        balancer.
+        """
         if any(one.name == name and cluster in dict(one.identifiers) for one in application.dns):
             return tuple(dict.fromkeys(one.rstrip(".") for one in self.members.get((name, cluster), ())))
         entry = self.policy.fleet.cluster(cluster)

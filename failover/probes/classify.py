@@ -75,7 +75,7 @@ def _describe_error(error: BaseException, outcome: Outcome) -> str:
 
 
 def readable_detail(outcome: Outcome, detail: str) -> str:
-    """The detail of an observation. Replaces the Python error that an older vantage sends; keeps ` at CLUSTER`."""
+    """Returns `detail`, replacing the raw Python error that an older vantage sends with plain words. Keeps a final ` at CLUSTER`."""
     if outcome not in _OUTCOME_MESSAGES or not _PYTHON_ERROR.match(detail):
         return detail
     where = _AT_CLUSTER.search(detail)

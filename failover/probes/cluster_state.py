@@ -1,7 +1,7 @@
-"""Turns a cluster's inventory into outcomes for nodes and workloads (signal W).
+"""Rates the readiness of a cluster's nodes and workloads from its inventory, the listing read from its API server.
 
-These outcomes are informational: verdicts use only data-plane (D) and control-plane (C) probes. Only the controller reads
-inventories, because that needs credentials.
+The ratings have the form of probe results, but are informational: a cluster's health verdict uses only the probes of its
+endpoint and API server. Only the controller reads inventories, because that needs credentials.
 """
 
 from collections.abc import Sequence

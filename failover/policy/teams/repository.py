@@ -1,4 +1,8 @@
-"""Reads a team's repository on the team's machine: one Application, and its manifests."""
+"""Reads a team's repository for `failover app deploy`, on the team's machine.
+
+The repository has one Application document and a folder of manifests. The document and the rendered Kubernetes objects together
+form the "push" that is sent to the controller.
+"""
 
 import os
 from dataclasses import replace
@@ -51,9 +55,9 @@ def is_repository(path: Path) -> bool:
 def read_push(
     own: Parsed, team: Team, render: Render, kinds: BuiltInKinds | None = None
 ) -> tuple[TeamPush, list[str]]:
-    """Renders the manifests, and returns the push with the warnings about its files. Raises PolicyError.
+    """Renders the manifests of the team's `own` Application document, and returns the push and warnings. Raises PolicyError.
 
-    With `kinds`, the warnings include misspelt kinds and fields.
+    `team` describes the application in the controller's policy. With `kinds`, the warnings include misspelt kinds and fields.
     """
     spec = own.document.spec
     if spec.manifests is None:
@@ -81,7 +85,7 @@ def read_push(
 
 
 def secret_bodies(push: TeamPush) -> list[str]:
-    """Returns the Secrets of a push that was just read, as a deploy sends them."""
+    """Returns the JSON that a deploy applies for each Secret. The push must be freshly read, so that it has the Secrets' values."""
     assembled = assemble_objects(_in_namespace(document_of(push), push.namespace), None, pushed_objects(push))
     return [
         body_of(read.data, workload=None)

@@ -1,4 +1,9 @@
-"""Accepts or refuses a team's push, and finds the team pushes that a push of the whole policy would undo."""
+"""Accepts or refuses a team push: the Application file and objects that a team sends with `failover app deploy`.
+
+The fleet's administrators (the "platform") own the rest of the policy, and limit each team in the Application's `team` field. A
+"bundle" is the whole policy as the controller stores it, including team pushes. This module also finds the accepted pushes that
+a new platform policy would invalidate, for example by taking a namespace from the team.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -38,7 +43,7 @@ class AcceptedPush:
 
 
 def team_named(result: LoadResult, name: str) -> Team:
-    """Raises Refused unless an administrator has enabled team pushes for the application."""
+    """Returns the `Team` of the application `name`. Raises Refused unless an administrator has enabled team pushes for it."""
     if (team := result.teams.get(ApplicationName(name))) is not None:
         return team
     known = any(application.name == name for application in result.policy.applications)
@@ -56,7 +61,10 @@ def with_push(bundle: Bundle, push: TeamPush) -> Bundle:
 
 
 def accept(bundle: Bundle, team: Team, sent: TeamPush, *, key: bytes, load: LoadBundle) -> AcceptedPush:
-    """Checks a push that still has the values of its Secrets. `key` makes their digests. Raises PolicyError, Refused."""
+    """Checks the push that a team has `sent`, and prepares it for storage. Raises PolicyError, Refused.
+
+    The values of its Secrets are replaced by digests, for which `key` is the HMAC key.
+    """
     _require_well_formed(sent)
     own = document_of(sent)
     if own.document.spec.manifests is None:
@@ -142,7 +150,11 @@ def _storable_objects(
 
 
 def _secret_placeholder(secret: SourceObject, name: tuple[str, str], digest: str) -> str:
-    """The parts of a Secret that the order of a deploy depends on: its hook, and whether it has values."""
+    """Returns the JSON to store instead of a Secret.
+
+    Besides the name and digest, it keeps what determines the order of a deploy: Helm hook annotations, and whether there are
+    values.
+    """
     annotations = secret.get("metadata", "annotations") or {}
     hooks = {key: text for key, text in annotations.items() if key.startswith(HOOK)}
     return canonical_json(
@@ -161,7 +173,8 @@ def invalidated_pushes(
 ) -> dict[str, tuple[str, ...]]:
     """Returns the team pushes in `bundle` that its platform files would invalidate, each with the reasons.
 
-    Only new problems count, so stricter rules in a later release never block a push by the platform.
+    Only problems that the policy `before` lacks count, so stricter rules in a later `failover` version never block the
+    platform's push.
     """
     try:
         after = load(bundle)
@@ -193,6 +206,7 @@ def _all_problems(result: LoadResult) -> dict[ApplicationName, set[Problem]]:
 
 
 def _lost_fields(before: Team, after: Team) -> Iterator[Problem]:
+    """Yields a problem for each field whose team-set value the new policy would replace."""
     for name in before.own_fields:
         if before.merged.marked.get("spec", name) != after.merged.marked.get("spec", name):
             yield before.merged.marked.problem(
