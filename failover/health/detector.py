@@ -1,4 +1,10 @@
-"""`judge`: observations in, verdicts out. Ties together votes, quorum, confirmation, hold-down, freeze and alerts."""
+"""The outage detector: `judge` turns the vantages' probe results into a verdict, such as HEALTHY or DOWN, for every subject.
+
+A "subject" is a cluster, or an application with its own probe in a cluster. Vantages vote on two "signals": the endpoint (data
+plane) and the API server (control plane). `seats` are the voters, and a `Tally` is their count. The detector also restrains
+automation: during the "warm-up" after a start, in a "freeze" when too many regions fail at once, and by a "hold-down" that
+keeps new replicas out of a flapping cluster.
+"""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -151,7 +157,7 @@ class _JudgementRound(Struct, frozen=True, kw_only=True):
         )
 
     def clock(self, key: SignalKey, counted: Tally, confirm_clocks: dict[SignalKey, float]) -> float | None:
-        """Advances the confirm clock of a signal, and enters it into `confirm_clocks`."""
+        """Returns since when this signal's outage has been under confirmation, or None, and stores that in `confirm_clocks`."""
         clock = advance_confirm_clock(
             self.state.confirm_clocks.get(key), counted, self.state.judged_mono, self.now.mono
         )
@@ -175,6 +181,7 @@ class _JudgementRound(Struct, frozen=True, kw_only=True):
 def _judge_all(
     state: HealthState, touched: frozenset[SignalKey], readings: Mapping[ClusterName, float], now: Now
 ) -> tuple[HealthState, Mapping[ClusterName, int]]:
+    """Judges every cluster. Returns the new state, and each cluster's number of "up" votes on its data plane."""
     layout = state.layout
     assert layout is not None
     intermittent = frozenset(item.cluster for item in state.intermittent)

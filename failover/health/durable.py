@@ -1,7 +1,9 @@
-"""Saves and restores what the detector must remember across a restart, such as hold-downs, past verdicts and the freeze.
+"""Saves and restores what the outage detector must remember across a restart: past verdicts, "hold-downs" (waiting periods for
+flapping clusters), and the "freeze" of automation after several regions failed at once.
 
-Votes are not saved: after a restart the detector warms up (I7). Times are saved as wall time. Within the same boot of the
-machine, the monotonic clock measures how long the controller was stopped, so a clock jump does not matter.
+Votes are not saved: after a restart the detector waits for new probes (invariant I7). Times are saved as wall time. Within the
+same boot of the machine, the monotonic clock measures how long the controller was stopped, so a clock jump does not matter.
+`later(...)` marks a field that older saved documents lack.
 """
 
 from dataclasses import dataclass
@@ -20,7 +22,12 @@ from failover.model.verdict import Freeze, VerdictKind
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DurableHistory:
-    """One subject's history. `hold_left_s`: remaining hold-down when it was saved (seconds)."""
+    """The saved verdict history of one cluster, or of one application in a cluster.
+
+    `turns` are its recent changes between serving and not serving. `hold_left_s` is the remaining hold-down, and `escalations`
+    counts hold-downs, which double in length. `healthy` is the start and end of a healthy period that a gap in monitoring
+    interrupted.
+    """
 
     subject: Subject
     verdict: VerdictKind

@@ -1,6 +1,7 @@
-"""Remembers for how much of the last ten minutes one vantage saw a cluster fail, and how often it failed anew.
+"""Remembers for how much of the last ten minutes one vantage saw a cluster fail, and how often it failed again after a success.
 
-Probes that were not made, and local faults, count neither as failed nor as answered.
+`intermittent.py` uses this to detect flapping regions. Probes are counted in "slots" of 30 seconds. Probes that were not made,
+or that failed through the vantage's own fault, count neither as failed nor as answered.
 """
 
 from typing import NamedTuple
@@ -82,7 +83,7 @@ def note_probe(
 
 
 def _answered_since(began: float, until: float, interval_s: float) -> tuple[Slot, ...]:
-    """The slots of a series without a failure."""
+    """Estimates the slots before the first failure, in which every probe succeeded."""
     last = int(until // SLOT_S)
     first = max(last - SLOTS + 1, int(max(began, 0.0) // SLOT_S) + 1)
     answered = max(1, round(SLOT_S / interval_s))

@@ -73,7 +73,9 @@ def _add_failing_cluster(region: WrongRegion | None, verdict: Verdict, reason: s
 def _suspects(
     judgement: Judgement, policy: Policy, victims: Mapping[RegionName, list[Verdict]]
 ) -> dict[RegionName, RegionName]:
-    """Suspect regions, each with the failed region since whose first failure no probe of it succeeded."""
+    """Finds regions where no probe has succeeded since one of the confirmed outages (`victims`) began. Maps each to the region of
+    that outage.
+    """
     found: dict[RegionName, RegionName] = {}
     for victim, verdicts in victims.items():
         firsts = [item.first_failure_mono for item in verdicts if item.first_failure_mono is not None]

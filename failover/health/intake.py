@@ -1,6 +1,8 @@
-"""Adds new input to the detector's state: observations, the vantages' self-checks, and a changed policy.
+"""Adds new input to the outage detector's state: probe results ("observations"), the vantages' checks of their own network, and a
+changed policy.
 
-Repeated, late and out-of-order observations, and those of an older boot, change nothing. The order within a batch does not matter.
+Repeated, late and out-of-order observations change nothing, nor do those from an earlier start ("boot") of a vantage's process.
+The order within a batch does not matter. Some inputs begin a "warm-up", in which automation waits for enough new probes.
 """
 
 import math
@@ -189,7 +191,7 @@ def add_observations(
 
 
 def _layout(inputs: Inputs) -> SubjectLayout:
-    """An application has a verdict of its own at each cluster where it has its own data-plane probe."""
+    """Lists what gets a verdict under the policy: every cluster, and each application in the clusters where it has its own probe."""
     own = {(key[0], key[1]) for key in inputs.definitions if key[1] and key[2] == Signal.DATA_PLANE.value}
     return SubjectLayout(
         policy=inputs.policy,

@@ -1,7 +1,10 @@
-"""Counts the vantages' votes into the state of one signal: up, down, split or unknown.
+"""Counts the vantages' votes on one "signal": a cluster's endpoint (data plane) or its API server (control plane).
 
-A quorum is a strict majority of the configured vantages. Only vantages outside the region vote on a cluster's data plane; all
-vote on its control plane. One fresh "up" from outside is enough to prevent "down".
+The result is up, down, split or unknown. A quorum is a strict majority of the configured vantages. Only vantages outside the
+region vote on the data plane; all vote on the control plane. One fresh "up" from outside is enough to prevent "down".
+
+A `seat` is one voter, and a `sight` is what it sees. A vantage votes "down" after `fall` failures in a row. The "confirm clock"
+measures how long an outage has lasted before automation may act.
 """
 
 from collections.abc import Mapping, Sequence
@@ -47,15 +50,16 @@ class VantageSignalView(Struct, frozen=True):
 
 
 class Tally(Struct, frozen=True):
-    """The vote count of one signal of one subject.
+    """The vote count on one signal of a cluster or application. Times are monotonic seconds.
 
-    `confirm_floor`: earliest possible start of the confirm clock, None while it must not run. `first_failure`: the start of the
-    current outage. `last_success`: the newest success from an outside vantage. `voting_outside`: outside vantages with a fresh
-    vote. `up_votes`: fresh "up" votes. `fresh_until`: when the count changes even without new observations.
-
-    `missed_percent`: share of recent outside probes that failed or were slow; 0 unless a quorum of vantages saw such probes,
-    because one bad path is not a bad data plane. `lingering_percent`: the same, if at least two vantages saw them. `sights`:
-    each vantage's view, in voter order. `read`: the controller's own inventory request replaces the votes of some vantages.
+    * `confirm_floor`: the earliest possible start of the confirm clock; None while it must not run.
+    * `first_failure`: the start of the current outage. `last_success`: the newest success from an outside vantage.
+    * `voting_outside`, `up_votes`: the numbers of outside vantages with a fresh vote, and of fresh "up" votes.
+    * `fresh_until`: when the count changes even without new probes.
+    * `missed_percent`: the share of recent outside probes that failed or were slow. It is 0 unless a quorum saw such probes,
+    because one bad network path is not a bad cluster. For `lingering_percent`, two vantages are enough.
+    * `sights`: each vantage's view, in voter order.
+    * `read`: the controller's own read of the API server replaces the votes of some vantages.
     """
 
     view: SignalView

@@ -1,9 +1,10 @@
-"""Derives a database's replication state from its members' answers: which member is the writer, which standby databases (`copies`)
-replicate from it, and the recovery point (`safe`) of each.
+"""Derives a database's replication state from its members' reports (`look`): which member is the primary ("writer"), which
+standbys (`COPY`) replicate from it, and up to what time each has all writes (its recovery point, `safe`).
 
 A standby's own report is not trusted: a disconnected standby reports no lag, and a diverged one still reports log positions.
-Instead, the writer's position is sampled. A sample counts for a standby only after the standby was seen to replay the writer's
-log.
+Instead, the writer's position is sampled: if `east` was at position 100 at 12:00, `west` is safe up to 12:00 once it reaches
+100. A sample counts for a standby only after the standby was seen to replay the writer's log (`follows`). `deposed` members are
+former writers that have been replaced.
 """
 
 from collections.abc import Collection
@@ -175,6 +176,7 @@ def _cap_recovery_point(member: MemberState, writer: MemberState) -> MemberState
 
 
 def _assess_standby(member: MemberState, seen: Replication, deposed: Collection[ClusterName]) -> MemberState:
+    """Decides whether a standby really replays the writer's log, and advances its recovery point if so."""
     look = member.look
     if look.role is not MemberRole.COPY or member.error or member.cluster == seen.writer:
         return member

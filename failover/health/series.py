@@ -1,8 +1,9 @@
 """Counts one vantage's consecutive successes and failures of one probe, and derives its vote: up, down or unknown.
 
-Old and repeated observations change nothing (boot id and sequence). A `local` fault neither extends nor ends a streak. After a
-gap longer than the evidence limit the count starts again, because what came before proves nothing (I1). The first "up" needs
-`rise` successes like every other; warm-up (I7) takes as long.
+The vote turns "down" after the policy's `fall` failures in a row, and "up" after `rise` successes, also right after a start
+(warm-up, invariant I7). A `local` fault, which is the vantage's own, neither extends nor ends a streak. Old and repeated
+results, recognized by boot id and sequence, change nothing. After a gap longer than the "evidence limit" (`evidence_max_age_s`)
+the count starts again, because what came before proves nothing (I1).
 """
 
 from typing import Any
@@ -21,15 +22,16 @@ LOCAL_BRIDGE = 3
 
 
 class Series(Struct, frozen=True):
-    """The probe history of one vantage for one signal. Times are the controller's monotonic seconds at which a probe ended.
+    """One vantage's history of one probe. Times are the controller's monotonic seconds at which a probe ended.
 
-    `boot_id`, `sequence`: of the newest observation. `definition`: the probe's hash. `heard_mono`: the newest probe.
-    `measured_mono`: the newest probe that counts (`latest`). `failures`, `successes`: consecutive. `first_failure`,
-    `down_since`: first and `fall`-th failure of the current streak. `broken_at`: first failure after `last_success`. `up`:
-    there were `rise` successes, and no `fall` failures since. `up_ended`: when `up` last ended. `seen`, `counted`: all and
-    counted observations since warm-up `warm_up_id` began. `began`: first counted probe after a gap. `bad`: probes in the
-    objective's window that missed the objective. `failing`: a cluster's data-plane failures of the last ten minutes, since that
-    warm-up began, or None.
+    * `boot_id`, `sequence` identify the newest result, and `definition` is the hash of the probe's settings.
+    * `heard_mono`: the newest probe. `measured_mono`: the newest that counts (`latest`). `began`: the first after a gap.
+    * `failures`, `successes`: the current streak. `first_failure`, `down_since`: its first and `fall`-th failure.
+    * `broken_at`: the first failure after `last_success`.
+    * `up`: there were `rise` successes, and no `fall` failures since. `up_ended`: when that last stopped being true.
+    * `seen`, `counted`: the numbers of all results and of those that count, since the warm-up `warm_up_id` began.
+    * `bad`: the failed or slow probes in the window of the health objective.
+    * `failing`: a cluster's data-plane failures in the last ten minutes, since that warm-up began, or None.
     """
 
     boot_id: str
