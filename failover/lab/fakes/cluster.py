@@ -1,7 +1,7 @@
-"""A Kubernetes cluster in memory: resource versions, node capacity, pods that take time to become ready, the fence, and
-faults.
+"""A fake Kubernetes cluster in memory, for simulations and tests: node capacity, slowly starting pods, versions and faults.
 
-It needs no background task: states are computed from the injected clock when they are read.
+`ClusterWorld` is the true state, and `InMemoryCluster` is one controller's client for it. The "fence" holds the newest leader's
+number (epoch), and rejects writes with a lower one. There is no background task: reads compute states from the injected clock.
 """
 
 from collections import Counter
@@ -57,7 +57,7 @@ T = TypeVar("T")
 
 
 class ClusterWorld:
-    """The true state of one cluster, shared by all its `InMemoryCluster` ports."""
+    """The true state of one cluster, shared by all its clients. `ready_s`, `stop_s`: how long a pod takes to start and to stop."""
 
     def __init__(
         self, name: str, clock: Clock, *, nodes: int = 4, ready_s: float = 1.0, stop_s: float = 0.0
@@ -205,7 +205,7 @@ class ClusterWorld:
 
 
 class InMemoryCluster:
-    """The Cluster port on a ClusterWorld. `latency_s`: duration of every request."""
+    """Implements the controller's `Cluster` interface on a `ClusterWorld`. `latency_s`: duration of every request."""
 
     def __init__(self, world: ClusterWorld, latency_s: float = 0.005) -> None:
         self.name = world.name
@@ -263,7 +263,7 @@ class InMemoryCluster:
     async def sibling_workloads(
         self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()
     ) -> frozenset[str]:
-        """List sibling workloads. Counted faults are left for inventories and changes."""
+        """Name the workloads of the same kind and namespace that failover did not deploy. Does not use up the `throttle` fault."""
         del rollouts  # a twin's workloads have no templates
         if self._world.faults.down or self._world.faults.revoked:
             await self._reach()
@@ -479,6 +479,7 @@ class InMemoryCluster:
         return
 
     async def _reach(self) -> None:
+        """Wait for the request's latency, then raise the error of any injected connection fault."""
         await self._world.clock.sleep(self._latency_s)
         faults = self._world.faults
         if faults.down:

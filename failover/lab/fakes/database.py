@@ -1,7 +1,9 @@
 """An in-memory fake of a replicated database, with faults observed in real databases, and clients that track acknowledged writes.
 
-A `member` is the database in one cluster, and a `copy` is a standby database. A member's log is a list of writes, and its
-position is the log's length. There is no background task: every call first catches up with the clock.
+A "member" is the database in one cluster: the "writer" (primary), a "copy" (standby), or stopped ("fenced"). A member's log is
+a list of writes, and its position is the log's length. A demoted writer reports its final position as a "handover".
+
+There is no background task: every call first catches up with the clock.
 """
 
 from collections.abc import Callable
@@ -26,7 +28,9 @@ ROLE_CHANGE_S = {MemberRole.COPY: 3.0, MemberRole.WRITER: 2.0, MemberRole.STOPPE
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """`at`: when it was acknowledged; None for a record of the server's own, such as its last checkpoint."""
+    """One record in a member's log. `at`: when it was acknowledged to a client; None for the server's own records, such as its
+    last checkpoint.
+    """
 
     number: int
     member: ClusterName
@@ -135,6 +139,7 @@ class DatabaseWorld:
         return [one for one in self.acknowledged if one.number not in held]
 
     def advance(self) -> None:
+        """Simulate client writes, replication and role changes up to the clock's present time."""
         now = self.clock.now()
         while self._at + WRITE_EVERY_S <= now.mono:
             self._at += WRITE_EVERY_S
@@ -208,6 +213,7 @@ class DatabaseWorld:
         member.role, member.due = member.configured, None
 
     def look(self, cluster: ClusterName) -> MemberReport:
+        """Report a member's state as a database driver would see it."""
         self.advance()
         member = self.members[cluster]
         if member.faults.starting and not member.fenced:
@@ -296,7 +302,9 @@ class DatabaseWorld:
 
 
 class InMemoryDatabaseDriver:
-    """The DatabaseDriver port on a DatabaseWorld. `reaches`: whether this controller's requests get to a cluster."""
+    """Implements the controller's `DatabaseDriver` interface on a `DatabaseWorld`. `reaches`: whether this controller's requests
+    get to a cluster.
+    """
 
     def __init__(
         self, world: DatabaseWorld, reaches: Callable[[ClusterName], bool] = lambda cluster: True
@@ -342,6 +350,7 @@ class InMemoryDatabaseDriver:
         self._answer(cluster)
 
     def _answer(self, cluster: ClusterName) -> None:
+        """Raise an error if the member is unreachable, or access to it is forbidden."""
         faults = self._world.members[cluster].faults
         if faults.dead or faults.unreachable or not self._reaches(cluster):
             raise Unavailable(f"{cluster}: the connection was refused", target=cluster)

@@ -1,4 +1,6 @@
-"""The nodes of a cluster in memory: places replicas on them, and says what an inventory reports of them."""
+"""The scheduler of the fake in-memory cluster: places replicas on equal nodes, and computes the free capacity that the controller
+sees.
+"""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -11,7 +13,9 @@ from failover.model.resources import CPU, Resources, total
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeReport:
-    """The nodes with all wanted replicas placed. `requested`: the total requests of these, whether they fit or not."""
+    """The state of the nodes after placing all wanted replicas. `requested`: the total requests of those replicas, whether they
+    fit or not.
+    """
 
     nodes: tuple[NodeState, ...]
     allocatable: Resources

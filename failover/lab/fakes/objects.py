@@ -268,7 +268,9 @@ class InMemoryObjects:
 
 
 class InMemoryRequests:
-    """The `Requests` of the product's object client, answered from memory. `reach`: gets to the API server, or raises."""
+    """Answers the API requests of failover's real object client from memory. `reach` simulates the network before each request,
+    and raises if the cluster is unreachable.
+    """
 
     def __init__(self, objects: InMemoryObjects, target: str, reach: Callable[[], Any]) -> None:
         self._objects, self._target, self._reach = objects, target, reach

@@ -1,4 +1,8 @@
-"""Receivers of notifications in memory, behind the `Sender` port."""
+"""In-memory fakes of the services that receive failover's notifications, such as a pager.
+
+They implement the controller's `Sender` interface and record each message, so that simulations and tests can check who was
+paged. A "notifier" is one destination in the policy.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -24,7 +24,9 @@ class InMemoryResolver:
         self._client = NameClient()
 
     def aim(self, definition: ProbeDefinition, now_mono: float) -> AddressedRequest | ProbeResult:
-        """As `NameClient.aim`, after lookups that take no time."""
+        """Choose the address for a probe of a DNS name, as `NameClient.aim` does, with lookups that take no time. Returns the
+        request to send, or the probe's result if there is nothing to send.
+        """
         for hosts in self._client.lookups(definition, now_mono):
             for host in hosts:
                 own = host == definition.address

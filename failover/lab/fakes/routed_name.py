@@ -1,5 +1,7 @@
-"""A steered DNS name in a fake zone: the owner's routing records, failover's TXT record, and how Route 53 chooses among the
-records.
+"""Models a "steered" DNS name in a fake zone, and how Route 53 chooses among its records.
+
+A steered name has routing records (such as weighted ones) that another tool owns. failover takes `east` out by setting its
+record's weight to 0 or attaching a health check that always fails, and saves the original values in a TXT record.
 
 The choice follows "How Amazon Route 53 chooses records when health checking is configured" in the Developer Guide.
 """
@@ -56,10 +58,11 @@ class RoutedName:
         )
 
     def shares(self, healthy: IsHealthy = all_healthy, record_type: str = "") -> dict[RoutingRecord, float]:
-        """The share of the answers that each answered record gets; of the first type by default.
+        """Return the fraction of DNS answers that each served record of `record_type` gets. The type defaults to that of the first
+        record.
 
-        Only a record with a check, or one that evaluates its target, can be unhealthy. If all are, all count as healthy. Askers
-        are spread evenly over the regions of latency records.
+        Only a record with a health check, or one that evaluates its target, can be unhealthy. If all are, all count as healthy.
+        Clients are assumed to be spread evenly over the regions of latency records.
         """
         group = [
             one for one in self.records if one.record_type == (record_type or self.records[0].record_type)

@@ -1,4 +1,4 @@
-"""A source of policies without files."""
+"""A fake for the controller's reader of policy files, for simulations and tests that build their policies in memory."""
 
 from pathlib import Path
 

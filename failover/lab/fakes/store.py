@@ -1,6 +1,8 @@
-"""A fake state store in memory, with the checks and errors of the real store.
+"""An in-memory fake of the controllers' state store, with the checks and errors of the real one.
 
-Simulations can fill its disk, restore it from a backup, or make it lose unsynced writes.
+The store holds versioned documents, the journal (the log of all changes) and the leader's lease. Each new lease has a higher
+number, its "epoch", and writes with another epoch are refused. Simulations can fill the store's disk, restore it from a backup,
+or make it lose unsynced writes.
 """
 
 from collections.abc import Sequence
@@ -113,7 +115,7 @@ def _copy(lease: InMemoryLease | None) -> InMemoryLease | None:
 
 
 class InMemoryStore:
-    """The Store port on a StoreDisk."""
+    """Implements the controller's `Store` interface on a `StoreDisk`."""
 
     def __init__(self, disk: StoreDisk, clock: Clock) -> None:
         self._disk = disk
@@ -138,6 +140,9 @@ class InMemoryStore:
         return self._disk.documents.get(key)
 
     async def cas(self, key: str, expected_version: int, value: str, *, epoch: Epoch | None = None) -> int:
+        """Compare and swap: write the document if it still has `expected_version`, and return its new version. Raises Conflict
+        otherwise.
+        """
         self._check_writable()
         if epoch is not None:
             self._require_epoch(epoch)
