@@ -1,7 +1,11 @@
-"""What the detector remembers between two judgements, as frozen values whose mappings are never changed in place.
+"""What the outage detector (`detector.judge`) remembers between two calls, as frozen values whose mappings are never changed in
+place.
 
-All times are the controller's monotonic seconds, so a jump of the wall clock shortens nothing; `origin` converts them to wall time
-for display. Values created many times a second are msgspec structs, which are much faster to create and copy than dataclasses.
+A "subject" gets a verdict: it is a cluster, or an application with its own probe in a cluster. A "signal" is what is probed:
+the endpoint (data plane) or the API server (control plane).
+
+All times are the controller's monotonic seconds, so a jump of the wall clock shortens nothing. Values created many times a
+second are msgspec structs, which are much faster to create and copy than dataclasses.
 """
 
 from collections.abc import Mapping
@@ -23,7 +27,9 @@ SignalKey = tuple[str, str, str]
 
 
 class VantageBoots(Struct, frozen=True):
-    """The current boot of a vantage with its newest observation. `earlier`: the last sequence number of each earlier boot."""
+    """Identifies a vantage's current process start ("boot") and its newest probe result. `earlier` has the last sequence number of
+    each earlier boot.
+    """
 
     current: str
     sequence: int
@@ -33,10 +39,11 @@ class VantageBoots(Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VerdictHistory:
-    """One subject's verdicts over time. `turns`: when it changed between serving and not serving.
+    """One subject's verdicts over time.
 
-    `serving`: None until the first clear verdict. `hold_until`: end of the hold-down. `escalations`: hold-downs so far, less one
-    per quiet day since `last_hold`.
+    `serving` is None until the first clear verdict, and `turns` are the times at which it changed. A flapping cluster is "held
+    down", and gets no new replicas until `hold_until`. `escalations` counts hold-downs, less one per quiet day since
+    `last_hold`.
     """
 
     kind: VerdictKind
@@ -85,15 +92,19 @@ class CachedVerdict(Struct, frozen=True):
 class HealthState(Struct, frozen=True):
     """Everything that the next call of `judge` builds on.
 
-    `durable.py` saves `histories`, `freeze`, `returned` and `hidden` for the next process. All else is in memory only, and a
-    warm-up collects it anew.
+    `durable.py` saves `histories`, `freeze`, `returned` and `hidden` for the next process. The rest is collected anew during a
+    warm-up, in which automation waits; `warm_cause` is None once that is over.
 
-    `origin`: wall time at monotonic second 0. `judged_mono`: time of the last judgement. `confirm_clocks`: since when a quorum
-    has seen a signal down without a successful outside probe; a verdict is confirmed once its clock has run for long enough.
-    `calm_since_mono`: since when the reason for a freeze is gone. `alert_since`: when each active alert was raised, by code and
-    subject. `heartbeats`: the newest of each cluster. `judged`: the last verdicts, `{}` to judge everything again. `seats`: the
-    voters on each region, `{}` to compute them again. `returned`: regions that were moved away from and have been healthy since.
-    `intermittent`: as found at `looked_mono`. `hidden`: vantages that cannot or may not ask a cluster's API server.
+    * `origin`: the wall time at monotonic second 0, for display. `judged_mono`: the time of the last call.
+    * `suspects`: vantages that failed their own network check. `seen`: when each vantage last reported.
+    * `hidden`: vantages that cannot or may not ask a cluster's API server. `heartbeats`: each cluster's newest.
+    * `confirm_clocks`: since when a quorum has seen a signal down without a successful outside probe. An outage is confirmed
+    once its clock has run for long enough.
+    * `calm_since_mono`: since when the reason for the `freeze` (too many regions failing at once) is gone.
+    * `returned`: regions that were moved away from and have been healthy since.
+    * `alert_since`: when each active alert was raised, by code and subject.
+    * `judged`, `seats`: the cached verdicts, and each region's voters. Set to `{}` to compute them again.
+    * `intermittent`: the clusters that fail again and again, as found at `looked_mono`.
     """
 
     origin: datetime

@@ -1,4 +1,8 @@
-"""Finds suspect regions: those without a successful probe since the failed region's first failure."""
+"""Finds "suspect" regions, which may have failed together with the regions known to be down (`victims`).
+
+For example, `east` began to fail at 12:00, and no probe of `west` has succeeded since. Then `west` may be down without a
+verdict yet, and automation does not rely on it.
+"""
 
 from collections.abc import Collection, Mapping
 

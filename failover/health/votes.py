@@ -19,10 +19,10 @@ HIDDEN = "the vantage has no access to this API server"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VantageVoter:
-    """One configured vantage as a voter on one region.
+    """One configured vantage as a voter (`seat`) on the health of one region.
 
-    `outside`: it is not in that region. `abstains`: why it does not vote, "" if it votes; it still counts towards the quorum.
-    `cordoned`: a person excluded it, so its successes do not count either.
+    `outside` means that the vantage is in another region. `abstains` says why it does not vote, or is empty; an abstention does
+    not lower the quorum. `cordoned` means that a person excluded it, so its successes do not count either.
     """
 
     vantage: VantageName
@@ -77,6 +77,7 @@ def vote_of(
         vantage=seat.vantage,
         vote=vote,
         outcome=series.latest.outcome,
+        detail=series.latest.detail,
         measured_mono=series.measured_mono,
         failures=series.failures,
         successes=series.successes,

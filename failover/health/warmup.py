@@ -1,7 +1,9 @@
-"""Warm-up (I7): after a start, a new leader, a clock jump or a freeze, automation waits until a quorum of vantages has data.
+"""Makes automation wait until a quorum of vantages has fresh probe results. This "warm-up" (invariant I7) follows a start, a
+change of leader, a clock jump or a freeze of automation.
 
-A vantage is ready when each of its probes has reported `rise` times since then, and at least one of them without local faults.
-Acting earlier could take missing data for a fleet that is down.
+Acting earlier could mistake missing data for a fleet that is down. A vantage is ready when each of its probes has reported
+`rise` times since then (the policy's number of successes for an "up" vote), and at least one of them without faults on the
+vantage's own side.
 """
 
 from msgspec import structs

@@ -1,4 +1,9 @@
-"""Builds the request bodies for server-side apply, and parses the objects that the API server returns."""
+"""Builds the bodies with which `failover deploy` applies Kubernetes objects by server-side apply, and parses the objects that the
+API server returns.
+
+failover adds "markers" to each manifest: the application's label, the manifest's digest, and the leader's number ("epoch"), by
+which the cluster's admission policy (the "fence") rejects a former leader.
+"""
 
 import base64
 import json
@@ -90,7 +95,10 @@ def _string_data_to_data(secret: dict[str, Any]) -> dict[str, Any]:
 
 
 def with_preserved_values(sent: dict[str, Any], live: Mapping[str, Any], held_minimum: int) -> dict[str, Any]:
-    """The body, with the values that the live object has to keep. `held_minimum`: see `WantedObject`."""
+    """Returns the body `sent` with the values that a deploy must not reset in the `live` object, such as a CronJob's suspension.
+
+    `held_minimum` is an autoscaler minimum that a failover raised, and that stays until the failback.
+    """
     spec, was = sent.get("spec"), live.get("spec") or {}
     if not isinstance(spec, dict):
         return sent
@@ -116,6 +124,7 @@ def with_preserved_values(sent: dict[str, Any], live: Mapping[str, Any], held_mi
 
 
 def _with_held_limits(sent: dict[str, Any], live: Mapping[str, Any], held_minimum: int) -> dict[str, Any]:
+    """Keeps an autoscaler's replica limits at or above the minimum that a failover raised."""
     spec, (low, high) = sent["spec"], limit_fields(SCALED_OBJECT * (sent["kind"] == keda.KIND))
     held = min(held_minimum, (live.get("spec") or {}).get(low, held_minimum))
     scaled = any(

@@ -1,5 +1,7 @@
-"""Checks, for a deploy and for `validate --live`, that the controller has the permissions (`rights`) to apply objects, and that
-the fence covers those changes.
+"""Checks, for a deploy and for `validate --live`, that the controller has the RBAC permissions to apply an application's objects.
+
+Also checks that the cluster's "fence" covers those objects. The fence is an admission policy that rejects changes marked with a
+former leader's number (epoch).
 """
 
 from collections import Counter

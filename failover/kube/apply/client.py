@@ -1,4 +1,9 @@
-"""Compares an application's objects in one cluster with their manifests, by the API server's dry run."""
+"""Compares an application's objects in one cluster with their manifests, by the API server's dry run.
+
+`failover deploy` plans from the result. `live` is an object as it is in the cluster, and `sent` is the body that failover would
+apply. `owned` lists the objects that failover has created or "adopted" (taken over). A "handover" transfers fields to failover
+from another field manager, such as an "applier" like kubectl or Helm.
+"""
 
 import json
 from collections import defaultdict
@@ -316,7 +321,9 @@ class ObjectClient:
         return DryRunResult(item=item)
 
     async def read_applied_secret(self, owned: OwnedObject, api_version: str) -> str | None:
-        """See `Cluster.read_applied_secret`."""
+        """Returns the Secret's body as failover last applied it; None if it is gone or was changed. See
+        `Cluster.read_applied_secret`.
+        """
         resource = await self.discovery.find(api_version, owned.ref.kind)
         if resource is None:
             return None

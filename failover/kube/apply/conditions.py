@@ -1,4 +1,6 @@
-"""Reads an object's status and conditions, for the rules of readiness."""
+"""Helpers that read a Kubernetes object's status and conditions, and build the `Readiness` results by which a deploy decides
+whether an applied object works.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -14,7 +16,9 @@ READY = Readiness(progress=Progress.READY)
 SERVING = Readiness(progress=Progress.READY, runs_template=True)
 APPLIED = Readiness(progress=Progress.APPLIED)
 WITHOUT_STATUS = Readiness(progress=Progress.APPLIED)
-"""A custom resource without a status. Readers recognise it by identity, and ask whether its kind has one."""
+"""The result for a custom resource without a status. Callers detect it with `is`, and then check whether its kind has a status at
+all.
+"""
 GENERATION_NOT_OBSERVED = Readiness(
     progress=Progress.PENDING, detail="the object's controller has not seen the latest change"
 )

@@ -54,7 +54,9 @@ class ContentsReader:
         self._everywhere = False
 
     async def read(self, refs: Sequence[ObjectRef], only: str) -> tuple[Listing, ...]:
-        """See `Cluster.contents_of`."""
+        """Lists the contents of each namespace or definition in `refs`. `only` limits a namespace's listing to one core kind, if
+        set. See `Cluster.contents_of`.
+        """
         namespaces = sum(ref.kind == "Namespace" for ref in refs)
         self._everywhere = namespaces > SINGLE_NAMESPACES_MAX and not only
         kinds: list[Resource] = []
@@ -162,6 +164,7 @@ def _owner_uids(item: RawMetadata) -> tuple[str, ...]:
 
 
 def _occupant(kind: Resource, item: RawMetadata) -> ContainedObject:
+    """Summarizes an object that would be deleted: its finalizers, its grace period, and whether it holds data."""
     ref = ObjectRef(
         group=kind.group, kind=kind.kind, namespace=item.get("namespace", ""), name=one_line(item["name"])
     )
