@@ -1,6 +1,7 @@
-"""The faults of a running lab, by name. Each is one small function that switches it on and off.
+"""The faults that can be injected into a running lab, by name. Each is one small function that switches the fault on and off.
 
-To add one, write a function and enter it into `FAULTS`.
+Most targets are a "domain": a failure domain such as a region or cluster. A database "member" is the lab's database in one
+cluster. To add a fault, write a function and enter it into `FAULTS`.
 """
 
 import signal
@@ -16,7 +17,7 @@ from failover.lab.providers.shared import ProviderFaults
 LabFault = Callable[[LabProcesses, str, bool, dict[str, Any]], None]
 NAME_SERVERS = {"0": 0, "primary": 0, "1": 1, "secondary": 1}
 FLAPPING = {"down_s": 5.0, "up_s": 8.0}
-"""Longer than `fall` and `rise` take in the lab, so that verdicts follow."""
+"""Default seconds down and up. Each is longer than the lab's probes need to notice a change, so that the verdicts flap too."""
 
 
 def region(lab: LabProcesses, target: str, on: bool, options: dict[str, Any]) -> None:

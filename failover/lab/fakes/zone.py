@@ -1,6 +1,9 @@
-"""A fake DNS zone in memory, with the preconditions, errors and delays of `RFC2136Zone` but without sockets.
+"""A fake DNS zone in memory, for simulations and tests. It has the preconditions, errors and delays of `RFC2136Zone`, but no
+sockets.
 
-Like a provider with an API, the fake also holds steered DNS names, whose routing records another tool owns.
+`ZoneWorld` is the zone's true state, and `InMemoryZone` is one controller's client for it. A "fence" is an application's TXT
+record that identifies the leader; a change fails if that record is not as expected. Like a provider with an API, the fake also
+holds "steered" DNS names, whose routing records (such as weighted ones) another tool owns.
 """
 
 import asyncio
@@ -71,11 +74,11 @@ class InMemoryNameServer:
 
 
 class ZoneWorld:
-    """The true state of one zone, shared by all its `InMemoryZone` ports, one for each controller.
+    """The true state of one zone, shared by the clients of all controllers.
 
-    `servers`: in the policy's order; the first is the primary. `strand`: so many changes are accepted but reach no
-    server until the next change, as can happen at a provider with an API. `unhealthy`: the set identifiers of the routing
-    records whose targets the provider finds unhealthy.
+    `servers`: the name servers in the policy's order; the first is the primary. `strand`: how many of the next changes are
+    accepted but reach no server until a further change, as can happen at a provider with an API. `unhealthy`: the set
+    identifiers of the routing records whose targets the provider finds unhealthy.
     """
 
     def __init__(self, zone: Zone, clock: Clock) -> None:
@@ -212,7 +215,7 @@ class ZoneWorld:
 
 
 class InMemoryZone:
-    """The DNSZone port on a ZoneWorld. `delay_s`: latency to the name servers, one way."""
+    """Implements the controller's `DNSZone` interface on a `ZoneWorld`. `delay_s`: one-way latency to the name servers."""
 
     def __init__(self, world: ZoneWorld, *, delay_s: float = 0.002) -> None:
         self.name = world.zone.name

@@ -1,4 +1,6 @@
-"""The defaults and validation that a real API server applies to built-in kinds. Covers only the common cases."""
+"""Makes the lab's fake Kubernetes API server fill in defaults and validate built-in kinds as a real one does. Covers only the
+common cases.
+"""
 
 import zlib
 from typing import Any

@@ -1,5 +1,5 @@
-"""Discovery endpoints: API groups, resources with their short names, health, version, and access reviews. kubectl asks
-these first.
+"""The discovery endpoints of the lab's fake Kubernetes API server: API groups, resources with their short names, health, version,
+and access reviews. kubectl asks these first.
 """
 
 import json

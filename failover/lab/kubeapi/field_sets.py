@@ -1,4 +1,7 @@
-"""Trees of fields as `metadata.managedFields` has them: which fields an object has, and which differ between two of them."""
+"""Computes which fields an object has and which a write changed, so that the lab's fake API server can track their owners.
+
+The results are trees in the format of `metadata.managedFields`: `{"f:spec": {"f:replicas": {}}}` means `spec.replicas`.
+"""
 
 import json
 from typing import Any
@@ -35,7 +38,9 @@ def managed_part(item: dict[str, Any]) -> dict[str, Any]:
 
 
 def fields_of(value: Any, field: str = "", *, keyed: bool = True) -> Fields:
-    """Every field of a value. `keyed`: lists of built-in kinds are merged by key."""
+    """Returns the tree of all fields in `value`, which is the content of the field named `field`. `keyed`: track list elements by
+    their keys, as for built-in kinds, instead of treating each list as one value.
+    """
     if isinstance(value, dict):
         if field in ATOMIC:
             return {}

@@ -7,9 +7,10 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """A resource type. `short`: the short names that kubectl accepts. `custom`: a definition brought it.
+    """A Kubernetes resource type.
 
-    `served_from`: on the machine's monotonic clock; requests get a 404 before.
+    `scale`: it has a `scale` subresource. `short`: the short names that kubectl accepts. `custom`: a CustomResourceDefinition
+    defines it. `served_from`: the monotonic time before which requests get a 404.
     """
 
     group: str

@@ -1,7 +1,7 @@
-"""Saves a cluster's objects in a file, as etcd would: one JSON line for each change. Pods and events are not saved.
+"""Saves the objects of the lab's fake Kubernetes API server in a file, in place of etcd: one JSON line for each change.
 
-A region that is killed and started again has the same identity, fence and replicas. Each line is handed to the kernel
-before the change is answered, so SIGKILL loses none.
+A lab region that is killed and started again thus has the same cluster identity, objects and replica counts. Pods and events
+are not saved. Each line is handed to the kernel before the change is answered, so SIGKILL loses none.
 """
 
 import json

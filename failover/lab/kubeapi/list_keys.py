@@ -1,6 +1,8 @@
-"""Which lists and maps of built-in kinds are merged part by part: the `x-kubernetes` marks of the real schemas, by field name.
+"""Tells the lab's fake API server which lists and maps a patch or apply merges, and which it replaces whole.
 
-In custom objects without such marks, every list is one value.
+For example, `containers` is merged element by element, matched by `name`, while `selector` is "one value" and is replaced. The
+tables mirror the `x-kubernetes` extensions of the real schemas, by field name. In custom objects without such extensions, every
+list is one value.
 """
 
 from typing import Any

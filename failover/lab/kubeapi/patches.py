@@ -1,4 +1,4 @@
-"""Merge patch, strategic merge patch and JSON patch."""
+"""Applies the patch formats that the lab's fake Kubernetes API server accepts: merge patch, strategic merge patch and JSON patch."""
 
 import copy
 from typing import Any
