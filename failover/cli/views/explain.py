@@ -27,6 +27,7 @@ SIGNALS = {"D": "data plane", "C": "control plane"}
 
 def explain(status: Status, name: str, output: render.Format) -> None:
     """Write the explanation of a domain, or of an application. Raises Stop for a name that is neither."""
+    name = _without_cluster(status, name)
     bare = name.split("/", 1)[-1]
     clusters = [
         item
@@ -78,6 +79,14 @@ def explain(status: Status, name: str, output: render.Format) -> None:
         render.paragraph(sentence)
     for sentence in found["holding_back"]:
         render.paragraph(f"Automation is currently blocked: {sentence}")
+
+
+def _without_cluster(status: Status, name: str) -> str:
+    """Return `web` for `web@east`, which is how alerts name an application in one cluster. Other names stay as they are."""
+    for item in status["applications"]:
+        if any(name == f"{item['name']}@{place['cluster']}" for place in item["clusters"]):
+            return item["name"]
+    return name
 
 
 def _overridden_by(
@@ -212,6 +221,9 @@ def _show_cluster(status: Status, item: ClusterRow) -> None:
             f"`failover ack {item['name']}` ends this hold-down early",
             indent="  ",
         )
+    for application in status["applications"]:
+        for held in (one for one in application["clusters"] if one["cluster"] == item["name"]):
+            _show_hold_down(application["name"], held, indent="  ")
     for sentence in cordons_of(status, domains_of(item)):
         render.paragraph(f"{sentence}; `failover uncordon` removes the cordon", indent="  ")
     if item["inventory_error"]:
@@ -229,7 +241,7 @@ def _show_cluster(status: Status, item: ClusterRow) -> None:
 
 
 def _show_votes(signal: Row) -> None:
-    """One signal, with the vote of every vantage."""
+    """Print the state of a cluster's data plane or control plane (a `signal`), with the vote of every vantage."""
     render.line(
         f"  {SIGNALS[signal['signal']]}: {signal['state']} (quorum {signal['quorum']} of {signal['configured']})"
     )
@@ -273,6 +285,7 @@ def _show_application(status: Status, item: ApplicationRow) -> None:
     for cluster in item["clusters"]:
         _show_in_cluster(status, cluster, desired.get(cluster["cluster"]))
         render.paragraph(_service_text(status, cluster, item.get("service_reason", "")), indent="    ")
+        _show_hold_down(item["name"], cluster, indent="    ")
     if "placement" in item:  # a controller of an earlier version says nothing of it
         _show_placement(item["placement"])
     for record in item["records"]:
@@ -285,6 +298,15 @@ def _show_application(status: Status, item: ApplicationRow) -> None:
             f"epoch {fence['epoch']}, plan {fence['plan']}"
         )
         render.paragraph(text, indent="  ")
+
+
+def _show_hold_down(application: str, place: PlaceRow, *, indent: str) -> None:
+    if until := place.get("hold_down_until"):
+        render.paragraph(
+            f"application {application} was flapping in {place['cluster']}, so it cannot fail back there until "
+            f"{until[:19].replace('T', ' ')} UTC; `failover ack {place['cluster']}` ends this hold-down early",
+            indent=indent,
+        )
 
 
 def _service_text(status: Status, item: ApplicationRow | PlaceRow, told: str = "") -> str:

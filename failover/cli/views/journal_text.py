@@ -1,4 +1,9 @@
-"""Turns journal entries into sentences: who changed what, where and why."""
+"""Turns journal entries into the sentences of `failover audit show` and of a run's progress: who changed what, where and why.
+
+A run carries out the steps of a plan. For each change, the journal has an `intent` entry from before the change was sent, and
+an `effect` entry with the result. A fence is a marker in a cluster or DNS zone that rejects leaders with an older number
+(epoch).
+"""
 
 from collections.abc import Callable, Sequence
 from typing import Any

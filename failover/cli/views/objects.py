@@ -1,4 +1,8 @@
-"""Shows the objects of applications: as a table of objects and clusters, and the changes of a deploy."""
+"""Prints an application's Kubernetes objects: the table of `failover get`, and the object changes in a deploy's plan.
+
+A `part` is the section of a plan about one application. An object's `standing` says how it compares with its manifest in one
+cluster: for example `same`, `differs`, `not-ours` (not managed by failover) or `owed` (pending until the cluster is reachable).
+"""
 
 from collections.abc import Iterator
 from typing import Any

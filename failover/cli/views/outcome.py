@@ -1,4 +1,7 @@
-"""Prints the outcome of a changing command, with missing changes and the next command to run, and picks the exit code."""
+"""Prints how a command such as `evacuate` or `deploy` ended, and picks its exit code.
+
+If some changes were not made, the last line names them, and the command to run next.
+"""
 
 from typing import TYPE_CHECKING, Any
 
@@ -26,7 +29,10 @@ WARNINGS_NAMED = 5
 
 
 def print_outcome(outcome: Row, *, head: str = "") -> int:
-    """Write the warnings, then one last line with what is missing. Returns the exit code. `head`: replaces its first words."""
+    """Print the warnings, then a line with the changes that were not made. Returns the exit code.
+
+    `head`: a prefix for that line, instead of the one from `OUTCOME_PREFIXES`.
+    """
     warnings, state = outcome["warnings"], outcome["state"]
     for item in warnings[:WARNINGS_NAMED]:
         print_message(f"warning: {item['sentence']}")

@@ -1,4 +1,8 @@
-"""Shows a plan: its blast radius, changes, reasons and refusals."""
+"""Prints a plan for the user to review: its blast radius, its changes with their reasons, and any safety rules that refuse it.
+
+A `part` is the section of the plan about one application. Its `left_out` says why that application is skipped, and its `sheds`
+are replicas of less important applications that are stopped to free capacity, or restarted.
+"""
 
 from collections.abc import Iterator
 from typing import Any

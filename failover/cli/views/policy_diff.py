@@ -1,4 +1,8 @@
-"""Shows how two policy bundles differ: their files and their objects, as unified diffs, and the consequences."""
+"""Prints what a policy push would change, for `failover policy diff`, `policy push` and `app diff`.
+
+A `Bundle` holds the policy files and the applications' rendered Kubernetes objects; two bundles are compared as unified diffs.
+A consequence is a message about the change's effect on the running fleet, and may say that the push is refused.
+"""
 
 import json
 from collections.abc import Iterator, Sequence

@@ -1,4 +1,9 @@
-"""Shows the story of a scripted scenario, and whether it went as expected."""
+"""Prints the result of `failover simulate --scenario`, which runs a script of faults in a simulated fleet.
+
+A scenario `holds` if none of the script's expectations is `unmet`, and the simulator's checkers (oracles) found no `violations`
+of safety rules. `looks` counts the script's checks and `checks` the oracles'. `lost` is the fraction of client requests that
+failed, and `lost_at_least` the fraction that an operator with perfect knowledge would have lost.
+"""
 
 import textwrap
 from typing import TYPE_CHECKING

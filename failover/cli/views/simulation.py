@@ -1,4 +1,9 @@
-"""Shows what failed in simulated seeds, and what they covered."""
+"""Prints the results of `failover simulate`: the safety rules that were violated, and the situations that were exercised
+(coverage).
+
+A seed is the number that determines one random simulation, and a sweep simulates many seeds. A finding is one violation, and
+its `class` says how harmful it is.
+"""
 
 from heapq import merge
 from typing import TYPE_CHECKING, Any
@@ -11,12 +16,17 @@ if TYPE_CHECKING:
     from failover.lab.simulation.sweep import Sweep
     from failover.lab.simulation.unfixed import UnfixedFindings
 UNCOVERED_SHOWN_MAX = 12
-"""The most uncovered items that are named: a small sweep leaves many uncovered."""
+"""How many never-exercised situations are listed by name. A sweep of few seeds leaves many."""
 
 
 def sweep_summary(
     found: "Sweep", known: "UnfixedFindings", faults: list[str], hours: float
 ) -> dict[str, Any]:
+    """Summarise a sweep as plain data.
+
+    `unfixed` marks a seed whose findings are all `known` already. `never_met` and `below_the_mark` list the situations that
+    occurred never, or too rarely.
+    """
     return {
         "seeds": found.seeds,
         "logs": found.digest,

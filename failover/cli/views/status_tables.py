@@ -257,7 +257,7 @@ def _cluster_ready(status: Status, item: ClusterRow, *, wide: bool) -> str:
 
 
 def _cluster_notes(status: Status, item: ClusterRow, moved: OutagePlace | None, *, wide: bool) -> list[str]:
-    """The notes in a cluster's row. `moved`: its outage, where that is over."""
+    """Return the notes for a cluster's row. `moved`: the cluster's outage, if its applications have been moved away."""
     found = [describe_outage_end(moved, clock.now())] if moved else []
     found += cordons_of(status, domains_of(item))
     if item["hold_down_until"]:
@@ -402,7 +402,7 @@ def run_table(runs: Sequence[RunRow], *, notes: bool = True) -> Table:
 
 
 def state_of_run(run: Mapping[str, Any]) -> str:
-    """The state that people are shown: a run whose steps are done and that left something missing is not `done`."""
+    """Return the state to display. A run that finished its steps but left changes missing shows its outcome instead of `done`."""
     return str(run.get("outcome", "done") if run["state"] == "done" else run["state"])
 
 
