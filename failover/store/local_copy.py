@@ -1,6 +1,7 @@
-"""Keeps a controller's local SQLite copy of a store on etcd.
+"""Keeps a controller's local SQLite copy of the state store in etcd. All of the controller's reads come from this copy.
 
 The copy has the tables of the SQLite store, but a different file name and `application_id`, so no controller can lead from it.
+To `seal` is to compress old journal entries into batches called segments.
 """
 
 import asyncio
@@ -45,6 +46,8 @@ class LocalCopy:
         self.reserve = DiskReserve(directory)
 
     async def run(self, work: Callable[[sqlite3.Connection], T]) -> T:
+        """Call `work` with the database connection in the copy's own thread, opening the file on first use."""
+
         def opened() -> T:
             self._database = self._database or self._open()
             return work(self._database)

@@ -1,7 +1,10 @@
-"""Implements `failover store attach`: uploads a detached store (run locally without etcd) over the old store in its etcd prefix.
+"""Implements `failover store attach`, which moves a detached store back into etcd.
+
+After etcd lost its quorum, one controller may have continued on its local SQLite file: the detached store. An attach uploads
+that file over the outdated store under the etcd key prefix.
 
 The two stores never have leaders at the same time. During the upload, the key `copying` keeps every controller from leading.
-The local store then becomes a copy of etcd, and only that copy's follower deletes the key. After a crash before that
+The local file then becomes a replica of etcd again, and only that replica's sync deletes the key. After a crash before that
 conversion, the store is still detached and the command can be repeated. After a later crash, the next start finishes the
 attach.
 """
@@ -39,7 +42,11 @@ Merge = Callable[[str, str, str], str]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PrefixState:
-    """The state of the etcd prefix before an attach. `has_more`: its journal has entries that the detached store lacks."""
+    """The state of the etcd prefix before an attach.
+
+    `install`, `copying`: the values of the keys with the installation's ID and the upload lock. `seen`: etcd's last leader.
+    `has_more`: etcd's journal has entries that the detached store lacks.
+    """
 
     install: bytes
     copying: bytes
@@ -48,7 +55,10 @@ class PrefixState:
 
 
 class Attachment:
-    """Attaches one state directory to etcd again. Outlives the process's controllers. `merges` is keyed by document."""
+    """Attaches one state directory to etcd again. The object survives the controller's restarts within the process.
+
+    `merges`: the merge function for each document that is merged rather than overwritten. `wanted`: an attach was requested.
+    """
 
     def __init__(self, state: Path, address: EtcdAddress, clock: Clock, merges: dict[str, Merge]) -> None:
         self._state, self._address, self._clock, self._merges = state, address, clock, merges
@@ -56,7 +66,10 @@ class Attachment:
         self.store, self.failure, self.wanted = str(address), "", False
 
     async def check(self) -> bool:
-        """Whether etcd's journal has entries that this store lacks. It may take a whole lease. Raises Refused, StoreError."""
+        """Check that an attach is allowed, and return whether etcd's journal has entries that the local store lacks.
+
+        This may take as long as a leader's lease. Raises Refused, StoreError.
+        """
         keys = Keyspace(Client(self._address))
         try:
             return (await self._inspect_prefix(keys)).has_more
@@ -86,10 +99,10 @@ class Attachment:
             raise Refused([Refusal(code="no-quorum", sentence=sentence, evidence=(str(error),))]) from None
         sequence, digest = parse_head(last)
         with open_reader(self._state) as reader:
-            managed, lease = reader.install_id(), reader.leader()
+            own, lease = reader.install_id(), reader.leader()
             known = [one["hash"] for one in reader.entries(after=max(0, sequence - 1), limit=1)]
-        theirs = install.decode() or copying.decode().partition(" ")[0] or managed
-        if refusals := list(self._refusals(managed, theirs, lease["epoch"] if lease else 0, beats=beats)):
+        theirs = install.decode() or copying.decode().partition(" ")[0] or own
+        if refusals := list(self._refusals(own, theirs, lease["epoch"] if lease else 0, beats=beats)):
             raise Refused(refusals)
         has_more = bool(sequence) and not copying and known != [digest]
         return PrefixState(install=install, copying=copying, seen=self._seen, has_more=has_more)
@@ -110,16 +123,16 @@ class Attachment:
             await self._clock.sleep(POLL_EVERY_S)
         return False
 
-    def _refusals(self, managed: str, theirs: str, epoch: int, *, beats: bool) -> Iterator[Refusal]:
+    def _refusals(self, own: str, theirs: str, epoch: int, *, beats: bool) -> Iterator[Refusal]:
         row = self._seen.holder
-        if theirs != managed:
+        if theirs != own:
             yield Refusal(
                 code="other-installation",
                 sentence=f"{self.store} holds the store of another installation: use `failover store "
                 "copy` to copy the local store to an empty prefix",
                 evidence=(
                     f"etcd has installation {theirs}",
-                    f"the local store belongs to installation {managed}",
+                    f"the local store belongs to installation {own}",
                 ),
             )
         elif beats:
@@ -165,8 +178,9 @@ class Attachment:
         become_copy(state, epoch, mark.decode())
 
     async def _lock_prefix(self, keys: Keyspace, found: PrefixState, install_id: str, epoch: int) -> bytes:
-        """Locks the prefix and returns the new value of `copying`. Never rewrites `install`, because notes are guarded by its
-        version 1.
+        """Lock the prefix, and return the new value of the key `copying`.
+
+        An existing `install` key is never rewritten, because `EtcdStore.exchange` writes only while that key is at version 1.
         """
         mark = f"{install_id} {secrets.token_hex(8)} attach".encode()
         operations = [put(keys.copying, mark), put(keys.leader, leader_value(epoch))]
@@ -188,11 +202,11 @@ class Attachment:
         for key, merge in self._merges.items():
             read = await keys.client.txn([get(keys.documents + key.encode())])
             for theirs in read.responses[0].ranged.kvs:
-                managed = source.execute("SELECT value FROM documents WHERE key = ?", (key,)).fetchone()
+                own = source.execute("SELECT value FROM documents WHERE key = ?", (key,)).fetchone()
                 text = await keys.text_of(theirs, read.header.revision)
                 source.execute(
                     PUT_DOCUMENT,
-                    (key, merge(managed[0] if managed else "", text, self._document_at_detach(source, key))),
+                    (key, merge(own[0] if own else "", text, self._document_at_detach(source, key))),
                 )
 
     def _document_at_detach(self, source: sqlite3.Connection, key: str) -> str:

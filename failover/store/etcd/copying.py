@@ -1,4 +1,8 @@
-"""Copies a store between a state directory and etcd. No controller can use an incomplete target, so a copy is safe to repeat."""
+"""Implements `failover store copy` between a local state directory and a key prefix in etcd.
+
+An upload locks the prefix by writing a unique value (`mark`) into the key `copying`. No controller can use an incomplete
+target, so an interrupted copy is safe to repeat. A `Head` is the number and hash of the journal's last entry.
+"""
 
 import json
 import secrets
@@ -102,12 +106,14 @@ async def _copy_into_prefix(keys: Keyspace, source: sqlite3.Connection, epoch: i
 
 
 def leader_value(epoch: int) -> bytes:
-    """The key `leader` of a store that nobody leads."""
+    """Return the value of the key `leader` for a store that has no leader."""
     return json.dumps({"epoch": epoch, "holder": "nobody", "released": True}).encode()
 
 
 async def upload(keys: Keyspace, source: sqlite3.Connection, mark: bytes) -> Head:
-    """Writes journal and documents into an empty prefix that has this mark. Returns the journal's end. Raises StoreError."""
+    """Write the journal and documents into an empty prefix that is locked with `mark`. Returns the journal's head. Raises
+    StoreError.
+    """
     last, digest = 0, genesis(install_id_of(source))
     while (segment := segment_after(source, last)) is not None:
         if (segment.first, segment.previous_hash) != (last + 1, digest):

@@ -27,7 +27,11 @@ RESTORED = (
 
 @dataclass(frozen=True, slots=True)
 class SeenLeader:
-    """The values of `leader` and `beat`, and since when this process has seen them: by its monotonic clock, and its wall clock."""
+    """The values of the etcd keys `leader` and `beat`, and when this process first saw them (`mono`: monotonic time, `wall`: Unix
+    time).
+
+    The leader's lease counts from that moment.
+    """
 
     leader: bytes
     beat: bytes
@@ -51,9 +55,10 @@ class SeenLeader:
 
 
 class EtcdFollower:
-    """Keeps the local copy in sync with etcd. `trouble`: why the last sync failed. `left`: why syncing has stopped.
+    """Keeps the controller's local SQLite copy in sync with etcd.
 
-    `replaced`: an attach has put another store into the prefix, so this copy never syncs again.
+    `trouble`: why the last sync failed. `left`: why this controller has stopped following etcd, or "". `replaced`: `failover
+    store attach` has overwritten the store in etcd, so this copy never syncs again.
     """
 
     def __init__(self, keys: Keyspace, copy: LocalCopy, clock: Clock) -> None:
@@ -137,17 +142,17 @@ class EtcdFollower:
                 "`failover store attach` has replaced the store on etcd: this controller rebuilds its local copy"
             )
 
-    async def _copy_journal(self, managed: tuple[int, str], theirs: tuple[int, str], revision: int) -> None:
-        if theirs[0] <= managed[0] and theirs != managed:
+    async def _copy_journal(self, own: tuple[int, str], theirs: tuple[int, str], revision: int) -> None:
+        if theirs[0] <= own[0] and theirs != own:
             raise StoreDoubt(
                 RESTORED.format(
-                    f"ends at entry {theirs[0]}, but the local copy ends at entry {managed[0]}"
-                    if theirs[0] < managed[0]
-                    else f"differs from the local copy at entry {managed[0]}"
+                    f"ends at entry {theirs[0]}, but the local copy ends at entry {own[0]}"
+                    if theirs[0] < own[0]
+                    else f"differs from the local copy at entry {own[0]}"
                 )
             )
-        if theirs != managed:
-            async for lines in self._keys.lines_after(managed[0], revision):
+        if theirs != own:
+            async for lines in self._keys.lines_after(own[0], revision):
                 try:
                     await self._copy.add_lines(lines)
                 except StoreDoubt as error:

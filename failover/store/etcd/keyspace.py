@@ -1,12 +1,13 @@
-"""Defines the keys of one store in etcd, and how their values are encoded.
+"""Defines the keys under which the controllers' shared state lives in etcd, and how their values are encoded.
 
-`install`, `leader`, `beat`, `head`: the installation id, leader, heartbeat and last journal entry. `journal/N`: one
-transaction's entries, up to number N. `doc/KEY`, `note/NAME`: documents and notes. `part/...`: values too large for one
-request.
-
-`copying` exists while `failover store copy` or `store attach` fills the prefix. `attached` is the last attach's epoch; older
-local copies belong to a replaced store. `trimmed` is the last entry that `journal/` may lack. `segment_transfer.py` transfers those
-entries through `wanted/N` and `segment/N`.
+* `install`, `leader`, `beat`: the installation's ID, the leading controller, and its heartbeat.
+* `head`: the number and hash of the last journal entry. `journal/N`: one transaction's entries, up to number N.
+* `doc/KEY`: a document, such as the status. `note/NAME`: one controller's report to the others.
+* `part/...`: the pieces of a value that is too large for one request.
+* `copying`: a lock that exists while `failover store copy` or `store attach` uploads a store.
+* `attached`: the leader number (epoch) at the last `store attach`. Older local copies belong to the store that it replaced.
+* `trimmed`: entries up to this number may be missing from `journal/`.
+* `wanted/N`, `segment/N`: a request for such entries, and another controller's answer (see `segment_transfer.py`).
 """
 
 import asyncio

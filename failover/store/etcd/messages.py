@@ -1,4 +1,4 @@
-"""The messages of etcd's gRPC API that we use, with the fields that we use."""
+"""Builds the protobuf classes (`pb`) for the subset of etcd's gRPC API that failover uses, with helpers to compose transactions."""
 
 from types import SimpleNamespace
 from typing import Any
@@ -29,7 +29,7 @@ FIELDS = {
     "MemberChange": "uint64 id 1, *string peers 2",
     "Members": "*Member members 2",
 }
-"""Type, name and number of each field. `*` repeats."""
+"""The type, name and number of each message's fields. `*` marks a repeated field."""
 VERSION, VALUE = 0, 3
 """Targets of a comparison."""
 
@@ -56,7 +56,10 @@ pb = _build_message_classes()
 
 
 def has_value(key: bytes, value: bytes) -> Any:
-    """A guard on a value; b"" for an absent key. A guard on a revision would accept a writer from before a restored snapshot."""
+    """Build a transaction condition that `key` has `value`; b"" requires the key to be absent.
+
+    A condition on the revision would accept a writer from before a restored snapshot.
+    """
     return pb.Compare(target=VALUE, key=key, value=value) if value else has_version(key, 0)
 
 

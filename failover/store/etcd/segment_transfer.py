@@ -1,7 +1,9 @@
-"""Transfers journal entries trimmed from etcd between controllers' local copies. Controllers communicate only via etcd.
+"""Lets a new or lagging controller fetch old journal entries from the other controllers.
 
-The requester writes the key `wanted/N`, where N is its last entry. Any other controller replaces that key with `segment/M`,
-which holds the next entries up to M. The requester verifies them against its hash chain, and deletes the key.
+Old entries are removed from etcd to keep it small, and remain in each controller's local copy. A segment is a compressed batch
+of such entries. Controllers communicate only via etcd: the requester writes the key `wanted/N`, where N is its last entry. Any
+other controller replaces that key with `segment/M`, which holds the next entries up to M. The requester verifies them against
+its hash chain, and deletes the key.
 """
 
 import asyncio

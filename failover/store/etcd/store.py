@@ -1,7 +1,10 @@
-"""The Store port on etcd. Every write is one transaction that is guarded by values; every read comes from the local copy.
+"""Keeps the controllers' shared state (journal, documents and leadership) in etcd.
 
-Leadership uses neither etcd's leases nor wall clocks. The leader rewrites `beat`, and a successor must have seen it unchanged for
-a whole lease.
+Every write is one etcd transaction, with conditions (`guards`) on the current values of keys. Every read comes from the
+controller's local SQLite copy.
+
+Leadership uses neither etcd's leases nor wall clocks. The leader keeps rewriting the heartbeat key `beat`, and a successor must
+have seen it unchanged for a whole lease. Each new leader gets a higher number, its epoch.
 """
 
 import asyncio
@@ -43,7 +46,11 @@ Appended = tuple[JournalEntry, ...]
 
 @dataclass(slots=True, kw_only=True)
 class Term:
-    """This process's leadership: the values of `leader`, `beat` and `head` as it wrote them last. `over`: why it has ended."""
+    """One period in which this process is the leader.
+
+    `leader`, `beat`, `head`: the values that it last wrote to these etcd keys; `head` names the last journal entry. `over`: why
+    the term has ended, or "". `waiting`: journal appends queued for the task `writer`.
+    """
 
     epoch: Epoch
     leader: bytes
@@ -59,7 +66,7 @@ class Term:
 
 
 class EtcdStore:
-    """Implements `Store` and `Replica`. Can be opened while etcd is unreachable."""
+    """Implements `Store` and `ReplicatedStore`. Can be opened while etcd is unreachable."""
 
     def __init__(self, client: Client, copy: LocalCopy, clock: Clock) -> None:
         self._clock, self._client, self._copy = clock, client, copy
@@ -147,9 +154,11 @@ class EtcdStore:
     # -- writing -------------------------------------------------------------------------------------------------------
 
     async def cas(self, key: str, expected_version: int, value: str, *, epoch: Epoch | None = None) -> int:
-        """Compare-and-swaps a document. The leader's epoch guards its writes. Others may only create, or write while nobody leads.
+        """Write a document if it is still at `expected_version` (compare-and-swap), and return its new version.
 
-        A controller left behind by a detach does not rely on a leader: it records its pages for the attach to resolve.
+        The leader's writes succeed only while it leads. Others may only create a document, or write while nobody leads. The
+        exception is a controller left on etcd after another has detached: it may record the pages that it sent, for `store
+        attach` to resolve.
         """
         keys, term = self._keys, self._term
         name = keys.documents + key.encode()
@@ -289,10 +298,10 @@ class EtcdStore:
             raise StoreUnavailable(follower.trouble)
         await follower.sync()
         seen, row, now = follower.seen, follower.seen.holder, self._clock.now()
-        managed = self._term is not None and bool(self._term.over) and self._term.leader == seen.leader
+        was_own_term = self._term is not None and bool(self._term.over) and self._term.leader == seen.leader
         free = (
             take_over
-            or managed
+            or was_own_term
             or row["released"]
             or provably_gone(row["boot_id"], row["process"], row["identity"])
         )
@@ -413,6 +422,7 @@ class EtcdStore:
         self._follower.left = why
 
     async def exchange(self, name: str, note: str) -> dict[str, str]:
+        """Publish this controller's report (`note`) under `name`, and return the other controllers' reports."""
         keys, own = self._keys, self._keys.notes + name.encode()
         operations: list[Any] = (await keys.writing(own, note))[1]
         guards = [has_version(keys.install, 1)]  # a note must not make an empty prefix look used
@@ -428,6 +438,7 @@ class EtcdStore:
         return await self._client.members()
 
     async def show_locally(self, key: str, text: str) -> None:
+        """While syncing with etcd fails, write a document to the local copy only, so that local readers still see it."""
         if self.trouble:
             await self._copy.put_documents(
                 [(key, (await self.get(key) or (0, ""))[0], text)], only_newer=False

@@ -1,11 +1,15 @@
-"""Keeps etcd small, and able to write: trims the journal, and clears the alarm that a full quota has left."""
+"""Keeps etcd small and writable.
+
+It deletes old journal entries from etcd; the controllers' local copies keep them. It also clears the NOSPACE alarm, with which
+etcd blocks writes after reaching its storage quota.
+"""
 
 from failover.store.etcd.client import Client
 from failover.store.etcd.keyspace import Keyspace, numbered_key
 from failover.store.etcd.messages import delete, has_value, pb, put
 
 ENTRIES_PER_TRIM = 20_000
-"""Deleting many more keys in one transaction would hold up the leader's beat."""
+"""Deleting many more keys in one transaction would delay the leader's heartbeat."""
 DEACTIVATE, NOSPACE = 2, 1
 BELOW_QUOTA = 0.98
 
