@@ -1,4 +1,5 @@
-"""Reads access reviews in protobuf, the only format in which kubectl sends them.
+"""Lets the lab's fake API server read access reviews (`kubectl auth can-i`) in protobuf, the only format in which kubectl sends
+them.
 
 The field numbers are those of k8s.io/api/authorization/v1/generated.proto, and of the envelope in
 k8s.io/apimachinery/pkg/runtime/generated.proto.

@@ -1,4 +1,4 @@
-"""Label and field selectors, as list and watch take them."""
+"""Evaluates the `labelSelector` and `fieldSelector` of list and watch requests for the lab's fake Kubernetes API server."""
 
 import json
 import re
@@ -61,7 +61,9 @@ def parse_fields(selector: str) -> list[tuple[str, str, str]]:
 
 
 def matches_fields(selector: str, value: dict[str, Any]) -> bool:
-    """`metadata.name=x,status.phase!=Succeeded,spec.nodeName=`: equality on dotted paths. Raises as `parse_fields` does."""
+    """Whether the object `value` matches a field selector such as `metadata.name=x,status.phase!=Succeeded,spec.nodeName=`. Raises
+    as `parse_fields` does.
+    """
     return all(
         (_field_text(value, path) == wanted) != (operator == "!=")
         for path, operator, wanted in parse_fields(selector)

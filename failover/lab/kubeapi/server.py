@@ -1,4 +1,8 @@
-"""The API server of one lab cluster: REST routes and kubelets behind HTTPS, with faults that can be switched."""
+"""The fake Kubernetes API server of one lab cluster: REST routes and simulated kubelets behind HTTPS, with injectable faults.
+
+It also imitates the "fence": failover's admission policies, which reject a write whose leader number (epoch) is lower than the
+one in the fence ConfigMap.
+"""
 
 import asyncio
 import ssl
@@ -139,18 +143,18 @@ class ApiServer:
         if fence is None:
             return
         epoch = (fence.get("data") or {}).get("epoch")
-        managed = write.manager.removeprefix("failover-e")
+        writer_epoch = write.manager.removeprefix("failover-e")
         if applies:
-            managed = str((metadata.get("annotations") or {}).get(EPOCH_ANNOTATION, ""))
-            if write.dry_run and not managed:
+            writer_epoch = str((metadata.get("annotations") or {}).get(EPOCH_ANNOTATION, ""))
+            if write.dry_run and not writer_epoch:
                 return
-        if not managed.isdecimal():
+        if not writer_epoch.isdecimal():
             raise _denied(write, name, NO_EPOCH)
         if epoch is not None and not epoch.isdecimal():
             raise _denied(
                 write, name, "expression resulted in error: type conversion error from string to int"
             )
-        if epoch is not None and int(managed) < int(epoch):
+        if epoch is not None and int(writer_epoch) < int(epoch):
             raise _denied(write, name, NEWER_EPOCH)
 
     @web.middleware

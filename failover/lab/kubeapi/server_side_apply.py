@@ -1,6 +1,9 @@
-"""Server-side apply as a real API server does it: co-owners of equal values, conflicts, and fields that left the manifest.
+"""Implements server-side apply and `managedFields` for the lab's fake Kubernetes API server.
 
-Pure. Results share parts with their input, so callers must not change them.
+Two field managers that apply the same value both own the field. Applying a different value is a conflict, unless forced. A
+field that its only owner drops from the manifest is removed.
+
+Inputs are never modified. Results share parts with them, so callers must not change a result.
 """
 
 from typing import Any
@@ -29,14 +32,16 @@ class ApplyConflict(Exception):
 
 
 def apply(live: Object | None, sent: Object, manager: str, *, force: bool, keyed: bool = True) -> Object:
-    """The object after an apply. `keyed`: it is of a built-in kind. Raises ApplyConflict."""
+    """Returns the object after `manager` applies the manifest `sent` to `live`. `keyed`: merge lists by their elements' keys, as
+    for built-in kinds. Raises ApplyConflict.
+    """
     live = live or {
         "metadata": {key: sent["metadata"][key] for key in ("name", "namespace") if key in sent["metadata"]}
     }
     before, wanted = managed_part(live), managed_part(sent)
     entries: list[Object] = list(live["metadata"].get("managedFields") or ())
-    managed = next((entry for entry in entries if _is_apply_of(entry, manager)), None)
-    others = [entry for entry in entries if entry is not managed]
+    own_entry = next((entry for entry in entries if _is_apply_of(entry, manager)), None)
+    others = [entry for entry in entries if entry is not own_entry]
     fields = fields_of(wanted, keyed=keyed)
     after = merged(before, wanted, keyed=keyed)
     changed = changed_fields(before, after, keyed=keyed)
@@ -48,16 +53,16 @@ def apply(live: Object | None, sent: Object, manager: str, *, force: bool, keyed
     if conflicts and not force:
         raise ApplyConflict(conflicts)
     others = [rest for entry in others if (rest := _entry_without(entry, changed))] if conflicts else others
-    left_out = without(managed["fieldsV1"], fields) if managed else {}
+    left_out = without(own_entry["fieldsV1"], fields) if own_entry else {}
     for entry in others:
         left_out = without(left_out, entry["fieldsV1"])
     after = removed(after, left_out)
-    if managed is None or managed["fieldsV1"] != fields:
-        managed = _entry(sent, manager, "Apply", "", fields)
+    if own_entry is None or own_entry["fieldsV1"] != fields:
+        own_entry = _entry(sent, manager, "Apply", "", fields)
     metadata = {
         **{key: value for key, value in live["metadata"].items() if key not in before.get("metadata", {})},
         **after.get("metadata", {}),
-        "managedFields": [managed, *others],
+        "managedFields": [own_entry, *others],
     }
     kept = {key: live[key] for key in ("status",) if key in live}
     return {
@@ -108,7 +113,9 @@ def note_scale(before: Object, after: Object, manager: str, field: str) -> Objec
 
 
 def with_scaled_by(before: Object, after: Object, manager: str | None, field: str = "replicas") -> Object:
-    """`after` with `manager` as the only owner of a number that has changed; with None, nobody owns it."""
+    """Returns `after` with `manager` as the only owner of the replica count, if the count has changed. If `manager` is None,
+    nobody owns it.
+    """
     if (before.get("spec") or {}).get(field) == after["spec"][field]:
         return after
     if manager is not None:

@@ -1,4 +1,6 @@
-"""The columns that `kubectl get` shows, as a real API server prints them: `READY 3/3` of a Deployment."""
+"""Builds the Table responses with which the lab's fake API server gives `kubectl get` its columns, such as `READY 3/3` for a
+Deployment.
+"""
 
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, timedelta

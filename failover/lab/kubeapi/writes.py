@@ -1,4 +1,7 @@
-"""Works out the object after a write: update, patch, server-side apply, and the subresources `status` and `scale`."""
+"""Computes the object that results from a write to the lab's fake Kubernetes API server. The caller stores the result.
+
+Covers create, update, patch, server-side apply, and the subresources `status` and `scale`.
+"""
 
 import copy
 from dataclasses import dataclass
@@ -123,6 +126,7 @@ def _updated(write: WriteRequest, before: Object) -> Object:
 
 
 def _changed_part(kind: Kind, before: Object, wanted: Object, subresource: str) -> Object:
+    """Returns the whole object, taking from `wanted` only the part that a write to this subresource may change."""
     if subresource == "scale":
         replicas = (wanted.get("spec") or {}).get("replicas", 0)
         return {**before, "spec": {**(before.get("spec") or {}), kind.replicas_field: replicas}}

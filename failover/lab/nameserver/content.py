@@ -1,5 +1,7 @@
-"""The content of a zone as an immutable value: answers queries (RFC 1034 section 4.3.2) and applies updates (RFC 2136
-section 3).
+"""One version of a zone in the lab's name server, as an immutable value. It answers queries (RFC 1034 section 4.3.2) and applies
+updates (RFC 2136 section 3).
+
+An "RRset" is all records of one name and type.
 """
 
 import random

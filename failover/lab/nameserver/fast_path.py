@@ -1,6 +1,6 @@
-"""A fast path for the most common query: the addresses of one name.
+"""The lab name server's fast path for the most common query: the A or AAAA records of one name.
 
-Benchmarks send thousands of them, and must not measure dnspython's parser. `messages` handles every other query.
+Benchmarks send thousands of them, and must not measure dnspython's parser. The module `messages` handles every other query.
 """
 
 import random

@@ -1,4 +1,9 @@
-"""Turns one DNS message into its answer: parsing, TSIG (RFC 8945), queries, updates, and faults. No sockets."""
+"""Turns one DNS message into the lab name server's answer: parsing, TSIG (RFC 8945), queries, updates, and injected faults. No
+sockets.
+
+A "fence" is the TXT record in which failover identifies its leader. When an update's prerequisite fails, the result includes
+the sent and the present fence, so that the lab can show that a former leader was rejected.
+"""
 
 import time
 from collections.abc import Callable, Mapping
