@@ -1,4 +1,8 @@
-"""Creates the SQLite database file atomically, opens and checks it, and translates SQLite errors into actionable messages."""
+"""Creates the state store's SQLite file atomically, opens and checks it, and translates SQLite errors into actionable messages.
+
+`StoreUnavailable` means that the file cannot be used now, for example on a full disk. `StoreDoubt` means that its content
+cannot be trusted, for example because the journal's hash chain is broken.
+"""
 
 import asyncio
 import errno

@@ -21,7 +21,10 @@ def deleted_until(connection: sqlite3.Connection) -> tuple[int, str]:
 
 
 def expired_until(connection: sqlite3.Connection, before: datetime, at_most: int) -> int:
-    """The end of the next few segments whose entries are all older than `before`; 0 if there is none. Raises StoreDoubt."""
+    """Return the number of the last entry that can be deleted now, or 0. Raises StoreDoubt.
+
+    Only whole segments qualify: all their entries must be older than `before`, and numbered no higher than `at_most`.
+    """
     after, found = deleted_until(connection)[0], 0
     for _ in range(SEGMENTS_AT_ONCE):
         segment = segment_after(connection, found or after)
@@ -48,7 +51,10 @@ def delete_until(connection: sqlite3.Connection, until: int) -> None:
 
 
 def begin_after(connection: sqlite3.Connection, deleted: SealedSegment, genesis: str) -> None:
-    """Puts the empty segment in the place of all entries up to its last, inside the caller's transaction. Raises StoreDoubt."""
+    """Replace all entries up to `deleted.last` with the empty segment `deleted`, inside the caller's transaction.
+
+    `genesis`: the hash with which this installation's chain begins. Raises StoreDoubt.
+    """
     if (deleted.first, deleted.previous_hash) != (1, genesis):
         raise StoreDoubt(
             "the journal does not begin with this installation's first entry, so it "

@@ -1,5 +1,10 @@
-"""The tables of the SQLite store and their migrations. Uses the standard library only, because the light reader imports
-it.
+"""Defines the file names, tables and migrations of the controller's SQLite state store.
+
+The same tables serve a standalone store and a controller's local copy of a store on etcd. `failover store detach` turns such a
+copy into a standalone store, and `store attach` reverses that. A segment is a compressed ("sealed") batch of old journal
+entries.
+
+Imports only the standard library, so that read-only commands start quickly.
 """
 
 import sqlite3
@@ -16,7 +21,11 @@ COPY_STATE_KEY, DETACHED_KEY = "copy", "detached"
 AT_DETACH_KEY = "at-detach/"
 """The key prefix in `meta` under which a detached store keeps the previous text of each document that the detach replaced."""
 ATTACHED_KEY, ATTACHING_KEY = "attached", "attaching"
-"""Keys in a local copy's `meta`: the epoch of the last attach before the copy began, and the etcd mark of the attach that made it."""
+"""Keys in a local copy's table `meta`.
+
+`attached`: the leader number (epoch) at the last attach before this copy was created. `attaching`: if an attach created this
+copy, the value with which it locked etcd.
+"""
 
 _V1 = (
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT",

@@ -140,7 +140,7 @@ def _sealed_lines(connection: sqlite3.Connection, after: int, run: str | None) -
 
 
 def segment_after(connection: sqlite3.Connection, after: int, run: str | None = None) -> SealedSegment | None:
-    """The first segment with a later entry. `run`: the first that also has entries of this run."""
+    """Return the first segment that has an entry numbered above `after`. With `run`, the segment must have entries of that run."""
     if version_of(connection) < SCHEMA_VERSION:
         return None
     columns = "SELECT first, last, previous_hash, hash, data FROM segments"

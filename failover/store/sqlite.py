@@ -1,7 +1,8 @@
-"""The Store port on SQLite: one connection for writing and one for reading, each in a thread of its own.
+"""Keeps a controller's state in one SQLite file: the journal, JSON documents such as the status, and the leader's lease.
 
-Leadership is a row that every append checks inside its own transaction. No lock is held in between, so that a command
-can take over from a controller that is gone.
+There is one connection for writing and one for reading, each in a thread of its own. Each new leader gets a higher number, its
+epoch, which every journal append checks inside its own transaction. No lock is held in between, so that a command can take over
+from a controller that is gone.
 """
 
 import asyncio
@@ -168,9 +169,9 @@ class SQLiteStore:
     async def append_batch(
         self, epoch: Epoch, entries: Sequence[tuple[str, Entry]]
     ) -> tuple[JournalEntry, ...]:
-        """Appends entries in one transaction. They are on disk when this returns.
+        """Append entries in one transaction. They are on disk when this returns.
 
-        Raises StaleEpoch if `epoch` is no longer the leader's. The lease may have expired: permits check that before a
+        Raises StaleEpoch if `epoch` is no longer the leader's. An expired lease is accepted: the lease is checked before each
         change, and the result of the last change must still be recorded afterwards.
         """
         written = await self._appends.submit((epoch, self._clock.now().wall, entries))
@@ -209,7 +210,10 @@ class SQLiteStore:
         )
 
     async def head(self) -> tuple[int, str]:
-        """(sequence, hash) of the last entry; (0, genesis) for an empty journal. Vantages remember it (I28)."""
+        """Return the last journal entry's number and hash, or 0 and the chain's initial hash for an empty journal.
+
+        Vantages remember it, so that a controller can notice that its journal has lost entries (safety rule I28).
+        """
         return await self._read(lambda: self._head(self._read_connection))
 
     async def volume(self) -> Space:

@@ -1,4 +1,7 @@
-"""Writes telemetry events to the log, and counts them for Prometheus."""
+"""Writes the controller's telemetry events to the log, and turns them into Prometheus metrics. A sink is a receiver of events.
+
+A `FIGURES` event only carries the current values of gauges, so it is neither logged nor counted.
+"""
 
 import contextlib
 from collections.abc import Sequence
@@ -13,9 +16,9 @@ from failover.telemetry.state_gauges import StateGauges
 
 SURVIVABILITY = "survivability"
 SURVIVES_PREFIX = "survives:"
-"""Fields of this event with one domain each. They become metrics, and are too many for a log line."""
+"""A survivability event has a field `survives:DOMAIN` for each failure domain. These become metrics, and are too many to log."""
 QUOTA, LEFT_PREFIX = "zone.quota", "left:"
-"""The event about the quotas of a DNS provider, and its fields with what is left of each."""
+"""The name of the event that reports a DNS provider's quotas. Each field `left:NAME` holds what remains of one quota."""
 BLIND, BLIND_ENDED, LEADER_LOST = "blind", "blind.over", "leader.lost"
 """Events for the start and end of a monitoring gap, and for lost leadership, after which the new leader reports the gaps."""
 UNKNOWN = "unknown"

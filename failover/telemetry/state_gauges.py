@@ -1,4 +1,8 @@
-"""Prometheus gauges for the current state: conditions, verdicts, replicas, databases, drills, and whether a controller leads."""
+"""Maintains the Prometheus gauges for the current state: conditions, verdicts, replicas, databases, drills and leadership.
+
+A condition is one finding of `failover status`, such as a region that is down; events announce when it begins and ends. All
+other values arrive together in a `FIGURES` event, with fields such as `ready:shop` for the ready replicas of `shop`.
+"""
 
 from prometheus_client import CollectorRegistry, Gauge
 
@@ -131,6 +135,7 @@ class StateGauges:
             self._follow(dict(event.fields))
 
     def _follow(self, figures: dict[str, str]) -> None:
+        """Set the gauges from a `FIGURES` event's fields, and remove the series that it no longer has."""
         for key, value in self._figures.items():
             what, _, name = key.partition(":")
             if what == "verdict" and figures.get(key) != value:

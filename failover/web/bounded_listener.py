@@ -82,7 +82,7 @@ class BoundedListener:
         self._neighbour_max = min(PER_ADDRESS_MAX, self._strangers_max)
         self._connections: dict[Protocol, _Connection] = {}
         self._lately: Counter[str] = Counter()
-        """New connections since the last sweep, by neighbour."""
+        """The number of new connections in the current second, by source address."""
         self._turned_away: Counter[str] = Counter()
         self._crowd: tuple[float, str] = (float("-inf"), "")
         self._counted_since = 0.0

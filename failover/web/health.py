@@ -15,7 +15,10 @@ REQUEST_S = 1.0
 
 @dataclass(slots=True)
 class Health:
-    """`ready`: the process answers requests. Neither answer depends on a lease, a quorum or a region."""
+    """The process's health, which never depends on leadership, etcd's quorum or the state of a region.
+
+    `ready`: the process has started and answers requests. `turned_at`: the monotonic time at which the event loop last ran.
+    """
 
     ready: bool = False
     turned_at: float = field(default_factory=time.monotonic)

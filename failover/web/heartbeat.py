@@ -1,7 +1,7 @@
-"""Sends heartbeats from inside a cluster to the controllers (signal H).
+"""Implements `failover heartbeat`, which runs inside a cluster and regularly tells the controllers that the cluster is alive.
 
-A cluster whose heartbeats arrive while probes from outside fail is ISOLATED instead of DOWN: its clients are moved
-away, and its single writers are never started a second time elsewhere.
+If the heartbeats of `east` arrive while probes from outside fail, `east` is ISOLATED instead of DOWN. Its traffic is moved
+away, but workloads that must never run twice (single writers) are not started elsewhere.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""The messages between the controller, vantages and clusters, with their paths, headers and limits."""
+"""Defines the HTTP messages that vantages and clusters exchange with a controller, with their paths, headers and limits.
+
+A vantage fetches a `ProbeList`, posts reports of its probe results (observations), and gets a `ReportReceipt` for each report.
+`later(default)` marks a field that was added in a later version, and is omitted from the JSON while it has its default.
+"""
 
 from dataclasses import dataclass
 
@@ -9,9 +13,7 @@ from failover.model.packed_checks import PackedChecks
 
 REPORT_BYTES_MAX = 1024 * 1024
 OBSERVATIONS_PER_REPORT_MAX = 500
-"""So many observations fit into REPORT_BYTES_MAX with every field at its longest. A larger report would be refused for
-ever.
-"""
+"""This many observations fit into REPORT_BYTES_MAX with every field at its longest. A larger report would never be accepted."""
 DETAIL_MAX = 256
 """Characters of an observation's detail."""
 PROBES_PATH = "/v1/vantage/probes"
@@ -29,7 +31,12 @@ CLUSTER_HEADER = "X-Failover-Cluster"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProbeList:
-    """The probes that a vantage sends, without secrets. `interval_s` and `timeout_s` also apply to its references."""
+    """Tells a vantage which probes to send. It contains no secrets.
+
+    `generation` identifies the active policy. `acting`: the answering controller is the leader. `journal_head`, `journal_mark`:
+    identify the journal's last entry; the vantage reports them back, so that lost entries are noticed. `references`: addresses
+    with which the vantage tests its own network; `interval_s` and `timeout_s` apply to them too.
+    """
 
     generation: str
     acting: bool
@@ -44,14 +51,14 @@ class ProbeList:
     by_name: tuple[ProbeDefinition, ...] = later(())
     """Requests to applications through their DNS names. An older vantage ignores this field and still votes."""
     kept: KeptOrder | None = later(None)
-    """The connections to keep during a drill. A vantage of an earlier release skips this field too."""
+    """The keep-alive connections to hold open during a drill. An older vantage ignores this field too."""
     checks: tuple[PackedChecks, ...] = later(())
-    """The inferred checks of applications. Only a vantage that sends `CHECKS_HEADER` gets them."""
+    """Requests that failover has inferred for testing applications. Only a vantage that sends `CHECKS_HEADER` gets them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Heartbeat:
-    """A sign of life from inside a cluster (H)."""
+    """A sign of life from inside a cluster. `boot_id` is new at each start of the sender, and `sequence` counts its heartbeats."""
 
     boot_id: str
     sequence: int
@@ -59,7 +66,7 @@ class Heartbeat:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportReceipt:
-    """The answer to a report: how many observations were accepted, and what is in force now."""
+    """The controller's answer to a report. `taken`: how many observations it accepted. The other fields are as in `ProbeList`."""
 
     taken: int
     generation: str
@@ -67,4 +74,4 @@ class ReportReceipt:
     journal_head: int
     journal_mark: str
     kept: str = later("")
-    """The version of the list's `kept`. A vantage that holds another one fetches the list at once."""
+    """The current version of `ProbeList.kept`. A vantage that has another version fetches the list at once."""

@@ -65,6 +65,7 @@ class ServedCertificate:
         )
 
     def _follow(self, now: float) -> None:
+        """Reload the certificate and key if their files have changed. If that fails, keep the old pair and remember the error."""
         seen = fingerprint(self._files)
         if seen == self._seen:
             return

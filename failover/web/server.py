@@ -51,7 +51,11 @@ BODY_TIMEOUT_S = 10.0
 
 
 class ControllerLike(Protocol):
-    """The part of the controller that the API uses."""
+    """The part of the controller that the API uses. `ProbeList` describes the values that go to vantages.
+
+    `acting`: this controller is the leader. `first_readings`: the number of clusters that it has yet to read for the first
+    time.
+    """
 
     @property
     def policy(self) -> Policy: ...
@@ -204,7 +208,7 @@ async def _handle_heartbeat(request: web.Request) -> web.Response:
 
 
 async def _ping(request: web.Request) -> web.Response:
-    """The root has no document. Commands ask for it to see that a controller runs."""
+    """Show a local command that the controller is alive. The status is 404, because `/` is not a resource."""
     return web.json_response({"first_readings": request.app[CONTROLLER].first_readings}, status=404)
 
 

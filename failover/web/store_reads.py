@@ -32,7 +32,11 @@ class StoreReads:
         self._shared: dict[str, tuple[float, int, asyncio.Future[bytes]]] = {}
 
     async def status(self, head: int) -> bytes:
-        """Returns the status. The cache depends on the journal's `head`, so a read from before a command is not reused after it."""
+        """Return the status document.
+
+        `head` is the number of the last journal entry. It is part of the cache key, so a read from before a command is not
+        reused after it.
+        """
 
         async def read() -> bytes:
             return (await self._store.get("status") or (0, "null"))[1].encode()
@@ -40,6 +44,8 @@ class StoreReads:
         return await self._cached_read("status", head, read)
 
     async def standing(self, head: int) -> bytes:
+        """Return the current leader, the number and hash of the last journal entry, and the installation's ID."""
+
         def read(reader: StoreReader) -> dict[str, Any]:
             return {"leader": reader.leader(), "head": reader.head(), "install_id": reader.install_id()}
 
@@ -64,6 +70,8 @@ class StoreReads:
         )
 
     async def segment(self, after: int) -> bytes:
+        """Return the next compressed batch of journal entries after entry `after`, for a remote backup."""
+
         def encoded() -> bytes:
             found = read_from(self._state, lambda store: next_segment(store, min(max(after, 0), 2**62)))
             return msgspec.json.encode({"segment": found and text_of_segment(found)})

@@ -49,7 +49,7 @@ _REQUEST_ID = re.compile(r"[A-Za-z0-9_-]{8,64}")
 
 WINDOW_S = 10.0
 UNTHROTTLED_MAX = 10
-"""Refusals of one sender in a window that are logged and answered at once."""
+"""How many of one sender's refused requests are logged and answered without delay in each `WINDOW_S`."""
 LOGGED_MAX = 50
 SENDERS_MAX = 1000
 DELAY_S = 1.0
@@ -300,7 +300,10 @@ def _json(value: Any, status: int = 200, headers: dict[str, str] | None = None) 
 def local_handler(
     route: api.Route[Any], carry_out: Callable[[dict[str, Any]], Awaitable[dict[str, Any]]]
 ) -> Callable[[web.Request], Awaitable[web.Response]]:
-    """A command on the local socket. Its file mode is the authentication, so the client names the actor."""
+    """Build the handler for a command on the local Unix socket.
+
+    The socket's file mode is the authentication. There is no token, so the request itself names the user (`actor`).
+    """
 
     async def answer(request: web.Request) -> Any:
         fields = await body_of(request, route.bytes_max)

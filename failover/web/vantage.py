@@ -55,7 +55,11 @@ LIST_BYTES_MAX = 16 * 1024 * 1024
 
 @dataclass(slots=True, kw_only=True)
 class VantageUplink:
-    """One controller that this vantage reports to. `backlog`: (monotonic second at which the probe ended, observation)."""
+    """This vantage's link to one controller.
+
+    `backlog`: unsent observations, each with the monotonic time at which its probe ended. `listed`: the controller's latest
+    probe list. `pull`: set to fetch that list again at once. `acted_mono`: when the controller last answered as the leader.
+    """
 
     url: str
     backlog: deque[tuple[float, Observation]] = field(default_factory=lambda: deque(maxlen=BACKLOG_MAX))
@@ -328,7 +332,7 @@ def _prober_settings(listed: ProbeList) -> tuple[object, ...]:
 
 
 def _checks(listed: ProbeList) -> tuple[object, ...]:
-    """The part of a list whose change needs a new self-check."""
+    """Return the settings of the self-check, in which the vantage tests its own network. A change restarts that check."""
     return (listed.references, listed.interval_s, listed.timeout_s)
 
 
