@@ -4,6 +4,7 @@ from failover.health.confirm import Confirmation
 from failover.health.quorum import Tally
 from failover.health.votes import HIDDEN
 from failover.model.ids import Subject
+from failover.model.observation import Outcome
 from failover.model.verdict import SignalState, SignalView, VerdictKind, Vote
 
 TRAFFIC_STAYS_NOTE = "the cluster keeps its traffic, and receives replicas only after an outage elsewhere"
@@ -116,9 +117,13 @@ def _count(view: SignalView, vote: Vote) -> int:
 
 
 def _outcomes(view: SignalView) -> str:
-    """How probes failed, the most frequent way first."""
+    """How probes failed, the most frequent way first. A bad answer comes with its detail, such as the HTTP status."""
     seen: list[str] = [
-        vote.outcome for vote in view.votes if vote.outcome is not None and vote.vote is Vote.DOWN
+        f"{vote.outcome}: {vote.detail}"
+        if vote.detail and vote.outcome in (Outcome.WRONG_ANSWER, Outcome.SERVER_ERROR)
+        else vote.outcome
+        for vote in view.votes
+        if vote.outcome is not None and vote.vote is Vote.DOWN
     ]
     ways = set(seen)
     return ", ".join(sorted(ways, key=lambda name: (-seen.count(name), name)) if len(ways) > 1 else ways)

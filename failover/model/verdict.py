@@ -71,7 +71,7 @@ class VoteView:
     """One vantage's vote, with the probe results behind it.
 
     `measured_mono` is the time of its latest probe on the controller's monotonic clock, or None if it never reported. `reason`
-    explains a vote of `unknown`.
+    explains a vote of `unknown`. `detail` describes the latest `outcome`, for example `HTTP 404`.
     """
 
     vantage: VantageName
@@ -81,6 +81,7 @@ class VoteView:
     failures: int = 0
     successes: int = 0
     reason: str = ""
+    detail: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,6 +7,7 @@ from failover.model.ids import ClusterName
 from failover.model.objects import ObjectAction
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Policy
+from failover.model.records import RecordSet
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep
 from failover.planner.fleet_view import published_values
 from failover.planner.moves.connections import connection_sentences
@@ -30,6 +31,7 @@ def _describe_scope(plan: Plan, policy: Policy) -> tuple[str, ...]:
     scales = [step for step in plan.steps if isinstance(step, ScaleStep)]
     grown = sum(step.after - step.before for step in scales if step.after > step.before)
     shrunk = sum(step.before - step.after for step in scales if step.after < step.before)
+    moving = {part.application for part in acting} & {step.application for step in plan.steps}
     touched = {step.cluster for step in scales}
     names = {
         change.after.name
@@ -51,7 +53,7 @@ def _describe_scope(plan: Plan, policy: Policy) -> tuple[str, ...]:
             f"{len(regions)} of {len(policy.fleet.regions())} regions ({', '.join(regions) or 'none'})"
         ),
         (
-            f"{len(acting)} of {len(policy.applications)} applications move; "
+            f"{len(moving)} of {len(policy.applications)} applications move; "
             f"{len(parts) - len(acting)} left out"
         ),
         (
@@ -86,7 +88,7 @@ def _describe_deploy(plan: Plan) -> tuple[str, ...]:
             "replica", shrunk, "removed", {step.cluster for step in scales if step.after < step.before}
         ),
     ]
-    names = sorted({one.name for one in plan.after_records()})
+    names = sorted({one.name for one in _changed_records(plan)})
     found += (
         [f"{len(names)} name{'s change' if len(names) != 1 else ' changes'} in DNS ({', '.join(names)})"]
         if names
@@ -115,6 +117,12 @@ def _count_sentence(what: str, number: int, done: str, clusters: Collection[Clus
     return f"{subject} {done} in {f'{len(clusters)} clusters' if len(clusters) > 1 else min(clusters)}"
 
 
+def _changed_records(plan: Plan) -> tuple[RecordSet, ...]:
+    """Return the final record sets of the applications that are not left out."""
+    acting = tuple(part for part in plan.applications if part.left_out is None)
+    return replace(plan, applications=acting).after_records()
+
+
 def _single_cluster_warnings(plan: Plan, policy: Policy) -> list[str]:
     """Warn of DNS names that only one cluster serves afterwards, because losing that cluster would be an outage."""
     owner = {
@@ -123,7 +131,7 @@ def _single_cluster_warnings(plan: Plan, policy: Policy) -> list[str]:
         for value in values
     }
     sentences = []
-    for record in plan.after_records():
+    for record in _changed_records(plan):
         clusters = {
             owner[(record.record_type, value)]
             for value in record.answered
@@ -157,12 +165,16 @@ def totals(kind: RunKind, parts: Sequence[ApplicationPlan]) -> str:
 def with_parts(plan: Plan, parts: tuple[ApplicationPlan, ...]) -> Plan:
     """Return the plan with new per-application `parts`, of which more were refused, and update its sentence of totals.
 
-    If every application was refused, the old totals stay, to show what was refused.
+    If every application was refused, the old totals stay as a conditional, to show what was refused.
     """
     if parts == plan.applications:
         return plan
     before = totals(plan.run_kind, plan.applications)
-    after = totals(plan.run_kind, parts) if any(part.left_out is None for part in parts) else before
+    after = (
+        totals(plan.run_kind, parts)
+        if any(part.left_out is None for part in parts)
+        else f"if the plan is allowed, {before}"
+    )
     return replace(
         plan, applications=parts, reasons=tuple(after if one == before else one for one in plan.reasons)
     )

@@ -1,5 +1,6 @@
 """Says from the status alone whether a failback would pass the guards, and what it has to wait for."""
 
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
@@ -46,6 +47,22 @@ def failback_blockers(status: Status, domain: str) -> list[FailbackBlocker]:
             if fails or place["verdict"] not in (None, *SERVING):
                 found.append(FailbackBlocker(application=name, cluster=place["cluster"], fails=fails))
     return found
+
+
+def ack_reasons(status: Status, commands: Collection[str], now: float) -> Iterator[str]:
+    """Yields a sentence for each `failover ack CLUSTER` among the commands, naming the hold-downs that it ends."""
+    for cluster in (one for one in status["clusters"] if f"failover ack {one['name']}" in commands):
+        ends = {cluster["name"]: seconds_of(cluster["hold_down_until"])} | {
+            f"{application['name']}@{place['cluster']}": seconds_of(place.get("hold_down_until"))
+            for application in status["applications"]
+            for place in application["clusters"]
+            if place["cluster"] == cluster["name"]
+        }
+        if held := [name for name, until in ends.items() if until > now]:
+            yield (
+                f"The ack ends the hold-down of {join_abbreviated(held, LISTED_MAX)}, which began after flapping "
+                f"and otherwise lasts until {datetime.fromtimestamp(max(ends.values()), UTC):%H:%M:%S} UTC."
+            )
 
 
 def failback_wait_reason(status: Status, domain: str, now: float, *, may_ack: bool) -> tuple[str, list[str]]:

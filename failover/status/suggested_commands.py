@@ -11,7 +11,7 @@ from failover.model.user import Role, User
 from failover.status.condition import Condition, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.document import Status
-from failover.status.failback_readiness import failback_wait_reason
+from failover.status.failback_readiness import ack_reasons, failback_wait_reason
 from failover.status.headline import headline_of
 from failover.status.of_etcd import local_copy_problem
 from failover.status.outages import UNFINISHED_STATES
@@ -52,7 +52,10 @@ GROUPS = ("database", "dns", "notify", "store", "policy")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Task:
-    """A task for the operator. `commands` can run now, in this order. `later` says when, or by whom, each other command can run."""
+    """A task for the operator. `commands` can run now, in this order.
+
+    `later` is shown below them. It says why an `ack` is needed, and when, or by whom, each other command can run.
+    """
 
     condition: Condition
     commands: tuple[str, ...] = ()
@@ -95,11 +98,12 @@ def tasks_of(status: Status, conditions: Sequence[Condition], now: float, user: 
         ]
         seen.update(one.command for one in offers)
         found += [Task(condition=one) for one in others]
+        commands = tuple(one.command for one in offers if not one.unless)
         found.append(
             Task(
                 condition=last,
-                commands=tuple(one.command for one in offers if not one.unless),
-                later=tuple(one.sentence for one in offers if one.unless),
+                commands=commands,
+                later=(*ack_reasons(status, commands, now), *(one.sentence for one in offers if one.unless)),
             )
         )
     return found

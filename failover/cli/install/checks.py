@@ -137,5 +137,5 @@ def needed_for_auto(policy: Policy) -> Iterator[str]:
         yield "a DNSZone, and `dns` in each application, so that traffic moves with the replicas"
     if not policy.notifiers:
         yield "a Notifier, so that you receive alerts"
-    if manual := [one.name for one in policy.applications if one.mode is not Mode.AUTO]:
+    if manual := [one.name for one in policy.applications if one.mode not in (Mode.AUTO, Mode.APPROVE)]:
         yield f"`mode: auto` in the Application of {join_abbreviated(manual)}: set it, then run `failover policy push`"

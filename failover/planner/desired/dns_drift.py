@@ -31,6 +31,7 @@ from failover.planner.records.record_changes import (
     current_set,
     is_managed,
     is_steered_by_weight,
+    publishes_one,
     unwritable_refusal,
     values_of,
 )
@@ -115,11 +116,18 @@ def _value_drift(
     yield from dead
     failing = {cluster for found in dead for cluster in found.failing}
     leaving = (value for value in current - goal if value not in on and not held.is_standby(value))
-    if departed := [c for c in one.clusters(leaving) if c not in failing and should_leave(name, duties, c)]:
+    surplus = [c for c in one.clusters(leaving) if c not in failing]
+    if departed := [c for c in surplus if should_leave(name, duties, c)]:
         yield one.difference(
             "name-holds",
             f"DNS record {what} points to {join_abbreviated(departed)}, which the policy "
             "does not list among the clusters for this record",
+        )
+    elif surplus and publishes_one(name) and goal <= current and not moving:
+        yield one.difference(
+            "name-holds",
+            f"DNS record {what} also points to {join_abbreviated(surplus)}, but with `publish: first` "
+            f"it should point only to {join_abbreviated(one.clusters(goal))}",
         )
     light = [
         c

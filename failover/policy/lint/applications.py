@@ -15,6 +15,7 @@ from failover.policy.lint.dns_names import check_atomic, check_dns_name
 from failover.policy.lint.known_names import KnownNames, placement_clusters
 from failover.policy.lint.paths import check_ca_bundle
 from failover.policy.lint.placement import check_placement, check_survives
+from failover.policy.lint.probes import check_probe_port
 from failover.policy.lint.windows import check_windows
 
 
@@ -43,6 +44,7 @@ def check_applications(items: Sequence[Parsed], known: KnownNames) -> Iterator[P
         yield from check_windows(item, known)
         if item.document.spec.probe is not None:
             yield from check_ca_bundle(item, ("spec", "probe"), item.document.spec.probe, bundles)
+            yield from check_probe_port(item, ("spec", "probe"), item.document.spec.probe)
 
 
 def _check_spec(item: Parsed) -> Iterator[Problem]:

@@ -1,0 +1,64 @@
+"""`validate` warns of defaults that a user probably does not want, and says where a misplaced field belongs."""
+
+from pathlib import Path
+
+import pytest
+import yaml
+
+from failover.model.errors import PolicyError
+from failover.policy import load
+from tests.policy.test_zones import POLICIES, ROUTE53
+
+PLACEMENT = [{"cluster": "east"}, {"cluster": "west", "group": 1}]
+WEB = {"namespace": "web", "name": "web", "placement": PLACEMENT}
+
+
+def warnings_of(folder: Path, **spec: object) -> str:
+    """Returns the warnings about an application that is added to the example policy."""
+    for path in POLICIES.glob("*.yaml"):
+        (folder / path.name).write_text(path.read_text())
+    specs = {
+        "DNSZone": {"apex": "example.org", **ROUTE53},
+        "Application": {"onShortage": "hold", "workloads": [WEB], **spec},
+    }
+    documents = [
+        {"apiVersion": "failover/v1alpha1", "kind": kind, "metadata": {"name": "web"}, "spec": one}
+        for kind, one in specs.items()
+    ]
+    (folder / "web.yaml").write_text(yaml.safe_dump_all(documents))
+    return "\n".join(text for text in map(str, load(folder).warnings) if "web.yaml" in text)
+
+
+@pytest.mark.parametrize(
+    ("standby", "name", "warns"),
+    [
+        (1, {}, True),
+        (0, {}, False),
+        (1, {"publish": "all"}, False),
+        (1, {"publish": "first"}, False),
+        (1, {"steer": True}, False),
+        (1, {"weights": True}, False),
+        (1, {"clusters": ["east"]}, False),
+        (1, {"clusters": ["west"]}, False),
+    ],
+)
+def test_a_standby_that_is_published_by_default_gets_a_warning(
+    tmp_path: Path, standby: int, name: dict[str, object], warns: bool
+) -> None:
+    dns = [{"name": "web.example.org", "zone": "web", **name}]
+    found = warnings_of(tmp_path, workloads=[{**WEB, "standby": standby}], dns=dns)
+    assert ("`publish: first`" in found) is warns
+    assert ("`clusters: [east, west]`" in found) is warns
+
+
+@pytest.mark.parametrize(
+    ("probe", "warns"),
+    [({"kind": "http"}, True), ({"kind": "http", "port": 443}, False), ({"kind": "https"}, False)],
+)
+def test_an_http_probe_without_a_port_gets_a_warning(tmp_path: Path, probe: object, warns: bool) -> None:
+    assert ("`port: 80`" in warnings_of(tmp_path, probe=probe)) is warns
+
+
+def test_a_misplaced_standby_points_to_workloads(tmp_path: Path) -> None:
+    with pytest.raises(PolicyError, match="`workloads`"):
+        warnings_of(tmp_path, standby=1)
