@@ -1,4 +1,8 @@
-"""Builds the list of probes that every vantage sends, from the policy. It holds no secrets."""
+"""Builds, from the policy, the list of probes that every vantage sends. The list holds no secrets.
+
+Each cluster gets a data-plane probe of the endpoint that clients use, and a control-plane probe of its API server. Also lists
+the "kept" targets, to which vantages hold keep-alive connections during a drill.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -19,7 +23,7 @@ READYZ_PATH = "/readyz"
 
 
 class ApiServerLike(Protocol):
-    """The address of an API server; see `controller.ports.ApiServer`."""
+    """The address and TLS settings with which a cluster's API server is probed."""
 
     @property
     def address(self) -> str: ...
@@ -66,9 +70,11 @@ def build_definitions(
 def build_kept_targets(
     policy: Policy, drill: DrillBegan, members: Mapping[tuple[str, str], tuple[str, ...]]
 ) -> tuple[KeptTarget, ...]:
-    """One connection for each DNS name of the drill's applications, to each drilled cluster that the name lists.
+    """Returns the connections to hold open during a drill: one for each DNS name of its applications and drilled cluster of that
+    name.
 
-    `members`: by steered name and cluster, the targets of its routing record. A routing record may lead to a load balancer other than the cluster's endpoint.
+    For names with `steer`, `members` maps (DNS name, cluster) to the targets of the cluster's routing record, which may be a
+    load balancer other than the cluster's endpoint.
     """
     fleet = policy.fleet
     domains = (one for one in fleet.domains() if str(one) == drill.domain)
@@ -90,6 +96,7 @@ def build_kept_targets(
 
 
 def cluster_addresses(entry: ClusterEntry, member: tuple[str, ...]) -> ClusterAddresses:
+    """Returns a cluster's normalized addresses and host names: its endpoint, plus the targets of its routing record (`member`)."""
     targets = (
         canonical_value(RecordType.A, one) if is_address(one) else one.lower().rstrip(".")
         for one in (*entry.ipv4, *entry.ipv6, entry.hostname, *member)

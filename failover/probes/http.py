@@ -17,7 +17,7 @@ from failover.probes.request_limits import BODY_MAX, HEADER_MAX, USER_AGENT
 from failover.probes.tls import context_for, context_for_checks
 
 KEPT_BODY_MAX = 4 * 1024 * 1024
-"""A connection can be kept only if every answer is read to its end."""
+"""The body limit on a kept connection. It is high because the connection is reusable only if each response is read to its end."""
 KEPT_IDLE_S = 24 * 3600.0
 """Longer than any probe interval: only the server ends an idle connection."""
 REQUEST_ERRORS = (TimeoutError, aiohttp.ClientError, OSError, EOFError, ValueError)
@@ -89,10 +89,10 @@ class _ConnectionEndedError(Exception):
 
 
 class KeptConnection:
-    """The `ClientConnection` of a kept client. `refusal()`: why its address may not be probed, or "".
+    """One keep-alive HTTP connection for a drill. `refusal()` returns why its address may not be probed, or "".
 
-    aiohttp replaces a closed connection unasked, and repeats a GET whose connection broke. Both would hide what a drill measures,
-    so a trace hook forbids every connection after the first.
+    aiohttp silently replaces a closed connection, and repeats a GET whose connection broke. Both would hide what a drill
+    measures, so a trace hook forbids every connection after the first.
     """
 
     def __init__(
@@ -108,6 +108,7 @@ class KeptConnection:
         self._session = new_session(connector, trace)
 
     async def send(self) -> Reply | None:
+        """Sends the request once. Returns None if the connection had already ended, so that nothing was sent."""
         if self._too_long:
             return _inconclusive_reply(
                 "the response is 4 MiB or larger; give the application a `probe` with a path that returns a smaller response"
@@ -139,9 +140,9 @@ class KeptConnection:
         await self._session.close()
 
     async def _choose_protocol(self) -> ProbeResult | None:
-        """An inferred check uses HTTPS if the certificate is valid for the name.
+        """Switches an inferred check (of an application without a `probe`) to HTTPS if the certificate is valid for the DNS name.
 
-        Returns the failure if the check is for HTTPS only, and no such certificate was shown.
+        Returns the failure if the check requires HTTPS and the server showed no such certificate, and otherwise None.
         """
         request = self._request
         if request.probe is ProbeKind.HTTP and not request.tls_port:

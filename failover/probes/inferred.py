@@ -30,7 +30,7 @@ FATAL_CERTIFICATE_ERRORS = {
     18: "the server's certificate is self-signed, like the default certificate of an ingress controller",
     62: "the server's certificate is for another host name",
 }
-"""By OpenSSL's X509_V_ERR code. With any other code, the application's clients may trust an authority that we do not know."""
+"""Messages by OpenSSL's X509_V_ERR code. Other codes are inconclusive: clients may trust an authority that the vantage does not."""
 _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})")
 _ERRORS = (OSError, EOFError, ValueError, asyncio.LimitOverrunError, http.client.HTTPException)
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]

@@ -53,7 +53,10 @@ class Dialer(Protocol):
 
 
 class KeptClient:
-    """One keep-alive client. `definition` is the request that it sends, and `count` its successes and failures so far."""
+    """One keep-alive client, which repeatedly sends the request `definition`, at first to the drilled cluster in `target`.
+
+    `count` holds its successes and failures so far. `order` is the id of the controller's request to keep connections open.
+    """
 
     def __init__(self, dialer: Dialer, definition: ProbeDefinition, target: KeptTarget, order: str) -> None:
         self._dialer, self._definition, self._target = dialer, definition, target
@@ -69,7 +72,10 @@ class KeptClient:
         self.count = KeptCount(id=order)
 
     async def ask(self, *, may_open: bool) -> ProbeResult:
-        """Sends the next request. The outcome `local` means that the request tells nothing about clients."""
+        """Sends the next request. The first connection is opened only while `may_open` is true, before the drill changes DNS.
+
+        The outcome `local` means that the request tells nothing about clients.
+        """
         if self._connection is None and may_open:
             return await self._open()
         if self._connection is None:

@@ -28,10 +28,10 @@ CHECKED_ADDRESSES = 2
 
 
 class ProberSet:
-    """The Prober port, and the Dialer of kept connections. `source`: local address to send from, on a machine with several uplinks; "" lets the system
-    choose.
+    """Sends every kind of probe (the `Prober` interface), and opens keep-alive connections for drills (the `Dialer` interface).
 
-    A new kind of probe is a method here and an entry in `_kinds`.
+    `source` is the local address to send from, on a machine with several uplinks; "" lets the system choose. To add a kind of
+    probe, add a method here and an entry in `_kinds`.
     """
 
     def __init__(
@@ -70,6 +70,8 @@ class ProberSet:
         )
 
     async def aim(self, client: NameClient, definition: ProbeDefinition) -> AddressedRequest | ProbeResult:
+        """Refreshes the client's DNS cache, and returns the request for the next address, or a result that says why there is none."""
+
         async def look_up(host: str) -> None:
             client.cache_answer(definition, host, await self.resolve(host, definition), time.monotonic())
 
@@ -168,10 +170,9 @@ class ProberSet:
 
 
 def merge(addresses: Sequence[str], results: Sequence[ProbeResult]) -> ProbeResult:
-    """The result for an endpoint with several addresses. It answers if one of them does, because clients try the next
-    one.
+    """Combines the results of an endpoint's addresses. The endpoint is up if any address is, because clients try the next one.
 
-    An address that fails by our own fault, such as a missing IPv6 route here, does not count.
+    A failure caused by the vantage itself, such as a missing IPv6 route, does not count.
     """
     pairs = list(zip(addresses, results, strict=True))
     failed = [(address, item) for address, item in pairs if item.outcome.counts_as_failure]

@@ -11,7 +11,9 @@ ANSWERING_MIN = 2
 
 
 class SelfCheck:
-    """Asks every reference at each interval. `suspect`: why this vantage abstains, or ""."""
+    """Probes a vantage's references at each interval. `suspect` says why the vantage distrusts its network and must not vote, or
+    is "".
+    """
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""TLS contexts for probes, one per CA bundle: each takes half a megabyte and some milliseconds."""
+"""Creates the TLS contexts for probes, and caches one per CA bundle, because each costs half a megabyte and some milliseconds."""
 
 import ssl
 from functools import lru_cache
@@ -20,7 +20,9 @@ def context_for(ca_pem: str) -> ssl.SSLContext:
 
 @lru_cache(maxsize=256)
 def context_for_checks(ca_pem: str) -> ssl.SSLContext:
-    """Trusts the system's authorities and this bundle: an application's certificate may come from another one than its cluster's."""
+    """Returns a context that trusts both the system's CAs and this bundle, because an application's CA may differ from its
+    cluster's.
+    """
     if not ca_pem:
         return context_for("")
     context_for(ca_pem)  # raises for a broken bundle

@@ -1,4 +1,7 @@
-"""The command lines and the environment of `helm template` and `kustomize build`: no cluster, no plugins, no network."""
+"""Builds the command line and environment with which Helm or Kustomize renders an application's manifests.
+
+Rendering uses no cluster, no plugins and no network. An `order` is a request to render one folder.
+"""
 
 import os
 import shutil
@@ -7,7 +10,7 @@ from failover.policy.manifests.kinds import KINDS
 from failover.policy.manifests.sources import RenderRequest, RenderTool
 
 KUBERNETES_VERSION = "1.34.0"
-"""For `.Capabilities`. It is fixed, so that a chart gives the same objects on every machine and for every cluster."""
+"""The version that charts see in `.Capabilities`. It is fixed, so a chart gives the same objects for every machine and cluster."""
 
 TOOL_MISSING_MESSAGES = {
     RenderTool.HELM: "is a Helm chart, and there is no `helm` on the PATH: install Helm 3 or newer where failover runs",
@@ -16,7 +19,7 @@ TOOL_MISSING_MESSAGES = {
 
 
 def command_of(order: RenderRequest) -> list[str] | None:
-    """The command, to be run in the order's folder; None where the program is not installed."""
+    """Returns the command to run in the requested folder, or None if the program is not installed."""
     if order.tool is RenderTool.HELM:
         helm = _find_program("helm")
         return [helm, *_helm_arguments(order)] if helm else None
@@ -47,7 +50,7 @@ def _helm_arguments(order: RenderRequest) -> list[str]:
 
 
 def _as_csv_field(text: str) -> str:
-    """Helm splits the value of `--values` at commas."""
+    """Quotes a file name if necessary, because Helm splits the value of `--values` at commas."""
     return '"{}"'.format(text.replace('"', '""')) if "," in text or '"' in text else text
 
 

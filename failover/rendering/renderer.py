@@ -1,4 +1,7 @@
-"""Runs Helm or Kustomize on a folder, and caches the output in memory until the folder's files change."""
+"""Runs Helm or Kustomize on an application's manifests folder, and caches the output in memory until the files change.
+
+An `order` is a request to render one folder. It includes a digest of the source files as they were when they were validated.
+"""
 
 import math
 import os
@@ -39,14 +42,14 @@ class _CachedRendering:
 
 
 class Renderer:
-    """Keeps the latest result of each folder and release. Several threads may use it."""
+    """Renders folders, and caches the latest result for each folder and Helm release name. Safe to use from several threads."""
 
     def __init__(self) -> None:
         self._kept: dict[tuple[Path, str], _CachedRendering] = {}
         self._lock = Lock()
 
     def known(self, order: RenderRequest) -> RenderOutput | None:
-        """The result of this order, if there is one. Starts no program."""
+        """Returns the cached result of this request, or None. Starts no program."""
         kept = self._cache_entry(order)
         return kept.rendered if kept is not None else None
 
@@ -56,7 +59,10 @@ class Renderer:
         return kept is None or kept.retry_mono <= time.monotonic()
 
     def render(self, order: RenderRequest, stop: Event | None = None) -> RenderOutput:
-        """Blocks until the programs have ended, or `stop` is set. Only the files that were checked for the order are rendered."""
+        """Returns the cached result, or else renders the folder, blocking until the program ends or `stop` is set.
+
+        The result is a failure if the files no longer match the request's digest, so only validated files are rendered.
+        """
         if not self.is_due(order) and (known := self.known(order)) is not None:
             return known
         command, stop = command_of(order), stop or Event()
@@ -101,7 +107,9 @@ def load_rendered(
     vantages_follow: bool = False,
     pushes: Sequence[TeamPush] = (),
 ) -> LoadResult:
-    """`failover.policy.load` with charts and Kustomize folders rendered. It blocks, and is not for incidents."""
+    """Loads a policy like `failover.policy.load`, and renders its charts and Kustomize folders. Blocks, so do not use it in an
+    incident.
+    """
     return load(
         directory,
         look_for_files=look_for_files,
@@ -135,6 +143,7 @@ def _render_uncached(command: list[str], order: RenderRequest, stop: Event) -> t
 
 
 def _run(command: list[str], order: RenderRequest, timezone: str, stop: Event) -> tuple[RenderOutput, bool]:
+    """Runs the command once, and returns the result and whether it can be cached until the files change."""
     name, timeout_s = f"`{Path(command[0]).name} {command[1]}`", _timeout_s()
     if timeout_s is None:
         return RenderOutput(

@@ -1,4 +1,8 @@
-"""A condition: one thing that is wrong or worth knowing, with its severity, its next commands and its runbook."""
+"""Defines a condition: one finding that `failover status` reports, such as "region us-east-1 is down".
+
+Its `code` names the kind of finding, and its `subject` the thing concerned. Each code has a row in `table.TABLE`, with the
+runbook and the defaults, such as the severity.
+"""
 
 from dataclasses import dataclass
 from typing import Any, Final, Self
@@ -14,7 +18,11 @@ DEFAULT: Final = None
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Condition:
-    """One finding. `summary`: a few words for the headline. `since`: None if unknown. `doing`: the response to an outage."""
+    """One finding, explained in `sentence`, with the `commands` to run next.
+
+    `shown` says where `failover status` lists it. `rank` is its priority for the headline, which uses the short `summary`.
+    `since` is None if the start is unknown. For an outage, `doing` says what is being done about it.
+    """
 
     code: str
     subject: str = ""

@@ -1,4 +1,8 @@
-"""Collects all conditions of a status document, merges duplicates, and downgrades conditions that only repeat another."""
+"""Collects all conditions of a status document: findings such as "region us-east-1 is down", which the `of_*` modules derive.
+
+Conditions with the same key (code and subject) are merged, and those that only repeat another are downgraded. A "task" is a
+condition that `failover status` lists as waiting for an operator.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace

@@ -1,13 +1,17 @@
-"""A database in the status document."""
+"""Defines the types of the `databases` entries in the status document, which `failover status -o json` prints.
+
+A "member" is the part of a database at one cluster, and the "writer" is the member that is the primary.
+"""
 
 from typing import TypedDict
 
 
 class MemberRow(TypedDict):
-    """A database member. `role`: `writer`, `copy` (standby), `fenced`, `stopped` or `unknown`. `deposed`: a former writer.
+    """Describes one database member. `role` is `writer`, `copy` (standby), `fenced`, `stopped` or `unknown`.
 
-    `safe_until`: the recovery point; the member has every write acknowledged before it. `estimated`: that time is the
-    provider's estimate. `lag_s`: as of the writer's last answer.
+    `deposed` marks a former writer, and `follows` a member that is seen to replicate. `safe_until` is the recovery point: the
+    member has every write acknowledged before it. `estimated` says that this time is the provider's estimate. `lag_s` is the
+    replication lag as of the writer's last answer.
     """
 
     cluster: str
@@ -31,9 +35,11 @@ class FindingRow(TypedDict):
 
 
 class DatabaseRow(TypedDict):
-    """A database. `writer`: the current or last primary. `writes`: whether it answers as primary; null if it cannot be queried.
+    """Describes one database. `writer` is the cluster of its current or last primary.
 
-    `moving`: a run is changing the members' roles. `returns_to`: the member that becomes the writer at failback.
+    `writes` says whether that member answers as primary, and is null if it cannot be queried. `moving` says that a run is
+    changing the members' roles. `returns_to` is the member that becomes the writer at failback. `beside` lists the applications
+    that must run in the writer's region.
     """
 
     name: str

@@ -1,6 +1,7 @@
-"""The status document, as it is stored and as `failover status -o json` prints it. Times are RFC 3339 texts.
+"""Defines the status document: the snapshot of the fleet that the controller stores and `failover status -o json` prints.
 
-A status of an earlier release lacks the keys that are `NotRequired`.
+`Status`, at the end, is the whole document. Conditions (findings such as "region us-east-1 is down") are derived from it. Times
+are RFC 3339 strings. A status written by an earlier `failover` version lacks the keys that are `NotRequired`.
 """
 
 from typing import Any, NotRequired, TypedDict
@@ -21,6 +22,8 @@ class Copy(TypedDict):
 
 
 class Leader(TypedDict):
+    """Describes the leading controller (`holder`). `trouble` says why it cannot write the journal, and `disk` reports a full disk."""
+
     holder: str
     epoch: int | None
     trouble: str
@@ -30,13 +33,17 @@ class Leader(TypedDict):
 
 
 class LackRow(TypedDict):
-    """Something that a controller cannot use, such as a DNS zone. See `Lack` in `model/fitness.py`."""
+    """Describes something that a controller cannot use, such as a DNS zone. See `UnusableTarget` in `model/fitness.py`.
+
+    `plain` means that the problem is visible without a permission test, as with a failed read.
+    """
 
     kind: str
     name: str
     sentence: str
     plain: bool
     pages: NotRequired[bool]
+    applications: NotRequired[list[str]]
 
 
 class ControllerRow(TypedDict):
@@ -127,6 +134,8 @@ class Notice(TypedDict):
 
 
 class RefusalRow(TypedDict):
+    """Says why a safety rule (`code`) keeps automation or a run from making a change."""
+
     code: str
     sentence: str
     application: str
@@ -156,9 +165,14 @@ class NotReturned(TypedDict):
 
 
 class ClusterRow(TypedDict):
-    """`reached`: its verdict is UNKNOWN, but an outside vantage reaches it, and none fails to.
+    """Describes one cluster's health and inventory.
 
-    `confirm_s`: how long a quorum has to see it fail before its loss is confirmed.
+    `reachable` says that it has an address for clients and probes. `reached` says that its verdict is UNKNOWN, but a vantage
+    outside its region reaches it and none fails to. `confirm_s` is how long a quorum must see it fail to confirm its loss.
+
+    `duplicates` counts its replicas whose replacements also run elsewhere, and `not_returned` lists the domains that can fail
+    back to it. `taken_back` describes replica counts that a run set and somebody reverted. `odd` describes objects that could
+    not be parsed, and `unread` names workloads that could not be read.
     """
 
     provider: str
@@ -198,6 +212,8 @@ class ClusterRow(TypedDict):
 
 
 class WaitingRow(TypedDict):
+    """Describes replicas that cannot start, with the reason that Kubernetes gives."""
+
     workload: Details
     replicas: int
     cause: str
@@ -213,7 +229,10 @@ class RolloutRow(TypedDict):
 
 
 class PlaceRow(TypedDict):
-    """An application in one cluster. `service` is None where it is meant to be empty. `check`: `passes`, `fails` or `unknown`."""
+    """Describes an application in one cluster. `published` says that DNS sends clients there.
+
+    `service` is None if the cluster is meant to run no replica of the application. `check` is `passes`, `fails` or `unknown`.
+    """
 
     cluster: str
     verdict: str | None
@@ -263,6 +282,13 @@ class StarvedRow(TypedDict):
 
 
 class DesiredRow(TypedDict):
+    """Describes an application's desired state. `own` has each cluster's baseline replicas, and `target` the count it should have
+    now.
+
+    `starved` lists the clusters with too few ready replicas for their clients, and `lopsided` those whose baseline is too small
+    for their share of the clients.
+    """
+
     clusters: list[str]
     version: str
     replicas: int
@@ -276,6 +302,12 @@ class DesiredRow(TypedDict):
 
 
 class Pending(TypedDict):
+    """Lists the changes to an application's objects that one cluster missed.
+
+    The cluster never got the `lacking` objects, has another version of the `older` ones, and still has the `obsolete` ones.
+    `by_hand` means that only a person's deploy applies the changes.
+    """
+
     cluster: str
     application: str
     lacking: list[str]
@@ -299,7 +331,12 @@ class FailureRow(TypedDict):
 
 
 class ApplicationRow(TypedDict):
-    """`service`: `serving`, `failing` or `unverified`. `checks_passed`: host, cluster and certificate of each check that has ever passed."""
+    """Describes one application. `service` is `serving`, `failing` or `unverified`.
+
+    `intended` is its desired state, and `owed` lists the object changes that clusters missed. `torn` reports clusters that run
+    only some of its workloads, and `unread` names those where they could not be read. `checks_passed` has the host, cluster and
+    certificate of each check that has ever passed.
+    """
 
     name: str
     mode: str
@@ -321,6 +358,8 @@ class ApplicationRow(TypedDict):
     checks_passed: NotRequired[list[list[str]]]
     stopped: NotRequired[bool]
     """The application was deployed with `replicas: 0`. Also true during the deploys that stop and restart it."""
+    starting: NotRequired[list[str]]
+    """Clusters in which a deploy has just started the application, and whose verdict dates from before."""
 
 
 class DifferenceRow(TypedDict):
@@ -438,7 +477,7 @@ class ScheduleRow(TypedDict):
 
 
 class NotifierRow(TypedDict):
-    """`waiting`: messages that its receiver has not accepted yet. `trouble`: why the last attempt failed, or would."""
+    """Describes one notifier. `waiting` counts undelivered messages, and `trouble` says why delivery failed or would fail."""
 
     name: str
     type: str
@@ -450,7 +489,13 @@ class NotifierRow(TypedDict):
 
 
 class Status(TypedDict):
-    """The whole document. The reader adds `age_s`, `conditions`, and `controller` (`acting`, or the controller's problem)."""
+    """The whole document. The code that reads it adds `age_s`, `conditions`, and `controller` (`acting`, or the controller's
+    problem).
+
+    `generation` is the policy's hash. `doubt` says why the journal is unverified, or is "". `differences` lists drift, `owed`
+    the object changes that clusters missed, and `members` the etcd members. `outlook` says what losing each region would mean
+    now.
+    """
 
     schema: int
     at: str
