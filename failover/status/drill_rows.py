@@ -1,10 +1,16 @@
-"""Types for the key `drills` of the status document: drill schedules, results, and measured `rto` and `rpo` objectives."""
+"""Defines the types under the key `drills` of the status document: drill schedules, results, and recovery objectives.
+
+A drill rehearses the loss of a failure domain, such as a region; to "play" a drill is to run it. The keys `promises` and
+`promised_s` refer to the objectives for recovery time (`rto`) and lost writes (`rpo`).
+"""
 
 from typing import NotRequired, TypedDict
 
 
 class PlayedDrill(TypedDict):
-    """One drill that was begun, refused or missed. `outcome`: None while it is under way; `sentence` then says what it does."""
+    """Describes one start of a drill, even a refused or missed one. While it runs, `outcome` is None and `sentence` gives its
+    progress.
+    """
 
     id: str
     name: str
@@ -17,7 +23,9 @@ class PlayedDrill(TypedDict):
     outcome: str | None
     sentence: str
     to_sync: NotRequired[list[str]]
-    """For a drill that could not fail back and no longer awaits failback: the applications that still have its drain's changes."""
+    """The applications that need `failover sync` to undo the drain of a drill that could not fail back and no longer awaits
+    failback.
+    """
 
 
 class DrillRow(TypedDict):
@@ -52,7 +60,10 @@ class Measurement(TypedDict):
 
 
 class ObjectiveRow(TypedDict):
-    """`kind`: `rto` of an application, or `rpo` of a database. `measured`: the latest of each source."""
+    """Compares an objective (`promised_s`) with the latest measurements from a drill and from an incident.
+
+    `kind` is `rto` for an application, or `rpo` for a database.
+    """
 
     kind: str
     name: str
@@ -83,10 +94,11 @@ class Allowance(TypedDict):
 
 
 class Drills(TypedDict):
-    """The state of all drills. `holds_away`: the running drill's domain, unless another run has also moved traffic from it.
+    """Holds the state of all drills and recovery objectives.
 
-    `stranded`: drills that ended without failing back. `recent`: drills that ended recently. `incident`: the latest measured
-    incident.
+    `holds_away` is the domain that the running drill keeps drained, unless another run has also moved traffic from it.
+    `stranded` lists the drills that ended without failing back, and `recent` those that ended recently. `incident` is the
+    latest measured incident. `too_short` lists the `rto` objectives that are shorter than a failover takes.
     """
 
     schedule: list[DrillRow]

@@ -1,4 +1,8 @@
-"""Says from the status alone whether a failback would pass the guards, and what it has to wait for."""
+"""Predicts from the status document whether the safety rules would allow a failback, and what it must wait for.
+
+`failover status` uses this to say when `failover failback` can run, for example "once enough vantages find east healthy". A
+"hold-down" is a waiting period after a cluster has flapped, which `failover ack` ends early.
+"""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
@@ -28,9 +32,11 @@ class FailbackBlocker:
 
 
 def failback_blockers(status: Status, domain: str) -> list[FailbackBlocker]:
-    """The applications that were moved away from a domain, still run there, and do not pass their check or probe there.
+    """Returns the applications that were moved away from a domain and still have replicas there that do not pass their check or
+    probe.
 
-    Leaves out an application that runs beside a database whose writer is in another region: it has to fail until the writer returns.
+    Skips an application that must run in its database primary's region (`beside`) while that primary is elsewhere, because it
+    is expected to fail until the primary returns.
     """
     moves = [move for move in status.get("moves", ()) if move["domain"] == domain]
     moved = {name for move in moves for name in move["applications"]}
@@ -66,7 +72,10 @@ def ack_reasons(status: Status, commands: Collection[str], now: float) -> Iterat
 
 
 def failback_wait_reason(status: Status, domain: str, now: float, *, may_ack: bool) -> tuple[str, list[str]]:
-    """Returns the reason why a failback must wait (I26), and the commands that end hold-downs if only those block it."""
+    """Returns when a failback becomes possible, or "" for now, and any commands to run first (invariant I26).
+
+    If only hold-downs block the failback and the user may end them (`may_ack`), these are `failover ack` commands.
+    """
     moves = [move for move in status.get("moves", ()) if move["domain"] == domain]
     names = {name for move in moves for name in move["clusters"]}
     clusters = [

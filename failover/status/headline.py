@@ -1,4 +1,8 @@
-"""The first line of `failover status`: the regions that are lost or drained, then the worst other condition."""
+"""Builds the first line of `failover status`, such as "OUTAGE: region north is DOWN."
+
+The line names the regions that are lost or drained, and then the most urgent other condition (finding), which is the one with
+the lowest `Rank`.
+"""
 
 from collections.abc import Sequence
 
@@ -16,7 +20,7 @@ STATUS_WORDS = {
     Rank.MOVED: "OK",
     Rank.NONE: "OK",
 }
-"""The first word; WARNING for every other rank."""
+"""The headline's first word for each rank. Every other rank gives WARNING."""
 MOVES_NAMED = 2
 WRITER_OUTAGE_CODES = ("no-writer", "writer-stranded", "two-writers", "writer-runs-twice")
 """Outages of a database or a single writer, which the headline names beside the loss of a region."""

@@ -1,4 +1,8 @@
-"""The columns of the table of conditions: what all conditions with the same code have in common."""
+"""Defines how a kind of condition is reported: its severity, its place in `failover status`, and its priority for the headline.
+
+A condition is one finding, such as a silent vantage, and its code (`vantage-silent`) names its kind. `table.TABLE` has one
+`ConditionKind` for each code.
+"""
 
 from dataclasses import KW_ONLY, dataclass
 from enum import IntEnum, StrEnum
@@ -13,7 +17,7 @@ class Severity(StrEnum):
 
 
 class Shown(StrEnum):
-    """The place of a condition's sentence in `failover status`."""
+    """Says where `failover status` shows a condition. A TASK is listed as waiting for an operator, and a NOTE only informs."""
 
     TASK = "task"
     NOTE = "note"
@@ -24,7 +28,11 @@ class Shown(StrEnum):
 
 
 class Rank(IntEnum):
-    """A condition's priority for the headline. The lowest value wins."""
+    """A condition's priority for the first line of `failover status`. The lowest value wins.
+
+    HELD means that automation has stopped, and WAITS that a run or drill needs a person. BLIND is a monitoring gap, DIFFERENCE
+    is drift, and MOVED is a domain that awaits failback.
+    """
 
     OUTAGE = 0
     HELD = 1
@@ -44,7 +52,7 @@ class Rank(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class ConditionKind:
-    """One row of `table.TABLE`. Severity, rank, place and summary are defaults that a detector may override."""
+    """Holds what all conditions with one code share. A single condition may override `severity`, `rank`, `shown` and `summary`."""
 
     severity: Severity
     rank: Rank

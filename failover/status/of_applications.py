@@ -1,4 +1,9 @@
-"""Derives the conditions of applications: drift, replica problems, missed objectives and scheduled jobs."""
+"""Derives the conditions (findings) that `failover status` reports about applications and scheduled jobs.
+
+They cover replica problems, missed `survives` objectives, and drift from the desired state, which the status calls
+`differences`. A "dead address" is drift in which DNS sends clients to a cluster that does not serve them. In all functions,
+`found` lists the current outages.
+"""
 
 import re
 from collections.abc import Iterator
@@ -10,6 +15,7 @@ from failover.model.schedule import CHECKS
 from failover.model.text import counted
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import ApplicationRow, DifferenceRow, ScheduleRow, StarvedRow, Status
+from failover.status.of_controllers import grant_commands
 from failover.status.outages import UNFINISHED_STATES, OutagePlace
 from failover.status.times import seconds_of
 from failover.status.waiting import waiting_notes
@@ -18,7 +24,9 @@ PAGE, WARN, INFO = Severity.PAGE, Severity.WARN, Severity.INFO
 FAILING_S = 20.0
 """How long a cluster in DNS may have no ready replica before a page. A normal restart takes less time."""
 PAGE_WHEN_LASTING = ("no-replicas", "writer-runs-twice")
-"""These only warn for `FAILING_S`: clusters are read at different moments, so a change by hand can briefly look like them."""
+"""Drift codes that page only after `FAILING_S`. Clusters are read at different moments, so a manual change can briefly look like
+them.
+"""
 OUTAGE_RUN_KINDS = frozenset({"preparation", "steering", "evacuation"})
 MISSED_JOB_PAGES_S = 900.0
 """How long a scheduled drain, failback, rebalancing or deploy pages after it failed or was missed. Then it warns."""
@@ -85,10 +93,17 @@ def drift_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condi
             severity=WARN if one["code"] == "member-on" and _only_awaits_failback(status, one) else DEFAULT,
             sentence=f"{one['sentence']}.{more}",
             since=one["since"],
-            commands=(one["command"],),
+            commands=(_drift_command(status, one),),
             shown=DEFAULT if number <= DRIFT_SHOWN_MAX else Shown.NOWHERE,
             summary=_FIRST_CLAUSE_ENDS.split(one["sentence"])[0],
         )
+
+
+def _drift_command(status: Status, difference: DifferenceRow) -> str:
+    """Returns the command that ends the drift. A first deploy gets `--grant` if permissions are known to be missing."""
+    lacks = (lack for one in status.get("controllers", ()) for lack in one.get("lacks", ()))
+    grants = grant_commands(lacks) if difference["code"] == "not-deployed" else {}
+    return grants.get(difference["application"], difference["command"])
 
 
 def _only_awaits_failback(status: Status, difference: DifferenceRow) -> bool:

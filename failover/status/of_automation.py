@@ -1,4 +1,9 @@
-"""Conditions of the controller and its runs."""
+"""Derives the conditions (findings) that `failover status` reports about the controller, its notifiers and its runs.
+
+A run is the execution of one plan, such as the evacuation of `east`. It is reported while it runs, awaits approval or is
+halted, and for a while after it ends incomplete. The controller is reported when automation cannot act, for example without a
+leader or during a pause.
+"""
 
 from collections.abc import Iterator
 
@@ -12,7 +17,7 @@ from failover.status.times import ago, is_current, seconds_of
 
 PAGE, WARN, INFO = Severity.PAGE, Severity.WARN, Severity.INFO
 PARTIAL_S = 900.0
-"""How long a run that ended incomplete is a condition, unless a later run takes up its applications."""
+"""How long a run that ended incomplete is reported, unless a later run covers its applications."""
 INVENTORY_DELAY_S = 30.0
 MANUAL_RUN_GRACE_S = 60.0
 RESTORING_RUN_KINDS = ("evacuation", "steering", "sync", "deploy", "rebalance", "repair")
@@ -30,7 +35,7 @@ def paused_by(pause: PauseRow) -> str:
 
 
 def reason_suffix(said: PauseRow) -> str:
-    """`: reason`, or nothing where none was given."""
+    """Returns a suffix such as `: maintenance` with the reason that the user gave, or "" if there is none."""
     return f": {said['reason']}" if said["reason"] else ""
 
 
@@ -190,7 +195,7 @@ def _supersedes(later: RunRow, run: RunRow) -> bool:
 
 
 def _title(run: RunRow) -> str:
-    """For example `evacuation of region/north`."""
+    """Names a run for messages, for example `evacuation of region/north`."""
     return f"{run['run_kind']} of {run['domain']}"
 
 
@@ -270,6 +275,7 @@ def _waiting_run_condition(run: RunRow) -> Condition:
 
 
 def _running_run_condition(run: RunRow, *, carried_on: bool) -> Condition:
+    """Reports a run in the state `running`. `carried_on` is false if no leader is known to be executing it."""
     what, progress = _title(run), progress_of(run)
     if not carried_on:
         sentence = (

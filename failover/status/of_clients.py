@@ -9,7 +9,9 @@ from failover.status.document import FailureRow, Status
 REPORTED_ELSEWHERE = ("verdict", "no-replica")
 """Causes that the conditions `loss`, `dead-address` and `no-replicas` already report."""
 ENDS_BY_ITSELF = "old-answers"
-"""Resolvers still give the address of a lost cluster that has left DNS. Its loss has paged, and nobody can shorten a TTL."""
+"""The cause for cached DNS answers that still name a lost cluster. It never pages: the loss has paged, and nobody can shorten a
+TTL.
+"""
 FAILURES_NAMED = 3
 
 

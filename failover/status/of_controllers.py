@@ -1,6 +1,11 @@
-"""Reports controllers that cannot use ("lack") a DNS zone, cluster, database, notifier or certificate that a leader needs."""
+"""Reports controllers that could not do all of a leader's work, for `failover status`.
 
-from collections.abc import Iterator, Mapping, Sequence
+Each controller tests its own access. A "lack" is a DNS zone, cluster, database, notifier or certificate that it cannot use. For
+example, a standby controller without the zone's credentials could not change DNS after taking over. The leader has the state
+`acts`.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from failover.model.fitness import CLUSTER, DATABASE, NOTIFIER, ZONE
 from failover.model.text import capitalised, join_abbreviated
@@ -67,7 +72,27 @@ def _target(lack: LackRow) -> tuple[str, str]:
     return (lack["kind"], lack["name"])
 
 
+def grant_commands(lacks: Iterable[LackRow]) -> dict[str, str]:
+    """Returns the command for each new application that lacks permissions."""
+    return {name: f"failover deploy {name} --grant" for one in lacks for name in one.get("applications", ())}
+
+
+def _grant_condition(subject: str, lacks: Sequence[LackRow]) -> Condition:
+    commands, who = grant_commands(lacks), f"controller {subject}" if subject else "every controller"
+    clusters = join_abbreviated((one["name"] for one in lacks), 3)
+    summary = f"{who} lacks permissions to deploy {join_abbreviated(commands, 3)} in {clusters}"
+    return Condition.of(
+        "controller-unfit",
+        subject,
+        sentence=f"{capitalised(summary)}. A cluster administrator can grant them.",
+        commands=tuple(commands.values()),
+        summary=summary,
+    )
+
+
 def _condition(subject: str, cannot_use: str, lacks: Sequence[LackRow]) -> Condition:
+    if all(one.get("applications") for one in lacks):
+        return _grant_condition(subject, lacks)
     unusable = [one for one in lacks if one["kind"] in DEPENDENCY_KINDS]
     urgent_first = sorted(lacks, key=lambda one: not one.get("pages"))
     others = [

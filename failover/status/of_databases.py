@@ -1,4 +1,6 @@
-"""Conditions of databases."""
+"""Converts the findings about each database, such as a missing primary, into the conditions that `failover status` and pages
+report.
+"""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,8 @@
-"""Derives the conditions of drills and of `rto` and `rpo` objectives. A drill pages only if it cannot fail back."""
+"""Derives the conditions (findings) that `failover status` reports about drills and the recovery objectives `rto` and `rpo`.
+
+A drill pages only if it is "stranded": it ended without failing back. A start that was refused or missed is "unplayed". This
+module also hides what a drill causes on purpose, such as the note that its region is drained.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -91,7 +95,7 @@ def _join_first_few(sentences: list[str]) -> str:
 
 
 def _is_undone_by(drill: PlayedDrill, condition: Condition) -> bool:
-    """Whether a drain leaves this kind of drift, and the drill has drained this application."""
+    """Whether the drill will undo this drift itself: a drain causes this kind of drift, and the drill has drained the application."""
     syncs = (
         {(f"failover sync {name}",) for name in drill["applications"]}
         if condition.code in DRAIN_DRIFT_CODES

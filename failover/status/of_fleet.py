@@ -1,4 +1,9 @@
-"""Derives the conditions of clusters, vantages and DNS zones, other than outages. A "blind spot" is a monitoring gap."""
+"""Derives the conditions (findings) that `failover status` reports about clusters, vantages and DNS zones, other than outages.
+
+A "verdict" is the health state that follows from the vantages' votes; a cluster is "not judged" if too few vote or they
+disagree. A "blind spot" is a monitoring gap, such as a silent vantage. "Alerts" are entries of the status document that the
+controller's health monitoring has already worded.
+"""
 
 from collections.abc import Iterator
 
@@ -22,9 +27,9 @@ VERDICT_CODES = {
 NOT_JUDGED_S = 30.0
 """A cluster that stays UNKNOWN for this long needs an operator's attention."""
 CATCHING_UP_S = 60.0
-"""How long a name server may differ from its zone: a change takes time to reach it, and to be read by us."""
+"""How long a name server may differ from its zone, because a change takes time to reach the server and to be read back."""
 FIRST_START_CAUSES = ("start", "leadership")
-"""Why the warm-up of a fleet's very first controller begins."""
+"""The possible causes of the warm-up (the wait for enough probe results) when a fleet's very first controller starts."""
 PROBE = ("failover probe",)
 
 
@@ -71,7 +76,7 @@ def verdict_conditions(status: Status) -> Iterator[Condition]:
 
 
 def no_verdict_conditions(status: Status) -> Iterator[Condition]:
-    """Regions that automation cannot judge now: only a person can find out whether clients are served."""
+    """Reports regions whose health the vantages cannot determine, so that a person must check whether clients are served."""
     unclear = [
         item
         for item in status["clusters"]
@@ -289,6 +294,7 @@ def zone_conditions(status: Status) -> Iterator[Condition]:
 
 
 def newer_inventory_conditions(status: Status, now: float) -> Iterator[Condition]:
+    """Notes when an outdated status shows replica counts and DNS records that a command has read more recently."""
     if not is_current(status) and seconds_of(inspected_at(status)) > seconds_of(status["at"]):
         sentence = (
             "The replica counts and DNS records shown are newer than the rest of this status: a "
