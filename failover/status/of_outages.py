@@ -1,4 +1,9 @@
-"""Derives the conditions of outages: the loss itself, the moves that automation leaves to an operator, and pending failbacks."""
+"""Derives the conditions (findings) that `failover status` reports about outages and failbacks.
+
+For example, when `east` is lost, one condition reports the loss and what is being done. Another gives the command to run if
+automation only recommends the move, or if a safety rule blocks it (a "refusal"). Once `east` serves again, a third suggests the
+failback. The parameter `found` lists the current outages.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -145,7 +150,7 @@ def _pre_scaling_clause(status: Status, outage: OutagePlace) -> str:
 
 
 def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
-    """Outages that automation must not handle, each with the rule that forbids it."""
+    """Reports the outages that automation is not allowed to handle, each with the rule that forbids it."""
     held = bool(status["pause"] or status["freeze"] or status["doubt"] or not is_current(status))
     told: list[RefusalRow] = []
     for outage in found:
@@ -156,7 +161,8 @@ def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Con
         ):
             refusals = refusals_of(status, outage)
             told += refusals
-            yield from _not_moved_conditions(status, outage, refusals, held=held)
+            if not outage.starting:
+                yield from _not_moved_conditions(status, outage, refusals, held=held)
     others = [item for item in status["refusals"] if item not in told]
     if (reasons := _format_refusals(status, others)) and any(
         item["code"] != "zone-unreadable" for item in others
@@ -175,6 +181,7 @@ def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Con
 def _not_moved_conditions(
     status: Status, outage: OutagePlace, refusals: list[RefusalRow], *, held: bool
 ) -> Iterator[Condition]:
+    """Explains why an outage was not failed over, and what to run. `held` means that all automation is stopped, as in a pause."""
     reasons, codes = _format_refusals(status, refusals), {item["code"] for item in refusals}
     pages = outage.confirmed and not outage.unused and not (codes and codes <= EXPLAINED_REFUSALS)
     base = Condition.of("not-moved", _subject(outage), severity=DEFAULT if pages else Severity.WARN)
@@ -220,7 +227,7 @@ def _not_moved_conditions(
 
 
 def _blocking_cordons(status: Status, refusals: list[RefusalRow]) -> list[str]:
-    """The cordons on clusters that serve, and that could take replicas for which there is no other place."""
+    """Returns the cordons that block serving clusters from taking replicas that have nowhere else to go."""
     unplaced = {item["application"] for item in refusals if item["code"] == "no-target"}
     places = {
         place["cluster"]

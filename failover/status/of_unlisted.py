@@ -1,4 +1,7 @@
-"""The note about workloads that run in a protected namespace, and that no application lists."""
+"""Builds the `failover status` note about workloads that share an application's namespace but are missing from the policy.
+
+A failover would not move such workloads.
+"""
 
 from collections.abc import Iterator
 

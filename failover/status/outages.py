@@ -1,4 +1,8 @@
-"""Finds the regions, clusters and applications that stopped serving clients, and the run that moves each of them."""
+"""Finds, in the status document, the regions, clusters and applications that have stopped serving clients.
+
+Each outage is paired with the run that responds to it: an evacuation, a drain, or a "steering", which moves traffic away and
+leaves the workloads running. A cluster is "published" while an application's DNS names point to it.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -33,13 +37,15 @@ class OutagePlace:
     application: str = ""
     """The one application that fails there; "" for all."""
     idle: bool = False
-    """The application is stopped, or does not run there and has no clients there, so its probe has to fail."""
+    """True if the probe is expected to fail: the application is stopped, or has neither replicas nor clients there."""
     unused: bool = False
     """The application runs there, but DNS sends no client there, and this failure is not the reason. It warns, and does not page."""
+    starting: bool = False
+    """A deploy has just started the application there, and the verdict dates from before. Implies `idle`."""
 
 
 def domains_of(cluster: ClusterRow) -> list[str]:
-    """A cluster and its ancestors, as commands name them."""
+    """Returns the failure domains that contain a cluster, including itself, as commands name them: `region/north`."""
     return [
         f"provider/{cluster['provider']}",
         f"region/{cluster['region']}",
@@ -72,7 +78,7 @@ def verdict_shown(cluster: ClusterRow) -> str:
 
 
 def describe_outage_end(outage: OutagePlace, now: float) -> str:
-    """`was evacuated 3 min ago`, for an outage that is over."""
+    """Returns a phrase such as `was evacuated 3 min ago` for a failed place whose applications have all been moved."""
     if outage.run is None or outage.run["state"] != "done":
         return "has nothing to move"
     return f"was {MOVED[outage.run['run_kind']]} {ago(outage.run['closed_at'], now)} ago"
@@ -129,6 +135,9 @@ def _application_outages(status: Status, lost: set[str]) -> Iterator[OutagePlace
         for one in item["clusters"]:
             if one["verdict"] in NOT_SERVING and one["cluster"] not in lost:
                 run = _latest_run(status, set(domains_of(clusters[one["cluster"]])), item["name"])
+                starting = one["cluster"] in item.get("starting", ()) and not _is_steered_away(
+                    status, item["name"], one
+                )
                 yield OutagePlace(
                     domain=f"cluster/{one['cluster']}",
                     name=f"{item['name']} in {one['cluster']}",
@@ -138,7 +147,9 @@ def _application_outages(status: Status, lost: set[str]) -> Iterator[OutagePlace
                     run=run,
                     over=_is_fully_moved(run, item) and not one.get("published"),
                     application=item["name"],
-                    idle=item.get("stopped", False)
+                    starting=starting,
+                    idle=starting
+                    or item.get("stopped", False)
                     or (not one.get("published") and _is_failure_expected(status, item["name"], one, run)),
                     unused=_is_unused(status, item, one, run),
                 )
@@ -190,7 +201,7 @@ def _is_steered_away(status: Status, application: str, place: PlaceRow) -> bool:
 
 
 def refusals_of(status: Status, outage: OutagePlace) -> list[RefusalRow]:
-    """The refusals that concern the outage's region. A status of an older version does not say which: then all do."""
+    """Returns automation's refusals that concern the outage's region. Includes those of an older status, which name no region."""
     regions = {item["region"] for item in status["clusters"] if item["name"] in outage.clusters}
     return [
         item

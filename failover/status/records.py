@@ -1,4 +1,4 @@
-"""The text of a DNS name's row, for the terminal and the live page."""
+"""Formats what a DNS name currently points to, for `failover status` and the live page."""
 
 from failover.status.document import RecordRow
 

@@ -1,4 +1,8 @@
-"""Finds the clusters, regions and applications that a condition concerns."""
+"""Finds the "scope" of a condition (one finding of `failover status`): the clusters, regions and applications that it concerns.
+
+The scope follows from the condition's code and subject. For example, the subject `shop@east` concerns the application `shop`,
+the cluster `east`, and the region of `east`.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

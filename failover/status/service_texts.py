@@ -1,4 +1,4 @@
-"""The words for whether an application serves its clients, shared by `status`, `explain`, the live page and the metrics."""
+"""Formats whether an application serves its clients, in the same words for `status`, `explain`, the live page and the metrics."""
 
 from failover.model.checks import ServiceState
 from failover.model.text import join_abbreviated
@@ -11,7 +11,9 @@ NAMED_MAX = 3
 
 
 def service_of(row: ApplicationRow | PlaceRow) -> str:
-    """`serving`, `failing`, `unverified` or `empty`. The status of an earlier release has no evidence, so it is unverified."""
+    """Returns `serving`, `failing`, `unverified` or `empty`. A row from an older `failover` version lacks this data, so it is
+    unverified.
+    """
     return str(row.get("service", ServiceState.UNVERIFIED) or EMPTY)
 
 
@@ -20,12 +22,14 @@ def is_failing(application: ApplicationRow) -> bool:
 
 
 def has_mixed_states(application: ApplicationRow) -> bool:
-    """Whether one of its clusters is in another state than the application as a whole."""
+    """Whether the application's state in some cluster differs from its overall state."""
     return any(service_of(one) != service_of(application) for one in application["clusters"])
 
 
 def clusters_text(application: ApplicationRow) -> str:
-    """Its clusters by state, such as `south-1 failing; 2 serving`. Clusters that serve are counted, and the others named."""
+    """Summarizes an application's clusters by state, such as `south-1 failing; 2 serving`. Only counts them if all match its
+    overall state.
+    """
     groups: dict[str, list[str]] = {state: [] for state in WORST_FIRST}
     for one in application["clusters"]:
         groups.setdefault(service_of(one), []).append(one["cluster"])

@@ -12,8 +12,9 @@ SETTLING_S = 120.0
 
 
 class BadlyServed(NamedTuple):
-    """A cluster that serves `applications` badly while others serve them well. `all_there`: it gets no other application's
-    traffic.
+    """Names a cluster that serves `applications` slowly or with errors, while other clusters serve them well.
+
+    `all_there` is true if these are all the applications whose traffic the cluster gets.
     """
 
     cluster: str

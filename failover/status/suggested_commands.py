@@ -162,6 +162,7 @@ def _applications(status: Status, verb: str, rest: Sequence[str]) -> set[str]:
 def _unmet_permission(
     status: Status, user: User | None, verb: str, rest: Sequence[str], applications: set[str]
 ) -> str:
+    """Returns who may run the command, such as `for the role admin`, or "" if `user` may."""
     if user is None:
         return ""
     kinds = [run["run_kind"] for run in status["runs"] if run["id"] in rest]
@@ -179,6 +180,7 @@ def _unmet_permission(
 
 
 def _unmet_precondition(status: Status, verb: str, rest: Sequence[str], applications: set[str]) -> str:
+    """Returns what the command must wait for, such as `once the store can be written`, or "" if nothing blocks it."""
     if local_copy_problem(status, 0.0):
         return "" if verb.startswith("store") else "once the store can be written"
     if verb not in MOVE_COMMANDS | OBJECT_COMMANDS:

@@ -1,6 +1,10 @@
-"""The table of conditions: one row for each code, with its default severity, rank, place, runbook and summary.
+"""Lists every kind of condition (finding) that `failover status` can report, by its code.
 
-To add a condition, add a row here and yield `Condition.of(code, subject, sentence=...)` from a detector in `of_*.py`.
+A row gives the default severity, the rank (priority for the first line of the output), where the condition is shown, its
+runbook, and a summary template. `counts_as` is its label in the metric `failover_pages_total`. With `present=False`, it does
+not affect `status --exit-code`.
+
+To add a condition, add a row here and yield `Condition.of(code, subject, sentence=...)` from a function in `of_*.py`.
 """
 
 from collections.abc import Mapping
@@ -10,7 +14,7 @@ from failover.status.kind import ConditionKind, Rank, Severity, Shown
 PAGE, WARN, INFO = Severity.PAGE, Severity.WARN, Severity.INFO
 TASK, NOTE, ALERT, NOWHERE = Shown.TASK, Shown.NOTE, Shown.ALERT, Shown.NOWHERE
 BLIND_SPOT = "blind"
-"""`counts_as` of conditions about something that the controller cannot see."""
+"""The metric label (`counts_as`) of conditions that report a monitoring gap."""
 
 
 def _blind_spot(severity: Severity, summary: str) -> ConditionKind:
@@ -179,7 +183,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.VERDICT,
         NOWHERE,
         "something-unseen",
-        "too few vantages report on {place} to determine its health",
+        "there are not yet enough probe results to determine the health of {place}",
         counts_as=BLIND_SPOT,
     ),
     "degraded": ConditionKind(

@@ -1,4 +1,4 @@
-"""The times of a status: how old it is, and how long ago something in it happened. `now`: seconds since the epoch."""
+"""Parses and formats the timestamps of the status document, and tells whether the document is current. `now` is Unix time."""
 
 from datetime import datetime
 
@@ -7,12 +7,12 @@ from failover.status.document import Status
 
 
 def seconds_of(text: str | None) -> float:
-    """Seconds since the epoch of a time in the status, 0 for none."""
+    """Converts an RFC 3339 timestamp to Unix time in seconds. A missing timestamp gives 0."""
     return datetime.fromisoformat(text).timestamp() if text else 0.0
 
 
 def ago(text: str | None, now: float) -> str:
-    """How long ago a time in the status is: `3 min`; "-" for none."""
+    """Formats the time since a timestamp, such as `3 min`. A missing timestamp gives "-"."""
     return short_duration(max(0.0, now - seconds_of(text))) if text else "-"
 
 
@@ -22,5 +22,7 @@ def is_current(status: Status) -> bool:
 
 
 def inspected_at(status: Status) -> str:
-    """When replicas and DNS records were last read: a command without a controller reads them after the status was written."""
+    """Returns when replicas and DNS records were last read. Without a controller, a command may have read them after the status
+    was written.
+    """
     return status.get("looked_at") or status["at"]

@@ -7,7 +7,10 @@ from failover.status.times import ago
 
 
 def waiting_notes(applications: Iterable[ApplicationRow]) -> Iterator[str]:
-    """`shop: 4 replicas cannot start in north-1, west-1: ImagePullBackOff: Back-off pulling image "shop:7"`."""
+    """Yields a line for each application and cause that keeps replicas from starting, and for each reported rollout.
+
+    Only serving clusters count. An example is `shop: 4 replicas cannot start in north-1, west-1: ImagePullBackOff`.
+    """
     for item in applications:
         causes: dict[str, list[tuple[str, WaitingRow]]] = {}
         for cluster in item["clusters"]:

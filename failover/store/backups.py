@@ -1,4 +1,8 @@
-"""Names, verifies and prunes backups of the store, and builds a backup from a remote controller's documents and journal segments."""
+"""Names, verifies and prunes backups of the controllers' state store, and builds a backup from a remote controller's data.
+
+A backup is a directory with one SQLite file. It holds the store's key-value "documents" and its journal, the hash-chained log
+of all changes. The "head" is the journal's last entry, and a "segment" is a packed range of entries.
+"""
 
 import re
 import shutil
@@ -112,7 +116,10 @@ def read_from(state: Path, read: Callable[[sqlite3.Connection], T]) -> T:
 def write_backup(
     target: Path, contents: StoreContents, segment_after: Callable[[int], SealedSegment | None]
 ) -> None:
-    """Atomically writes a complete store without a leader into `target`. Raises UsageError, StoreError."""
+    """Atomically writes a complete store without a leader into `target`. Raises UsageError, StoreError.
+
+    `segment_after(n)` fetches the journal segment that continues after entry `n`.
+    """
     if not contents.install_id:
         raise StoreUnavailable("the controller has not copied the store from etcd yet")
     try:

@@ -1,6 +1,8 @@
-"""Converts a state directory between a standalone SQLite store and a local copy of a store on etcd.
+"""Converts a controller's state directory between a standalone SQLite store and a local copy of a store on etcd.
 
-A start with `--store` or an attach converts to etcd. A detach or a backup produces a standalone store.
+`failover store detach` makes the local copy standalone, so that one controller can act while etcd has no quorum. A backup is
+standalone too. `failover store attach`, or a start with `--store`, converts to etcd. An "epoch" is the number that rises with
+each new leader.
 """
 
 import os
@@ -34,7 +36,7 @@ FORGET_DETACH = f"DELETE FROM meta WHERE key = '{DETACHED_KEY}' OR key GLOB '{AT
 
 
 def detached_from(state: Path) -> str:
-    """The prefix, if this directory's store was detached from etcd; "" otherwise."""
+    """Returns the etcd key prefix from which this directory's store was detached, or "" if it was not detached."""
     try:
         with closing(
             sqlite3.connect(f"{(state / FILE_NAME).absolute().as_uri()}?mode=ro", uri=True)
@@ -70,6 +72,7 @@ async def follow_store(state: Path, address: EtcdAddress) -> bool:
 
 
 async def _require_copied(state: Path, address: EtcdAddress) -> None:
+    """Raises StoreUnavailable unless etcd has the last journal entry of the directory's standalone store."""
     from failover.store.etcd.copying import has_entry
 
     with open_reader(state) as reader:
@@ -83,6 +86,7 @@ async def _require_copied(state: Path, address: EtcdAddress) -> None:
 
 
 def set_aside(file: Path) -> None:
+    """Renames a SQLite file, if it exists, and its WAL files by appending the first free number."""
     if not file.exists():
         return
     name = next(name for number in count(1) if not file.with_name(name := f"{file.name}.{number}").exists())
@@ -121,7 +125,7 @@ def detach(state: Path, prefix: str, epoch: int, documents: dict[str, str]) -> N
 
 
 def finish_detach(state: Path) -> None:
-    """Gives a detached copy the name of a store. A start repeats this after a crash. Raises StoreError."""
+    """Renames a detached copy to the file name of a standalone store. Also runs at startup, in case of a crash. Raises StoreError."""
     file = state / COPY_FILE
     try:
         if not file.exists() or (state / FILE_NAME).exists():
