@@ -24,6 +24,7 @@ class UnusableTarget:
 
     `plain`: the problem is visible without a permission test, as with a failed read. The leader reports such problems through
     other conditions. `pages`: a certificate or credential expires so soon that a person must act now.
+    `applications`: set if a cluster only lacks permissions for these applications, which await their first deploy.
     """
 
     kind: str
@@ -31,6 +32,7 @@ class UnusableTarget:
     sentence: str
     plain: bool
     pages: bool = later(False)
+    applications: tuple[str, ...] = later(())
 
     @property
     def target(self) -> UsedTarget:

@@ -20,6 +20,7 @@ from failover.model.fitness import CERTIFICATE, CLUSTER, DATABASE, NOTIFIER, ZON
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.inventory import PermissionProblem
 from failover.model.policy import FenceMode
+from failover.model.rbac import MissingPermissions
 from failover.model.replication import FRESH_S
 from failover.model.text import one_line, without_name
 from failover.model.time import exponential_backoff_s
@@ -45,6 +46,7 @@ class Check:
     due: float
     failures: int
     generation: str
+    applications: tuple[str, ...]
 
 
 class Fitness:
@@ -100,6 +102,7 @@ class Fitness:
                 sentence=one_line(without_name(why, name), SENTENCE_MAX) if number < SENTENCES_MAX else "",
                 plain=plain,
                 pages=(kind, name) in urgent,
+                applications=() if plain else self._checks[kind, name].applications,
             )
             for number, ((kind, name), why, plain) in enumerate(found)
         )
@@ -195,13 +198,16 @@ class Fitness:
         context, (kind, name), last = self._context, target, self._checks.get(target)
         began, generation = context.now().mono, context.policy.generation
         problem = "the access check failed; see the controller's log for the cause"
+        applications: tuple[str, ...] = ()
         try:
             found = await {
                 ZONE: self._check_zone,
                 CLUSTER: self._check_cluster,
                 NOTIFIER: self._check_notifier,
             }[kind](name)
-            problem = next((one.sentence for one in found if not one.warning), "")
+            errors = [one for one in found if not one.warning]
+            problem = errors[0].sentence if errors else ""
+            applications = self._awaiting_grant(ClusterName(name), errors) if kind == CLUSTER else ()
         except TargetError as error:
             problem = str(error)
         finally:  # also after a defect, which would otherwise be repeated at every turn
@@ -211,8 +217,29 @@ class Fitness:
                 exponential_backoff_s(failures, RETRY_FIRST_S, RETRY_MAX_S) if problem else rest_s
             )
             self._checks[target] = Check(
-                problem=problem, began=began, due=due, failures=failures, generation=generation
+                problem=problem,
+                began=began,
+                due=due,
+                failures=failures,
+                generation=generation,
+                applications=applications,
             )
+
+    def _awaiting_grant(self, cluster: ClusterName, errors: Iterable[PermissionProblem]) -> tuple[str, ...]:
+        """Returns the undeployed applications whose namespaces lack permissions; empty if the cluster has any other problem."""
+        releases, found = self._context.releases, set[str]()
+        undeployed = {*releases.manifests, *releases.unrendered}.difference(releases.not_deleted())
+        for error in errors:
+            rights = error.rights if isinstance(error, MissingPermissions) else ""
+            affected = {
+                one.name
+                for one in self._context.policy.applications
+                if any(rights.endswith(f" in namespace {ref.namespace}") for ref in one.workloads_at(cluster))
+            }
+            if not affected or not affected <= undeployed:
+                return ()
+            found |= affected
+        return tuple(sorted(found))
 
     async def _check_zone(self, name: str) -> Iterable[PermissionProblem]:
         """Checks that a zone accepts updates. An HTTP API has no no-op write, so a successful read must suffice there."""

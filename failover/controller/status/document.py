@@ -21,6 +21,7 @@ from failover.controller.status.prepared import preparation_rows, without_prepar
 from failover.controller.status.published import published_clusters, used_again
 from failover.controller.status.records import record_row
 from failover.controller.status.run_rows import run_row
+from failover.controller.status.starting import starting_clusters
 from failover.controller.status.unserved import Unserved, has_never_answered, is_reached
 from failover.controller.status.waiting import rollout_rows, waiting_rows
 from failover.controller.status.zone_rows import zone_rows
@@ -116,6 +117,7 @@ def build_status(
                 "torn": incomplete.get(item.name, ""),
                 "intended": desired.get(item.name),
                 "stopped": comparison.is_stopped(item),
+                "starting": starting_clusters(context, item, published[item.name]),
                 "placement": placement_of(item, runs, windows.get(item.name, "")),
                 "owed": [
                     pending_row(pending_change)

@@ -15,10 +15,12 @@ from failover.model.errors import LocalFault
 from failover.model.ids import ClusterName, DomainKind
 from failover.model.inventory import PermissionProblem
 from failover.model.notifier import Notifier, NotifierType
-from failover.model.policy import Policy
+from failover.model.policy import Mode, Policy, Writers
+from failover.model.rbac import MissingPermissions
 from failover.status.conditions import conditions_of
 from tests.simulation.replicated.etcd import REGIONS
 from tests.simulation.replicated.world import ThreeControllers, as_installed
+from tests.support.manifests import manifests, site
 from tests.support.policies import NAME, SLOW_PROBES, policy
 
 ZONE = "example-test"
@@ -229,3 +231,32 @@ def test_a_standby_knows_of_the_leader_until_it_is_alone(tmp_path: Path) -> None
         await world.until(lambda: not world.running["west"][0].election.knows_leader(), seconds=10)
 
     play(story, tmp_path)
+
+
+@pytest.mark.parametrize("namespaces", [("site",), ("site", "shop")])
+def test_a_new_application_without_permissions_is_offered_a_grant(
+    tmp_path: Path, namespaces: tuple[str, ...]
+) -> None:
+    clusters = tuple(one.name for one in policy().fleet.clusters)
+
+    async def denied(*_: Any, **__: Any) -> Any:
+        rights = (f"create events in namespace {one}" for one in namespaces)
+        return [MissingPermissions(target="south-1", sentence=one, rights=one) for one in rights]
+
+    async def story(world: ThreeControllers) -> None:
+        for region in REGIONS:
+            await world.running[region][0].in_force.use_manifests(manifests(clusters))
+            restrict(world, region, "south-1", check_permissions=denied)
+            world.running[region][0].fitness.doubt(("cluster", "south-1"))
+        await world.clock.sleep(40)
+        found = {
+            one.code: one for one in conditions_of(leader(world).status(), world.clock.now().wall.timestamp())
+        }
+        if "shop" in namespaces:
+            assert found["controller-unfit"].commands == ("failover validate --live",)
+        else:
+            assert found["not-deployed"].commands == ("failover deploy site --grant",)
+            assert found["controller-unfit"].commands == ("failover deploy site --grant",)
+            assert "site" in found["controller-unfit"].summary
+
+    play(story, tmp_path, applications=(*policy().applications, site(clusters, Mode.AUTO, Writers.MANY)))

@@ -1,0 +1,90 @@
+"""An application's probe fails until its first deploy. That old verdict does not page, but a real failure does."""
+
+from dataclasses import replace
+
+import pytest
+
+from failover.lab.virtual import VirtualClock, run_virtual
+from failover.model.observation import Outcome
+from failover.model.policy import DataProbe, Mode, Writers
+from failover.model.timing import Timing
+from failover.status.condition import Severity
+from failover.status.conditions import conditions_of
+from tests.controller.test_active_and_standby import NORTH, SOUTH, conditions
+from tests.support.fake_fleet import FakeFleet
+from tests.support.manifests import NGINX, SITE, SiteFleet, site
+from tests.support.policies import policy
+
+BOTH = (NORTH, SOUTH)
+LOSSES = {("loss", f"site@{name}") for name in BOTH}
+
+
+async def pushed(seed: int = 1) -> SiteFleet:
+    """Returns a fleet in which `site` is not deployed, and the failure of its probe is confirmed."""
+    base = policy(timing=Timing())
+    name = replace(base.applications[0].dns[0], clusters=BOTH)
+    application = replace(site(BOTH, Mode.AUTO, Writers.MANY), dns=(name,), data_probe=DataProbe())
+    found = SiteFleet(FakeFleet(replace(base, applications=(application,)), VirtualClock(), seed=seed))
+    found.clusters = BOTH
+    found.fleet.paths.applications = {(SITE, one): Outcome.WRONG_ANSWER for one in BOTH}
+    found.fleet.boot()
+    found.fleet.start_vantages()
+    await found.fleet.clock.sleep(40)
+    await found.write()
+    await found.fleet.clock.sleep(75)
+    return found
+
+
+def pages(fleet: FakeFleet) -> set[tuple[str, str]]:
+    found = conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())
+    return {one.key for one in found if one.severity is Severity.PAGE}
+
+
+@pytest.mark.parametrize("ingress_delay_s", [0, 8])
+def test_a_healthy_first_deploy_does_not_page(ingress_delay_s: int) -> None:
+    async def story() -> None:
+        found = await pushed()
+        fleet = found.fleet
+        await found.command(verb="start")
+        await fleet.until(lambda: list(fleet.replicas(NGINX).values()) == [(3, 3)] * 2, seconds=60)
+        for tick in range(120):
+            if tick == 2 * ingress_delay_s:
+                fleet.paths.applications.clear()
+            assert not pages(fleet)
+            await fleet.clock.sleep(0.5)
+        assert not conditions(fleet)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("scaled_to_zero", [False, True])
+def test_a_failing_first_deploy_pages_and_the_next_deploy_does_not_end_the_page(scaled_to_zero: bool) -> None:
+    async def story() -> None:
+        found = await pushed()
+        fleet = found.fleet
+        await found.command(verb="start")
+        await fleet.until(lambda: pages(fleet) >= LOSSES, seconds=40, step=1)
+        for name in BOTH if scaled_to_zero else ():
+            fleet.clusters[name].set_replicas(NGINX, 0, "kubectl")
+        await fleet.clock.sleep(30)
+        await found.write(image="nginx:1.30")
+        assert (await found.command(verb="start"))["run"]
+        for _ in range(40):
+            assert pages(fleet) >= LOSSES
+            await fleet.clock.sleep(1)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_vantages_that_still_count_successes_are_not_called_missing() -> None:
+    async def story() -> None:
+        found = await pushed()
+        found.fleet.paths.applications.clear()
+        await found.deploy()
+        await found.fleet.clock.sleep(10)
+        assert "too few vantages" not in conditions(found.fleet)["unknown"].summary
+        await found.fleet.stop()
+
+    run_virtual(story())
