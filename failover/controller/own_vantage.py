@@ -54,9 +54,9 @@ class OwnVantage:
 
     def follow(self, policy: Policy, definitions: tuple[ProbeDefinition, ...]) -> None:
         """Start the probes, or adjust them to the policy; unchanged probes keep their history."""
-        managed = [one for one in policy.fleet.vantages if one.controller]
+        own = [one for one in policy.fleet.vantages if one.controller]
         mine = next(
-            (one for one in managed if one.name == self._chosen or (not self._chosen and len(managed) == 1)),
+            (one for one in own if one.name == self._chosen or (not self._chosen and len(own) == 1)),
             None,
         )
         settings = (mine.name, policy.fleet.timing.jitter) if mine is not None else None

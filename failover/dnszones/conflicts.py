@@ -20,12 +20,12 @@ def explain_conflict(state: ZoneState, change: ZoneChange, said: str) -> TargetE
     That is FencedOff if the fence is newer or another owner's, and the caller must stop. Otherwise it is Conflict: plan again.
     """
     where = f"zone {change.zone}, application {change.application}"
-    fence, managed = state.fence(change.application), change.fence_after
-    if fence is not None and (foreign := why_fenced_off(fence, managed)):
+    fence, own = state.fence(change.application), change.fence_after
+    if fence is not None and (foreign := why_fenced_off(fence, own)):
         return FencedOff(f"{where}: {foreign}", target=change.zone)
     actual = {item.key: item for item in state.record_sets}
     made = all(_data_of(actual.get(item.after.key)) == _data_of(item.after) for item in change.changes)
-    if fence_text(fence) == managed.text and (made or fence_text(change.fence_before) != managed.text):
+    if fence_text(fence) == own.text and (made or fence_text(change.fence_before) != own.text):
         return Conflict(f"{where}: the zone already has this change ({said})", target=change.zone)
     expected = {canonical_record_set(item.after).key: item.before for item in change.changes}
     different = sorted(

@@ -17,13 +17,13 @@ def fence_text(fence: FenceRecord | None) -> str:
     return fence.plan if fence.owner == UNREADABLE_OWNER else fence.text
 
 
-def why_fenced_off(found: FenceRecord, managed: FenceRecord) -> str:
-    """Return why the fence `found` in the zone forbids changes, or "" if it allows them. `managed` is the fence that this
+def why_fenced_off(found: FenceRecord, own: FenceRecord) -> str:
+    """Return why the fence `found` in the zone forbids changes, or "" if it allows them. `own` is the fence that this
     controller would write.
     """
     if found.owner == UNREADABLE_OWNER:
         return f"the fence record, a TXT record that blocks changes by former leaders, cannot be read: {found.plan}"
-    mine = FenceRecord.parse(managed.text)  # as the zone would give it back
+    mine = FenceRecord.parse(own.text)  # as the zone would give it back
     if found.owner != mine.owner:
         return (
             "another failover installation manages these DNS records: the TXT fence "

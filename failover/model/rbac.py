@@ -168,7 +168,7 @@ def _opaque_delegation(ref: ObjectRef, right: RbacPermission) -> DelegatedRules:
     return DelegatedRules(source=ref, rules=(rule,), instead=right, opaque=True)
 
 
-# -- rights that amount to cluster-admin ---------------------------------------------------------------------------------
+# -- permissions that amount to cluster-admin ---------------------------------------------------------------------------------
 
 ADMIN_ROLES = ("cluster-admin", "admin", "edit")
 """Roles of Kubernetes itself that may start pods and read Secrets."""

@@ -142,12 +142,12 @@ def adopt(outbox: Outbox, pages: Iterable[OpenPage], notifiers: Collection[str])
 def _merge_threads(own: Thread, found: Thread) -> Thread:
     """Return the outbox's thread `own`, with a resolution also pending wherever the backup's thread `found` is open."""
     for theirs in found.deliveries:
-        managed = own.at(theirs.notifier)
-        if managed is None:
+        own_entry = own.at(theirs.notifier)
+        if own_entry is None:
             own = own.with_delivery(theirs)
         elif own.id != found.id:
             own = own.with_delivery(
-                replace(managed, resolved=False, unsure=managed.unsure or not managed.fired)
+                replace(own_entry, resolved=False, unsure=own_entry.unsure or not own_entry.fired)
             )
     return own
 

@@ -281,15 +281,15 @@ def route_to_fallback(outbox: Outbox, notifier: Notifier, only: Thread | None = 
     return outbox
 
 
-def merge_outboxes(base: Outbox, managed: Outbox, stored: Outbox, *, keep_open: bool) -> Outbox:
-    """Apply this controller's changes, from `base` to `managed`, to the `stored` outbox, which another controller may have
+def merge_outboxes(base: Outbox, own: Outbox, stored: Outbox, *, keep_open: bool) -> Outbox:
+    """Apply this controller's changes, from `base` to `own`, to the `stored` outbox, which another controller may have
     changed.
 
     `keep_open`: no other controller has ended threads, so an open thread that the store lacks was lost when a backup was
     restored.
     """
     before, found = {one.id: one for one in base.threads}, {one.id: one for one in stored.threads}
-    for thread in managed.threads:
+    for thread in own.threads:
         old, other = before.pop(thread.id, None), found.get(thread.id)
         if other is None and (thread != old or (keep_open and thread.ended is None)):
             found[thread.id] = thread
@@ -300,8 +300,8 @@ def merge_outboxes(base: Outbox, managed: Outbox, stored: Outbox, *, keep_open: 
             calm = other.calm_since if thread.calm_since == (old and old.calm_since) else thread.calm_since
             found[thread.id] = replace(other, ended=other.ended or thread.ended, calm_since=calm)
     kept = [one for one in found.values() if before.get(one.id) != one]  # the others have been finished here
-    troubles = stored.troubles if managed.troubles == base.troubles else managed.troubles
-    finished = _latest_fingerprints(*stored.finished, *sorted(set(managed.finished) - set(base.finished)))
+    troubles = stored.troubles if own.troubles == base.troubles else own.troubles
+    finished = _latest_fingerprints(*stored.finished, *sorted(set(own.finished) - set(base.finished)))
     return Outbox(threads=_one_open_for_each_key(_in_order(kept)), troubles=troubles, finished=finished)
 
 

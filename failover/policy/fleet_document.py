@@ -338,7 +338,7 @@ class FleetSpec(Document):
         description="Set of timings. `fast` detects an outage in seconds instead of tens of seconds, with more false alarms.",
     )
     timing: TimingDocument = Field(
-        TimingDocument(), description="Overrides individual timings of the profile."
+        TimingDocument(), description="Timings that override those of the profile."
     )
     probes: Probes = Field(Probes(), description="Private ranges that probes may go to.")
     headroom: float = Field(

@@ -85,7 +85,7 @@ async def test_a_certificate_is_verified_behind_the_proxy(
     ("answer", "words"),
     [
         (b"HTTP/1.1 407 hunter2", "needs a valid user and password"),
-        (b"HTTP/1.1 403 Forbidden", "not allow CONNECT"),
+        (b"HTTP/1.1 403 Forbidden", "does not allow CONNECT"),
         (b"HTTP/1.1 502 Bad Gateway", "cannot reach the controller"),
         (b"hunter2", "gave no HTTP answer"),
     ],

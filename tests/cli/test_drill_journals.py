@@ -67,7 +67,7 @@ def test_a_drill_is_followed_with_its_runs(journal: Journal, capsys: pytest.Capt
 
 @pytest.mark.parametrize(
     ("interrupted", "code", "words"),
-    [(True, exit_codes.INTERRUPTED, "`failover drill stop`"), (False, exit_codes.PARTIAL, "no controller")],
+    [(True, exit_codes.INTERRUPTED, "`failover drill stop`"), (False, exit_codes.PARTIAL, "no leader")],
 )
 def test_a_drill_goes_on_unseen(
     journal: Journal, interrupted: bool, code: int, words: str, monkeypatch: pytest.MonkeyPatch

@@ -176,7 +176,7 @@ def test_a_run_that_waits_for_approval_is_started_by_an_approval_and_by_nothing_
 def test_an_abort_before_dns_keeps_the_additions_and_begins_nothing_more() -> None:
     run = told(StepDone(step=FIRST.id), AbortRequested(actor="ada@desk", reason="false alarm"))
     ((kind, sentence),) = doing(run)
-    assert kind == "Close"
+    assert kind == "CloseRun"
     assert sentence.startswith("aborted by ada@desk: false alarm; 1 ")
     assert sentence.endswith("done and are kept, DNS was not changed")
     (close,) = next_actions(run, WALL).actions
@@ -216,7 +216,7 @@ def test_an_abort_while_a_record_change_is_in_flight_reads_it_back_first() -> No
     assert doing(landed) == [("Observe", RECORDS.id)], "after the first DNS write the run is finished (I21)"
     lost = told(*before, intent, AbortRequested(actor="automation"), effect(intent, EffectResult.REJECTED))
     assert not lost.dns_written
-    assert [kind for kind, _ in doing(lost)] == ["Close"]
+    assert [kind for kind, _ in doing(lost)] == ["CloseRun"]
 
 
 def test_nothing_that_is_told_after_the_end_changes_a_run() -> None:

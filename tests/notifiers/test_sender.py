@@ -143,7 +143,7 @@ async def test_apprise_delivers_and_its_failure_is_no_success(standins: StandIns
         (
             lambda handler: handler.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nok"),
             OutcomeUnknown,
-            "broke",
+            "interrupted",
         ),
         (lambda handler: handler.wfile.write(b"\x00\xff garbage\r\n\r\n"), OutcomeUnknown, "not valid HTTP"),
         (
@@ -161,7 +161,7 @@ async def test_apprise_delivers_and_its_failure_is_no_success(standins: StandIns
         (
             lambda handler: write_reply(handler, 503, "", {"Retry-After": "Fri, 01 Jan 2100 00:00:00 GMT"}),
             Throttled,
-            "wait",
+            "503",
         ),
     ],
 )

@@ -203,7 +203,7 @@ def test_more_names_than_one_atomic_change_holds_are_told_by_application(tmp_pat
     folder = written(tmp_path, {})
     (told,) = in_parts([700, 10])
     assert "has 700 DNS names" in told
-    assert mentions(told, "values in zone example-test ... one atomic change ... rfc2136")
+    assert mentions(told, "values in zone example-test ... one change ... rfc2136")
     assert in_parts([100, 100]) == []
 
 

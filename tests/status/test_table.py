@@ -33,7 +33,7 @@ PACKAGES = (
     "kube",
     "paging",
     "planner/databases",
-    "planner/intended",
+    "planner/desired",
     "status",
     "web",
 )

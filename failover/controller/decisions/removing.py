@@ -175,7 +175,7 @@ async def _read_cluster_objects(context: Context, removal: Removal, cluster: Clu
         async with asyncio.timeout(READ_TIMEOUT_S):
             found = await port.find_objects([*owned, *staying])
     except (TargetError, TimeoutError) as error:
-        sentence = f"{cluster}: its objects cannot be read: {error or type(error).__name__}"
+        sentence = f"{cluster}: its objects cannot be read: {str(error) or type(error).__name__}"
         context.emit_event("target.trouble", sentence, target=cluster)
         return silent
     states = found[: len(owned)]

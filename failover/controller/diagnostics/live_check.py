@@ -147,7 +147,7 @@ async def _cluster_problems(
         problems += [f"the state of {ref} is unknown: {why}" for ref, why in seen.unread]
         warnings = [*workload_warnings(policy, seen), *await growth_warnings(policy, name, cluster.config)]
     if any(not item.warning for item in found):
-        problems = []  # the check of the rights has named the cause
+        problems = []  # the check of the permissions has named the cause
     return [*found, *(PermissionProblem(target=name, sentence=one) for one in problems), *warnings]
 
 

@@ -21,12 +21,12 @@ STORE_WAIT_S = 1.0
 READ_EVERY_S = 5.0
 
 
-def with_new_pages(managed: str, theirs: str, shared: str) -> str:
-    """Return the outbox `managed`, plus the alerts opened in `theirs` since their common ancestor `shared`.
+def with_new_pages(local: str, theirs: str, shared: str) -> str:
+    """Return the outbox `local`, plus the alerts opened in `theirs` since their common ancestor `shared`.
 
     All three are JSON texts. A damaged outbox counts as empty.
     """
-    own, other, base = map(_decode_or_empty, (managed, theirs, shared))
+    own, other, base = map(_decode_or_empty, (local, theirs, shared))
     old = {one.id for one in (*base.threads, *own.threads)}
     new = replace(own, threads=tuple(one for one in other.threads if one.id not in old))
     return msgspec.json.encode(merge_outboxes(Outbox(), new, own, keep_open=False)).decode()

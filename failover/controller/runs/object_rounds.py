@@ -57,7 +57,7 @@ class ObjectRounds(ABC):
         try:
             wanted, events = await self._classify_steps(run, cluster, steps, unsettled)
         except (TargetError, TimeoutError) as error:
-            why = f"the cluster's objects cannot be read: {error or type(error).__name__}"
+            why = f"the cluster's objects cannot be read: {str(error) or type(error).__name__}"
             for step in steps:
                 context.block_step(run, step.id, Refusal(code=TARGET_ERROR, sentence=why))
             await context.ports.clock.sleep(RETRY_READ_S)

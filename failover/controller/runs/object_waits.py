@@ -96,7 +96,7 @@ class ObjectWaits:
         except (TargetError, TimeoutError) as error:
             return Readiness(
                 progress=Progress.PENDING,
-                detail=f"the object cannot be read: {error or type(error).__name__}",
+                detail=f"the object cannot be read: {str(error) or type(error).__name__}",
             )
 
     def _step_result(self, run: Run, step: WaitObjectStep, found: Readiness) -> StepDone | StepFailed | None:

@@ -97,7 +97,7 @@ class ReadinessReader:
             async with asyncio.timeout(ANSWER_MAX_S):
                 return await self._context.ports.clusters[cluster].has_pods(ref)
         except (TargetError, TimeoutError) as error:
-            sentence = f"{cluster}: the pods of {ref} cannot be read: {error or type(error).__name__}"
+            sentence = f"{cluster}: the pods of {ref} cannot be read: {str(error) or type(error).__name__}"
             self._context.emit_event("target.trouble", sentence, target=cluster, run=run.id)
             return None
 

@@ -73,7 +73,7 @@ class Calendar:
         self._refused: dict[str, str] = {}
         self._last: dict[str, JobFinished] = {}
         self._last_at: dict[str, datetime] = {}
-        self._objectives = ScheduleHistory(context.ports.store)
+        self._history = ScheduleHistory(context.ports.store)
         self._epoch: Epoch | None = None
         self._running: dict[str, asyncio.Task[None]] = {}
         self._waiting: dict[str, asyncio.Task[None]] = {}
@@ -117,7 +117,7 @@ class Calendar:
         if epoch is None:
             return
         self.remember(context.journal.jobs.values())
-        await self._objectives.load()
+        await self._history.load()
         self._epoch = epoch
         overdue = [
             (one, due) for one in schedules_of(context.policy) if (due := self._overdue(one, now.wall))
@@ -149,7 +149,7 @@ class Calendar:
     def _overdue(self, schedule: Schedule, now: datetime) -> datetime | None:
         """The time at which a job came due that no controller has completed."""
         last = self._last_at.get(schedule.name)
-        since = self._objectives.since(schedule, otherwise=last)
+        since = self._history.since(schedule, otherwise=last)
         if schedule.suspended or since is None or schedule.job is JobKind.SURVIVABILITY:
             return None  # an old survivability report is of no use
         try:
@@ -183,7 +183,7 @@ class Calendar:
                 job.due = self._next_due(job, None, now)
         if not any(one.job is JobKind.SURVIVABILITY for one in wanted):
             self._context.survives = None  # nothing would ever replace this result
-        self._objectives.make(wanted, now)
+        self._history.make(wanted, now)
         self._start(self._save_history)
 
     def _next_due(self, job: Job, previous: datetime | None, now: datetime) -> datetime | None:
@@ -192,7 +192,7 @@ class Calendar:
 
     async def _save_history(self) -> None:
         try:
-            await self._objectives.save(self._epoch)
+            await self._history.save(self._epoch)
         except (StoreError, Conflict) as error:
             self._context.note_store_error(error)
 

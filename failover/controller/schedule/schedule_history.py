@@ -1,7 +1,7 @@
 """Records since when each schedule has had its current cron expression and time zone.
 
 A new leader uses this to decide whether a job was missed. For example, a daily 03:00 job that was added at noon did not miss
-that morning's start. `promises` in the store and `_objectives` in memory both hold these records.
+that morning's start. `promises` in the store and `_times` in memory both hold these records.
 """
 
 import asyncio
@@ -45,7 +45,7 @@ class ScheduleHistory:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._version = 0
-        self._objectives: dict[str, ScheduledTimes] = {}
+        self._times: dict[str, ScheduledTimes] = {}
         self._saved: dict[str, ScheduledTimes] | None = None
         self._saving = asyncio.Lock()
 
@@ -55,21 +55,21 @@ class ScheduleHistory:
         if found is not None:
             self._version = found[0]
             kept: SavedSchedule = from_newer(SavedSchedule, json.loads(found[1]))
-            self._objectives = {objective.schedule: objective for objective in kept.promises}
-            self._saved = dict(self._objectives)
+            self._times = {times.schedule: times for times in kept.promises}
+            self._saved = dict(self._times)
 
     def since(self, schedule: Schedule, *, otherwise: datetime | None) -> datetime | None:
         """Since when a schedule exists in this form, or None. `otherwise`: the answer if nothing was ever saved."""
         if self._saved is None:
             return otherwise
-        objective = self._objectives.get(schedule.name)
-        return objective.since if objective is not None and objective.matches_schedule(schedule) else None
+        times = self._times.get(schedule.name)
+        return times.since if times is not None and times.matches_schedule(schedule) else None
 
     def make(self, schedules: Iterable[Schedule], now: datetime) -> None:
         """Replaces the records with those of `schedules`. A new or changed schedule starts at `now`; the others keep their date."""
         made: dict[str, ScheduledTimes] = {}
         for schedule in schedules:
-            former = self._objectives.get(schedule.name)
+            former = self._times.get(schedule.name)
             made[schedule.name] = (
                 former
                 if former is not None and former.matches_schedule(schedule)
@@ -77,16 +77,16 @@ class ScheduleHistory:
                     schedule=schedule.name, cron=schedule.cron, timezone=schedule.timezone, since=now
                 )
             )
-        self._objectives = made
+        self._times = made
 
     async def save(self, epoch: Epoch | None) -> None:
         """Saves the schedules if they changed. Only the leader may save. Raises StoreError."""
-        if epoch is None or self._objectives == self._saved:
+        if epoch is None or self._times == self._saved:
             return
         async with self._saving:
-            objectives = dict(self._objectives)
+            all_times = dict(self._times)
             text = canonical_json(
-                SavedSchedule(promises=tuple(objectives[name] for name in sorted(objectives)))
+                SavedSchedule(promises=tuple(all_times[name] for name in sorted(all_times)))
             )
             try:
                 self._version = await self._store.cas(CALENDAR_KEY, self._version, text, epoch=epoch)
@@ -94,4 +94,4 @@ class ScheduleHistory:
                 found = await self._store.get(CALENDAR_KEY)
                 version = found[0] if found else 0
                 self._version = await self._store.cas(CALENDAR_KEY, version, text, epoch=epoch)
-            self._saved = objectives
+            self._saved = all_times

@@ -16,8 +16,8 @@ class Retries:
     def wait_s(self, target: Hashable, error: TargetError) -> float:
         """Seconds to pause after one more failed read."""
         self._failed[target] = self._failed.get(target, 0) + 1
-        managed = min(self._most_s, back_off(self._failed[target], None).total_seconds())
-        return max(managed, (error.retry_after_s or 0.0) if isinstance(error, Throttled) else 0.0)
+        own_pause_s = min(self._most_s, back_off(self._failed[target], None).total_seconds())
+        return max(own_pause_s, (error.retry_after_s or 0.0) if isinstance(error, Throttled) else 0.0)
 
     def reset(self, target: Hashable) -> None:
         """The target was read: the count starts again."""

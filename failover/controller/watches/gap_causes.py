@@ -102,17 +102,17 @@ def _cluster_causes(context: Context, judged: dict[ClusterName, Verdict]) -> Ite
             continue
         age = f"has not been read for {duration(now - seen.taken_mono)}" if seen else "has never been read"
         why = _without_name(closed or error, name) or "the API server does not finish its response"
-        managed = bool(closed) or name in observed.refused_clusters
+        is_local_fault = bool(closed) or name in observed.refused_clusters
         yield Cause(
             code="cluster-unreadable",
             subject=name,
             sentence=f"cluster {name} {age}, and receives no new replicas until failover can read its nodes and workloads: {why}",
             remedy="Fix this error, then check that failover can read every cluster."
-            if managed
+            if is_local_fault
             else "Vantages may still reach the cluster's API server. Check the API server's "
             "load, and the network path from the controller.",
-            commands=("failover validate --live",) if managed else (),
-            page=managed,
+            commands=("failover validate --live",) if is_local_fault else (),
+            page=is_local_fault,
             reason=_grouping_key(why, name),
             explains=(
                 ("kubeconfig-unreadable", name),
@@ -256,7 +256,7 @@ def _zone_causes(context: Context) -> Iterator[Cause]:
                 reason=lost,
             )
         if error:
-            managed = zone.name in context.observed.refused_zones
+            is_local_fault = zone.name in context.observed.refused_zones
             yield Cause(
                 code="zone-unreadable",
                 subject=zone.name,
@@ -264,9 +264,9 @@ def _zone_causes(context: Context) -> Iterator[Cause]:
                 f"{_without_name(error, zone.name)}",
                 reason=_grouping_key(_without_name(error, zone.name), zone.name),
                 remedy="Fix this error, then check that failover can read every DNS zone."
-                if managed
+                if is_local_fault
                 else "Check the zone's provider or primary name server, and the network path from the controller.",
-                commands=("failover validate --live",) if managed else (),
+                commands=("failover validate --live",) if is_local_fault else (),
                 page=True,
             )
 

@@ -61,10 +61,10 @@ class RdsRegion:
         try:
             return dict(getattr(self._client(service), xform_name(action))(**arguments))
         except known_errors() as error:
-            managed = _translate(error, self.name, f"{service}:{action}", sent=self._request.changes)
-        if isinstance(managed, LocalFault):
+            failure = _translate(error, self.name, f"{service}:{action}", sent=self._request.changes)
+        if isinstance(failure, LocalFault):
             self._clients.pop(service, None)  # The next call reads the credentials anew.
-        raise managed
+        raise failure
 
     def _before_send(self, **_: Any) -> None:
         if self._request.before_change is not None:

@@ -66,8 +66,10 @@ class MemberAnswers:
     @property
     def error(self) -> TargetError:
         """The error to report. A LocalFault has priority, because that instance may still accept writes."""
-        managed = (one for one in self.errors if isinstance(one, LocalFault))
-        return next(managed, self.errors[0] if self.errors else Unavailable("the database member has no pod"))
+        local_faults = (one for one in self.errors if isinstance(one, LocalFault))
+        return next(
+            local_faults, self.errors[0] if self.errors else Unavailable("the database member has no pod")
+        )
 
 
 class PatroniDriver:

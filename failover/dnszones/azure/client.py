@@ -136,8 +136,8 @@ class AzureClient(VendorClient):
         """Returns the error for a failed token request. Entra ID gives each refusal a code that starts with AADSTS."""
         self._sdk, said = None, first_line(error)
         status = getattr(getattr(error, "response", None), "status_code", 0)
-        managed = isinstance(error, FileNotFoundError | PermissionError) or "AADSTS" in said
-        kind = LocalFault if managed and status < 500 and status != 429 else Unavailable
+        is_local_fault = isinstance(error, FileNotFoundError | PermissionError) or "AADSTS" in said
+        kind = LocalFault if is_local_fault and status < 500 and status != 429 else Unavailable
         return kind(
             f"{self._where}: Entra ID gave no token, so nothing was sent: {said}", target=self._entry.name
         )

@@ -179,12 +179,12 @@ class AzureZone(RereadingZone):
 
     def _compared(self, change: ZoneChange) -> ZoneChange:
         """Also raises FencedOff for a newer epoch mark, which appears before the newer fence does."""
-        compared, managed = super()._compared(change), change.fence_after.epoch
+        compared, own_epoch = super()._compared(change), change.fence_after.epoch
         for item in (one for one in compared.changes if one.before is not None):
-            if (epoch := _epoch_of(self._last_read[item.after.key])) > managed:
+            if (epoch := _epoch_of(self._last_read[item.after.key])) > own_epoch:
                 raise FencedOff(
                     f"{self.where}: a newer leader has written {item.after.label}, so this controller may not change it: the record "
-                    f"set's metadata {EPOCH} shows leader epoch {epoch}, and this controller's epoch is {managed}",
+                    f"set's metadata {EPOCH} shows leader epoch {epoch}, and this controller's epoch is {own_epoch}",
                     target=self.name,
                 )
         return compared

@@ -90,16 +90,16 @@ class CloudDNSZone(ProviderZone):
         except TargetError:
             raise
         except known_errors() as error:
-            managed = translate(
+            failure = translate(
                 error,
                 where=self.where,
                 target=self.name,
                 sent_changes=method == "POST",
                 token_status=self._token_answer.status,
             )
-            if isinstance(managed, LocalFault):
+            if isinstance(failure, LocalFault):
                 self._client = None  # read the credentials again: somebody may correct the file
-            raise managed from None
+            raise failure from None
         if not isinstance(found, Mapping):
             raise translate(
                 ValueError("the answer is not a JSON object"),

@@ -250,11 +250,11 @@ class RFC2136Zone(ZoneAdapter):
         return self._key.name.to_text(omit_final_dot=True) if self._key is not None else "(none)"
 
     def _translate(self, error: WireError, *, sent_changes: bool) -> TargetError:
-        managed = translate(error, target=self._target, key=self._key_name(), sent_changes=sent_changes)
-        if isinstance(managed, LocalFault) and self._connection is not None:
+        failure = translate(error, target=self._target, key=self._key_name(), sent_changes=sent_changes)
+        if isinstance(failure, LocalFault) and self._connection is not None:
             # A new connection reads the key file again: somebody may correct it.
             self._connection.abort(NoDnsAnswer("the primary name server does not accept the TSIG key"))
-        return managed
+        return failure
 
     async def _exchange_signed(self, message: dns.message.Message) -> dns.message.Message:
         """Ask the primary something that changes nothing. Tries once more if an old connection has broken."""

@@ -201,7 +201,7 @@ class Route53Zone(ProviderZone):
             self._checks_due_at = min(self._checks_due_at, self._checks_asked_at + CHECKS_AGAIN_S)
         elif urgent and any(
             one.check in known.failing for one in records
-        ):  # the resting one may have been deleted
+        ):  # the baseline one may have been deleted
             self._checks_due_at = min(self._checks_due_at, self._checks_asked_at + CHECKS_WHILE_OFF_S)
         await self._read_checks(urgent=urgent)
         if self._checks_read_at == NEVER:
@@ -242,10 +242,10 @@ class Route53Zone(ProviderZone):
         except TargetError:
             raise
         except known_errors() as error:
-            managed = translate(error, where=self.where, target=self.name, sent_changes=sent_changes)
-            if isinstance(managed, LocalFault):
+            failure = translate(error, where=self.where, target=self.name, sent_changes=sent_changes)
+            if isinstance(failure, LocalFault):
                 self._client = None  # read the credentials again: somebody may correct the file
-            raise managed from None
+            raise failure from None
         return found
 
     # -- reading -------------------------------------------------------------------------------------------------------

@@ -142,10 +142,10 @@ class RoutingControls(BalancerVendor):
         try:
             return call(self._client(region))
         except known_errors() as error:
-            managed = translated(error, self._entry, f"ARC in {region}", REFUSALS, changes=changes)
-        if isinstance(managed, LocalFault):
+            failure = translated(error, self._entry, f"ARC in {region}", REFUSALS, changes=changes)
+        if isinstance(failure, LocalFault):
             self._clients.clear()  # The next call reads the credentials anew.
-        raise managed
+        raise failure
 
     def _client(self, region: str) -> Any:
         with self._opening:

@@ -84,10 +84,10 @@ class Accelerator(BalancerVendor):
             return getattr(self._client(), operation)(**parameters)
         except known_errors() as error:
             api = f"Global Accelerator's API in {API_REGION}"
-            managed = translated(error, self._entry, api, refusals, changes=changes)
-        if isinstance(managed, LocalFault):
+            failure = translated(error, self._entry, api, refusals, changes=changes)
+        if isinstance(failure, LocalFault):
             self._opened = None  # The next call reads the credentials anew.
-        raise managed
+        raise failure
 
     def _client(self) -> Any:
         with self._opening:

@@ -171,10 +171,10 @@ def check_applications(
     """
     parts = []
     named: set[str] = set()
-    baseline = overload_refusals(plan, situation) if is_automatic(actor) else {}
+    overloads = overload_refusals(plan, situation) if is_automatic(actor) else {}
     for part in plan.applications:
         refusal = part.left_out or _application_refusal(part, plan, situation, actor, dict(busy), named)
-        refusal = refusal or baseline.get(part.application)
+        refusal = refusal or overloads.get(part.application)
         parts.append(part if refusal is part.left_out else replace(part, left_out=refusal))
     return _drop_excluded_steps(_add_overridden_codes(plan, named), propagate_refusals(parts))
 
@@ -226,7 +226,7 @@ def _application_refusals(
         )
         yield refuse("busy", sentence, run, application=name)
     if application is None or plan.run_kind.removes_objects:
-        return  # what a person has ordered to go needs no mode, room or floor; a database's mode is the planner's
+        return  # what a person has ordered to go needs no mode, capacity or floor; a database's mode is the planner's
     # Automation and the calendar deploy only what a person has deployed.
     ordered = plan.run_kind is RunKind.DEPLOY
     least = Mode.RECOMMEND if is_drill(actor) else Mode.APPROVE

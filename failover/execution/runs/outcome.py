@@ -134,7 +134,7 @@ def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> R
             missing += [_refusal_shortfall(part.left_out, part, "is left out")] if asked else []
         elif not plan.run_kind.about_applications or plan.run_kind is RunKind.SYNC:
             missing += (one for one in _move_shortfalls(part) if not (automatic and one.code == "no-writer"))
-        elif not automatic:  # automation only pays what one cluster is owed
+        elif not automatic:  # automation only applies one cluster's pending changes
             missing += (
                 _deploy_shortfalls(plan, part) if plan.run_kind is RunKind.DEPLOY else _unknown_outcomes(part)
             )

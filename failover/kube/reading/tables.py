@@ -51,8 +51,8 @@ class ObjectTable(Protocol[T]):
 
 def count_mismatches(one: ObjectTable[T], other: ObjectTable[T]) -> int:
     """Counts the objects that differ between two tables."""
-    managed, theirs = one.contents(), other.contents()
-    return sum(managed.get(key, one) != theirs.get(key, other) for key in managed.keys() | theirs.keys())
+    first, second = one.contents(), other.contents()
+    return sum(first.get(key, one) != second.get(key, other) for key in first.keys() | second.keys())
 
 
 class NodeTable:

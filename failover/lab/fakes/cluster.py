@@ -264,7 +264,7 @@ class InMemoryCluster:
         self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()
     ) -> frozenset[str]:
         """Name the workloads of the same kind and namespace that failover did not deploy. Does not use up the `throttle` fault."""
-        del rollouts  # a twin's workloads have no templates
+        del rollouts  # a fake's workloads have no templates
         if self._world.faults.down or self._world.faults.revoked:
             await self._reach()
         stored = self._world.objects.stored().items()
@@ -460,7 +460,7 @@ class InMemoryCluster:
     async def check_permissions(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
     ) -> tuple[PermissionProblem, ...]:
-        del manifests  # a twin grants every right
+        del manifests  # a fake grants every permission
         await self._reach()
         missing = [ref for ref in workloads if ref not in self._world.workloads]
         problems = [

@@ -92,7 +92,7 @@ class DiscoveryRoutes:
             {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": version, "resources": resources}
         )
 
-    # -- rights --------------------------------------------------------------------------------------------------------
+    # -- permissions --------------------------------------------------------------------------------------------------------
 
     async def _access_review(self, request: web.Request) -> web.Response:
         user = self._access.authenticate(request.headers.get("Authorization", ""))

@@ -64,7 +64,7 @@ def starved_clusters(
         found = service(clients_in(fleet, application), need, ready, floor=application.floor)
         usual = fleet.snapshot.usual.get((application.name, target.ref), {})
         for name in sorted(found.starved().keys() & states.keys()):
-            # Clients have never needed the part of a new baseline that finds no room. `loads_of` notices if they become more.
+            # Clients have never needed the part of a new baseline that finds no capacity. `loads_of` notices if they become more.
             as_usual = name in usual and ready[name] >= usual[name]
             if ready[name] and not baseline_reflects_load(target):
                 continue

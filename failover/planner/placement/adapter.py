@@ -300,7 +300,7 @@ def demand_of(
         elif rule.cluster in current:
             kept = current[rule.cluster]
             choices.append(joint.SiteRule(sites=(rule.cluster,), weight=0, maximum=kept, group=rule.group))
-    # The engine seeks a single writer's cluster last, in the room that is left. Where its group has chosen one, it has a minimum.
+    # The engine seeks a single writer's cluster last, in the capacity that is left. Where its group has chosen one, it has a minimum.
     seeks_one_cluster = case.single and not (case.bound and len(case.candidates) == 1)
     probed = bool(fleet.behind_probe) and any((name, workload.ref) in fleet.behind_probe for name in current)
     named = fleet.may_shed and bool(case.application.dns)  # a name must not lead to an empty cluster
@@ -364,7 +364,7 @@ def rules_of(
     )
 
 
-# -- who may make room -------------------------------------------------------------------------------------------------
+# -- who may free capacity -------------------------------------------------------------------------------------------------
 
 
 def _shed_candidates(

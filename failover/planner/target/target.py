@@ -136,7 +136,7 @@ def restore_baseline(
                 usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(cluster)
                 allowed = lacking
                 if cluster not in homes and usual is not None and usual < target.goal[cluster] + lacking:
-                    # A baseline that has grown since must not take the room that another workload has only lent.
+                    # A baseline that has grown since must not take the capacity that another workload has only lent.
                     unclaimed = capacity.unclaimed_places(cluster, target.workload, state)
                     allowed = min(lacking, max(usual - target.goal[cluster], unclaimed))
                 fits = capacity.take(cluster, target.workload, state, allowed)
@@ -195,11 +195,11 @@ def remove_replacements(
     another workload waits for capacity; there this workload shrinks as far as its floor allows, and waits in turn.
     """
     rows, goal = target.replicas, target.goal
-    managed = [name for name in goal if goal[name] > rows.at(name).resting and may_change(fleet, name)]
-    if target.single or not managed:
+    raised = [name for name in goal if goal[name] > rows.at(name).resting and may_change(fleet, name)]
+    if target.single or not raised:
         return
     if runs_in_each(fleet, target.workload):
-        goal |= {} if target.has_absent_baseline else {name: rows.at(name).resting for name in managed}
+        goal |= {} if target.has_absent_baseline else {name: rows.at(name).resting for name in raised}
         return
     useless = {
         name: goal[name] if name in idle else min(goal[name], target.stuck.get(name, 0)) for name in goal
@@ -208,13 +208,13 @@ def remove_replacements(
     demand = fleet.demands.get((application.name, target.ref))
     needed = rows.total - sum(rows.at(name).resting for name in goal if name in idle)
     excess = serving - max(needed, min(rows.total, demand.replicas if demand is not None else 0))
-    # Resting replicas that cannot start keep their substitutes.
-    for name in managed if excess >= 0 or not (target.has_absent_baseline or target.no_room) else ():
+    # Baseline replicas that cannot start keep their replacements.
+    for name in raised if excess >= 0 or not (target.has_absent_baseline or target.no_room) else ():
         goal[name] -= min(useless[name], goal[name] - rows.at(name).resting)
-    managed = [name for name in managed if name not in idle]
+    raised = [name for name in raised if name not in idle]
     weights = client_weights(fleet, application, target)
-    excess = _empty_extra_clusters(target, managed, excess, reached)
-    _remove_replicas(target, managed, excess, weights)
+    excess = _empty_extra_clusters(target, raised, excess, reached)
+    _remove_replicas(target, raised, excess, weights)
     if making_capacity:
         least = (
             0
@@ -224,7 +224,7 @@ def remove_replacements(
         spare = min(serving, rows.total) - max(1, ceil(least))
         _remove_replicas(
             target,
-            [name for name in managed if name in making_capacity],
+            [name for name in raised if name in making_capacity],
             min(spare, sum(target.no_room.values())),
             weights,
         )

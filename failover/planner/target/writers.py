@@ -30,9 +30,9 @@ def other_writer_clusters(fleet: FleetView, target: Target) -> tuple[list[Cluste
     homes = writer_failback_clusters(fleet, target)
     named = {rule.cluster for rule in target.workload.placement}
     records = fleet.moves.records.get(target.ref, {})
-    managed = {name for name, one in records.items() if one.set_to > one.resting.replicas}
+    raised = {name for name, one in records.items() if one.set_to > one.resting.replicas}
     stopping, unreachable = list[ClusterName](), list[ClusterName]()
-    for cluster in sorted((named | managed).difference(homes)) if homes else ():
+    for cluster in sorted((named | raised).difference(homes)) if homes else ():
         state = fleet.state(cluster, target.ref)
         if cluster not in named or not fleet.was_inspected(cluster, target.ref):
             unreachable.append(cluster)

@@ -143,7 +143,7 @@ class _GroupPlan:
         return sorted(
             names - self._refused.keys(),
             key=lambda name: (
-                # Writers bind the group to one cluster, so that one should have room for all that it lost.
+                # Writers bind the group to one cluster, so that one should have capacity for all that it lost.
                 bool(group.writers) and self._first_not_fitting(name, free, with_losses=True) is not None,
                 rules[name].group,
                 name not in running or name in away,

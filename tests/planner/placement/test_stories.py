@@ -325,7 +325,7 @@ def test_unknown_capacity_and_small_nodes_take_nothing_and_say_so() -> None:
         "node-too-small",
         "closed",
     ]
-    assert plan.why("web", "b1").would_change == "a node with 4 cpu free (the largest has 3)"
+    assert plan.why("web", "b1").would_change == "a node with 4 millicores of cpu free (the largest has 3)"
     assert "region c is held down" in plan.why("web", "c1").sentence
     assert [finding.code for finding in plan.findings] == ["unknown-capacity"]
 
@@ -333,7 +333,7 @@ def test_unknown_capacity_and_small_nodes_take_nothing_and_say_so() -> None:
 def test_full_names_what_is_missing() -> None:
     plan = solve(fleet([site("a1", 5)], [demand("web", 3, anywhere("a1"), cpu=2)]))
     why = plan.why("web", "a1")
-    assert (why.rule, why.replicas, why.would_change) == ("full", 2, "1 more cpu free there")
+    assert (why.rule, why.replicas, why.would_change) == ("full", 2, "1 more millicores of cpu free there")
 
 
 @pytest.mark.parametrize(

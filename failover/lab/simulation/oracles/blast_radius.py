@@ -419,7 +419,7 @@ class AddBeforeRemove(Oracle):
             f"run {run.id} scales down {event.workload} in cluster {event.target} to free "
             "capacity for another application, which the policy does not allow",
         )
-        links = {step.id}  # follow a chain of shed steps to the step that uses the room
+        links = {step.id}  # follow a chain of shed steps to the step that uses the capacity
         for item in run.plan.steps:
             if isinstance(item, ScaleStep) and item.phase is Phase.SHED and links & set(item.needs):
                 links.add(item.id)

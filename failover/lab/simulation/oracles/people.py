@@ -113,7 +113,7 @@ class OverridesAreNamed(Oracle):
             run = self.runs.by_id.get(intent.run)
             if run is None:
                 return
-            if run.automatic and not run.plan.run_kind.removes_objects:  # an owed removal is a person's order
+            if run.automatic and not run.plan.run_kind.removes_objects:  # a pending removal is a person's order
                 self.must(
                     not intent.overrides,
                     event.at,
@@ -385,7 +385,7 @@ class HomeInStages(Oracle):
             for step in run.plan.steps
             if isinstance(step, ScaleStep) and step.cluster == cluster and step.workload == ref
             if step.application
-            == application  # another's step hands over room, once its substitutes have gone
+            == application  # another's step hands over capacity, once its replacements have gone
         ]
         if not grown or ref not in sim_cluster.workloads:
             return

@@ -53,7 +53,7 @@ class PreparedProblem:
     free: Ints  # [S, R] free resources, less the headroom
     capacity: Ints  # [S, R] allocatable resources
     largest_free: Ints  # [S, R] the most that is free on one node now
-    largest: Ints  # [S, R] the same for an empty node, where other workloads may make room
+    largest: Ints  # [S, R] the same for an empty node, where other workloads may free capacity
     price: Floats  # [S, R] price of one unit
     idle: Floats  # [S] 1 - utilisation
     takes: Bools  # [S] accepts new replicas: it is open, and its free resources are known
@@ -65,7 +65,7 @@ class PreparedProblem:
     tie_breaker: Floats  # [D] 0 to 1, from the hash of the key
     strategy: npt.NDArray[np.int8]  # [D] index in STRATEGIES
     whole: Bools  # [D] all replicas at one site or none (a single writer)
-    standby: Ints  # [D] replicas that run in later groups although the first has room
+    standby: Ints  # [D] replicas that run in later groups although the first has capacity
     may_shed: Bools  # [D] on shortage: may make lower tiers shed replicas
     hold: Bools  # [D] on shortage: places all missing replicas or none
     may_be_shed: Bools  # [D] may lose replicas to a higher tier
@@ -84,7 +84,7 @@ class PreparedProblem:
     weight: npt.NDArray[np.float32]  # [P] the site's share
     minimum: Rows  # [P] least replicas, by the rules
     maximum: Rows  # [P] most replicas, by the rules
-    aided: Rows  # [P] most replicas if other workloads make room; at least `maximum`
+    aided: Rows  # [P] most replicas if other workloads free capacity; at least `maximum`
     group: npt.NDArray[np.int32]  # [P] groups are filled in ascending order
     current: Rows  # [P] replicas that run there now
     pending: Rows  # [P] those of them that have no node

@@ -116,7 +116,7 @@ class Repair:
                         return False
                     mark = len(self.done)
                     if self._free_up(int(prepared.site[other]), request, depth - 1, (*chain, demand)):
-                        # The chain may have returned to this site and used the room.
+                        # The chain may have returned to this site and used the capacity.
                         if (state.free[prepared.site[other]] >= request).all():
                             self._move(row, other, number)
                             if not (need - state.free[site] > 0).any():
