@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=failover.schema.json
 #
-# What fails over together: workloads, DNS names, where they may run, and how far automation may go.
+# An application fails over as a unit. It lists workloads, DNS names, allowed clusters, and what automation may do.
 # Start with `mode: recommend`, read a few plans in `failover status`, then let automation act.
 apiVersion: failover/v1alpha1
 kind: Application
@@ -8,10 +8,10 @@ metadata:
   name: shop
 spec:
   mode: auto
-  floor: 100               # percent of demand that must be ready elsewhere before traffic moves
-  onShortage: shed         # too little room elsewhere: later tiers give up replicas (or partial: move what fits; hold: move nothing)
-  tier: 1                  # placed before every later tier
-  survives: region         # a promise that `failover survivability` checks: it outlives the loss of any region
+  floor: 100               # percent of the needed replicas that must be ready elsewhere before traffic moves
+  onShortage: shed         # if capacity is short, scale down higher tier numbers (or partial: move what fits; hold: move nothing)
+  tier: 1                  # priority: lower numbers are placed first
+  survives: region         # objective: survive the loss of any region; `failover survivability` checks this
   traffic: after-capacity  # DNS changes when `floor` is ready elsewhere (or first: at once)
   workloads:
     - kind: Deployment
@@ -24,12 +24,12 @@ spec:
         - {cluster: east-2, weight: 1, min: 1, max: 40}
         - {cluster: central, weight: 1, min: 1, max: 20}
       spread:
-        - {over: region, atLeast: 2, atMost: 70}   # at most 70 % of the replicas in one region, where there is room
+        - {over: region, atLeast: 2, atMost: 70}   # at most 70 % of the replicas in one region, if capacity allows
   windows:                 # more replicas in India while it is day there
     - {name: day-in-india, cron: "0 8 * * mon-fri", timezone: Asia/Kolkata, duration: 9h, weights: {region/ap-south: 3}}
   dns:
     - {name: shop.example.test, zone: example-test, type: A, ttl: 60s, publish: all}
-  probe: {kind: https, path: /shop/healthz, host: shop.example.test}   # a failure here moves this application only
+  probe: {kind: https, path: /shop/healthz, host: shop.example.test}   # a failure of this probe moves this application only
 ---
 apiVersion: failover/v1alpha1
 kind: Application
@@ -48,14 +48,14 @@ spec:
     - kind: StatefulSet
       namespace: ledger
       name: database
-      writers: single      # the default for StatefulSets: automation never moves it, because the old writer may be alive
+      writers: single      # the default for StatefulSets: automation never moves this workload, because the old writer may be alive
       placement:
         - {cluster: west, weight: 1}
         - {cluster: east, weight: 1}
   dns:
     - {name: ledger.example.test, zone: example-test, type: CNAME, ttl: 60s, publish: first, clusters: [west, east]}
 ---
-# The last tier: placed last, and the first to give up replicas for the shop.
+# This application has the lowest priority: it is placed last, and is the first to give up replicas for the shop.
 apiVersion: failover/v1alpha1
 kind: Application
 metadata:
@@ -69,9 +69,9 @@ spec:
       namespace: thumbnails
       name: render
       requests: {cpu: 500m, memory: 512Mi}   # needed where the pods request nothing
-      strategy: cost                         # the cheapest cluster that has room
+      strategy: cost                         # the cheapest cluster that has free capacity
       placement:
         - {domain: provider/own-machines, group: 0}
-        - {domain: region/us-east, group: 1}         # only what the first group has no room for
+        - {domain: region/us-east, group: 1}         # gets only the replicas that do not fit in group 0
         - {labels: {gdpr: "yes"}, group: 2}
       exclude: [west-2]

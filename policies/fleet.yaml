@@ -5,7 +5,7 @@
 apiVersion: failover/v1alpha1
 kind: Fleet
 metadata:
-  name: example          # marks our DNS records: two installations must not share it
+  name: example          # marks the DNS records that failover manages; must differ between installations
 spec:
   profile: balanced      # or fast: an outage is seen in seconds instead of tens of seconds, with more false alarms
   timing:
@@ -16,7 +16,7 @@ spec:
     allowCidrs: []       # private ranges that probes may go to, such as 10.0.0.0/8
   providers:
     - name: alpha-cloud
-      price: {cpu: 0.034, memory: 0.0046}        # for an hour of a core, and of a GiB; a cluster's own price wins
+      price: {cpu: 0.034, memory: 0.0046}        # per core-hour and per GiB-hour; a cluster's own price wins
       regions:
         - name: eu-west
           labels: {gdpr: "yes"}                  # placements can select clusters by labels
@@ -64,18 +64,18 @@ spec:
                   access: {kubeconfig: kubeconfig.yaml, context: central}
                   fence: best-effort               # no admission policy here: a frozen controller that wakes up is stopped by resourceVersion only
                   probe: {kind: https, path: /healthz, bodyContains: ok}
-  # Five vantages: one in each region and two elsewhere, at different providers. An outage needs three of the five, also when
-  # some are silent. A vantage has no vote on the data plane of its own region.
+  # Five vantages: one in each region and two elsewhere, at different providers. Confirming an outage takes three of the five, even when
+  # some are silent. A vantage has no vote on whether its own region serves clients.
   vantages:
     - name: control
       controller: true                             # the controller itself
-      # By these addresses the vantage checks its own network. While fewer than two answer, it does not vote.
+      # The vantage probes these addresses to check its own network, and votes only while at least two answer.
       references:
         - {name: resolver-one, address: 192.0.2.1, port: 443}
         - {name: resolver-two, address: 192.0.2.2, port: 443}
         - {name: registrar, address: 192.0.2.3, port: 443}
     - name: elsewhere
-      # `failover vantage-token FILE` writes a token for the vantage and prints this digest of it.
+      # `failover vantage-token FILE` writes a token for the vantage and prints the token's digest for this field.
       tokenSHA256: 2e070cd9b00a7c517d484e33a54b02498068aefdf9464ec3155b3236f36dcf49
       references:
         - {name: resolver-one, address: 192.0.2.1, port: 443}

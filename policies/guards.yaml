@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=failover.schema.json
 #
-# Limits for what automation does in the whole fleet: the defaults for three regions. A larger fleet leaves the first three out.
+# Fleet-wide limits on automation, at their defaults for three regions. In a larger fleet, omit the first three: their defaults grow.
 apiVersion: failover/v1alpha1
 kind: Guards
 metadata:
   name: guards
 spec:
-  regionsAtOnce: 1         # regions that may be away and not healthy again
-  perHour: 1               # of these, how many automation may leave in an hour
+  regionsAtOnce: 1         # how many unhealthy regions may be failed over at the same time
+  perHour: 1               # how many regions automation may fail over in an hour; recovered regions do not count
   perDay: 2
-  changesPerSecond: 20     # sent to one cluster
+  changesPerSecond: 20     # limit for each cluster
   parallelPerCluster: 8
   rebalanceMoves: 50       # replicas that one rebalancing may move

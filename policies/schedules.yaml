@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=failover.schema.json
 #
-# Jobs at certain times. `failover status` shows how each one ended. None starts while automation is paused or a run is under way.
+# Scheduled jobs. `failover status` shows each job's result. No job starts while automation is paused or a run is under way.
 apiVersion: failover/v1alpha1
 kind: Schedule
 metadata:
@@ -9,7 +9,7 @@ spec:
   cron: "15 3 * * *"
   timezone: Europe/Berlin
   jitter: 5m
-  job: validate            # checks the rights in every cluster and zone, as `failover validate --live` does
+  job: validate            # checks the permissions in every cluster and zone, as `failover validate --live` does
 ---
 apiVersion: failover/v1alpha1
 kind: Schedule
@@ -21,9 +21,9 @@ spec:
   job: drain
   domain: cluster/west-2
   reason: monthly maintenance
-  suspended: true          # delete this line to run it
+  suspended: true          # delete this line to enable the job
 ---
-# Would the fleet survive the loss of any region? Checked every 30 minutes without a schedule; this checks more often.
+# Would the fleet survive the loss of any region? The controller checks every 30 minutes by default; this job checks more often.
 apiVersion: failover/v1alpha1
 kind: Schedule
 metadata:

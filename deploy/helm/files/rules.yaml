@@ -1,5 +1,5 @@
 # Alert rules for the metrics of `failover run --metrics`.
-# `failover status` has the sentence and the next command of each condition.
+# `failover status` describes each condition and suggests the next command.
 groups:
   - name: failover
     rules:
@@ -16,9 +16,9 @@ groups:
         annotations:
           summary: "failover: {{ $labels.code }} {{ $labels.subject }}"
           description: Run `failover status`.
-      # A dead controller announces no condition. A standby that knows of an acting one speaks for it: each cluster's
-      # Prometheus may see its own controller only. It fires after a minute without a controller, or after 30 s if there was
-      # another such gap just before: a controller that dies or freezes again and again must not put the page off.
+      # A dead controller reports no conditions. A standby controller that knows of a leader also counts, because each cluster's
+      # Prometheus may see only its own controller. The alert fires after a minute without a leader, or after 30 s if another
+      # gap came just before, so that repeated crashes or freezes cannot delay the page.
       - alert: FailoverNoActingController
         expr: >-
           absent(failover_acting == 1 or failover_leader_known == 1)

@@ -1,7 +1,7 @@
 {{- if and .Values.backups.schedule .Values.controller.enabled (not .Values.servicesOnly) }}
 {{- $pod := include "failover.pod" (list . "backup") | fromYaml }}
 {{- $_ := unset $pod.spec "priorityClassName" }}
-# It lacks our labels and outlasts the release, so that neither a restore nor an uninstall deletes the backups.
+# This claim lacks the chart's labels and outlasts the release, so that neither a restore nor an uninstall deletes the backups.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -33,7 +33,7 @@ spec:
       template:
         {{- toYaml $pod | nindent 8 }}
           restartPolicy: Never
-          # It reads the controller's volume, which only that node has attached.
+          # The backup reads the controller's volume, which is attached only to the controller's node.
           affinity:
             podAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:

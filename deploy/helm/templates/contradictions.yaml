@@ -2,7 +2,7 @@
 {{- $names := list }}{{ range .controllers }}{{ $names = append $names .name }}{{ end }}
 {{- if eq (len $names) 2 }}{{ fail "controllers: two survive the loss of neither; name one or three" }}{{ end }}
 {{- if ne (len $names) (len (uniq $names)) }}{{ fail "controllers: two have the same name" }}{{ end }}
-{{- /* A vantage that becomes a controller goes on with the present ones until its Service has an address. */}}
+{{- /* A vantage that becomes a controller keeps reporting to the current controllers until its Service has an address. */}}
 {{- if not (and .servicesOnly .controller.enabled .vantage.enabled) }}
 {{- if and .controller.enabled (not (has .cluster $names)) }}{{ fail "controller.enabled needs an entry of `controllers` with the name of `cluster`" }}{{ end }}
 {{- if and .controller.enabled (eq (len $names) 3) (not .etcd.enabled) }}{{ fail "three controllers need etcd.enabled: each would lead with a store of its own" }}{{ end }}

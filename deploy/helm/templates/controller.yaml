@@ -49,7 +49,7 @@ spec:
             - --store-key=/etc/failover/tls/tls.key
             {{- end }}
           {{- $env := list (dict "name" "FAILOVER_STATE" "value" "/var/lib/failover/state") (dict "name" "FAILOVER_LOG_FORMAT" "value" .Values.logFormat) }}
-          {{- /* As variables, because an earlier image would refuse these options. */}}
+          {{- /* These settings are environment variables, because an earlier image would refuse them as options. */}}
           {{- $more := list }}
           {{- if .Values.etcd.enabled }}
           {{- $more = append $more (dict "name" "FAILOVER_MEMBER_CERT" "value" "/etc/failover/member/tls.crt") }}

@@ -48,14 +48,14 @@ spec:
             - --peer-trusted-ca-file=/etc/etcd/ca.crt
             - --peer-cert-file=/etc/etcd/tls.crt
             - --peer-key-file=/etc/etcd/tls.key
-            # A peer comes from a translated address, which no certificate names. Its certificate's name is checked instead.
+            # Peers connect through NAT, from addresses that no certificate lists. etcd checks the certificate's name instead.
             - --peer-skip-client-san-verification
             - --peer-cert-allowed-cn=failover-etcd
-            # For round trips of up to 200 ms.
+            # These timings allow round trips of up to 200 ms.
             - --heartbeat-interval=200
             - --election-timeout=2000
             - --quota-backend-bytes={{ int64 .Values.etcd.quotaBytes }}
-            # The acting controller compacts every minute. This holds while none acts.
+            # failover's leader compacts etcd every minute. Automatic compaction covers times without a leader.
             - --auto-compaction-mode=periodic
             - --auto-compaction-retention=1h
             - --log-level=warn

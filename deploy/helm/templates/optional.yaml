@@ -7,7 +7,7 @@ spec:
   podSelector:
     matchLabels: {{- include "failover.selector" . | nindent 6 }}
   policyTypes: [Ingress, Egress]
-  # Probes, API servers, name servers and notifiers are wherever the policy says.
+  # Egress is unrestricted, because the policy can put probe targets, API servers, name servers and notifiers anywhere.
   egress: [{}]
   ingress:
     - ports: [{port: 7443}, {port: 7480}, {port: 2379}, {port: 2380}]

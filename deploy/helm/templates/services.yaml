@@ -3,7 +3,7 @@
 {{- if .Values.controller.enabled }}{{ $_ := set $ports "api" 7443 }}{{ end }}
 {{- if .Values.dashboard.enabled }}{{ $_ := set $ports "dashboard" 7480 }}{{ end }}
 {{- if .Values.etcd.enabled }}{{ $_ := merge $ports (dict "etcd" 2379 "peer" 2380) }}{{ end }}
-# One load balancer for both pods: each port goes to the pod that has its name.
+# The controller and etcd share one load balancer: each port goes to the pod that has a port of that name.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +16,7 @@ spec:
   {{- if and .Values.service.loadBalancerClass (eq .Values.service.type "LoadBalancer") }}
   loadBalancerClass: {{ quote .Values.service.loadBalancerClass }}
   {{- end }}
-  # A member is ready only once it has reached another.
+  # An etcd member becomes ready only after reaching another member, so unready pods must be reachable.
   publishNotReadyAddresses: true
   {{- with .Values.service.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
