@@ -13,7 +13,7 @@ from failover.cli.exit_codes import Stop
 from failover.model import api, api_answers
 from failover.model.fitness import CLUSTER, NOTIFIER, ZONE
 from failover.model.text import without_name
-from failover.status.document import ControllerRow
+from failover.status.controller_rows import ControllerRow
 from failover.status.of_controllers import name_of
 
 Row = dict[str, Any]

@@ -20,25 +20,20 @@ from failover.lab.database.truth import (
     report_of,
     truth_of,
 )
+from failover.lab.expectations import failed_expectations
 from failover.lab.faults import switch
-from failover.lab.outage_runs import combined_report, group_by_outage, runs_to_report, without_prescaling
+from failover.lab.outage_runs import combined_report, runs_to_report, without_prescaling
 from failover.lab.processes import LabError, LabProcesses
 from failover.lab.scenario import Scenario
 from failover.lab.truth import (
     AnswerWatch,
-    check_failed_back,
-    check_fenced_off,
-    check_moved,
     check_placed,
     check_removed_from_dns,
-    fence_epoch,
 )
 from failover.model.codec import from_plain, to_plain
-from failover.model.drills import DrillEnded
 from failover.model.journal import JournalEntry, Run
 from failover.model.ports import StoreReader
 from failover.model.records import PROXIED
-from failover.model.steps import ChangeRecordsStep
 from failover.store.reader import NoStore, open_reader
 
 POLL_S = 0.1
@@ -400,7 +395,15 @@ class Director:
         entries = self._entries()
         runs = without_prescaling(fold(entries).values())
         made = to_plain(combined_report(runs_to_report(runs), entries)) if runs else EMPTY_REPORT
-        violations = [*self._watch.violations, *self._failed_expectations(runs)]
+        violations = list(self._watch.violations)
+        violations += failed_expectations(
+            self.scenario,
+            self.lab,
+            runs,
+            status=self._read_status() or {},
+            worst=self._worst,
+            read_journal=self._entries,
+        )
         database = report_of(self.lab, runs) if self.lab.lab.database else None
         violations += check_recovery_point(database) if database else []
         phases = dict(made["phases"])
@@ -429,98 +432,6 @@ class Director:
             "answers_checked": self._watch.queries,
             "seconds": round(time.monotonic() - self._began, 1),
         }
-
-    def _stale_writes(self) -> list[str]:
-        """Reports signs that a former leader still wrote to the journal or to DNS after its successor took over."""
-        epochs = _epochs(self._entries())
-        wrong = []
-        if epochs != sorted(epochs):
-            wrong.append(
-                f"a former leader wrote to the journal after a newer leader; epochs of the entries: {epochs}"
-            )
-        if len(set(epochs)) < 2:
-            wrong.append("no second controller ever became active")
-        for application in self.lab.lab.applications:
-            for server in range(len(self.lab.lab.dns_ports)):
-                found = fence_epoch(self.lab, application.name, server)
-                if found is not None and found < max(epochs):
-                    wrong.append(
-                        f"on name server {server}, the fence TXT record of application {application.name} names a former "
-                        f"leader (epoch {found}) instead of the latest leader (epoch {max(epochs)})"
-                    )
-        if self.scenario.sleeps:
-            wrong += check_fenced_off(self.lab)
-        return wrong
-
-    def _failed_expectations(self, runs: list[Run]) -> list[str]:
-        """One sentence for each expectation that is not met."""
-        expect, wrong = self.scenario.expect, []
-        status = self._read_status() or {}
-        victims = [one.name for one in self.lab.lab.in_domain(self.scenario.victim)]
-        if "verdict" in expect and not any(
-            self._worst.get(name, "HEALTHY") == expect["verdict"] for name in victims
-        ):
-            wrong.append(
-                f"the verdict was {[self._worst.get(name, 'HEALTHY') for name in victims]}, expected {expect['verdict']}"
-            )
-        if "runs" in expect and (count := len(group_by_outage(runs))) != expect["runs"]:
-            wrong.append(f"{count} runs were opened, expected {expect['runs']}")
-        if "state" in expect and [run.state.value for run in runs if run.state.value != expect["state"]]:
-            wrong.append(f"the runs ended as {[run.state.value for run in runs]}, expected {expect['state']}")
-        if "moved" in expect:
-            wrong += check_moved(self.lab, list(expect["moved"]))
-        if expect.get("home"):
-            wrong += check_failed_back(self.lab)
-        wrong += check_placed(self.lab, expect.get("placed", {}))
-        if "frozen" in expect and bool(status.get("freeze")) != expect["frozen"]:
-            wrong.append("automation is not frozen" if expect["frozen"] else "automation is frozen")
-        if "held-down" in expect and not any(
-            item["name"] == expect["held-down"] and item["hold_down_until"]
-            for item in status.get("clusters", [])
-        ):
-            wrong.append(f"{expect['held-down']} is not held down")
-        if "shares" in expect:
-            wrong += _wrong_traffic_shares(runs[-1], list(expect["shares"]))
-        if expect.get("resumed") and len({int(entry.epoch) for entry in self._entries() if entry.run}) < 2:
-            wrong.append("a new leader was expected to resume the run, but no second leader worked on it")
-        if "drill" in expect:
-            outcomes = [
-                one.entry.outcome.value for one in self._entries() if isinstance(one.entry, DrillEnded)
-            ]
-            if outcomes != [expect["drill"]]:
-                wrong.append(f"the drills ended as {outcomes}, expected {expect['drill']}")
-        if expect.get("fenced"):
-            wrong += self._stale_writes()
-        if expect.get("paused") and not status.get("pause"):
-            wrong.append("automation is not paused")
-        return wrong
-
-
-def _wrong_traffic_shares(run: Run, wanted: list[int]) -> list[str]:
-    """Problems if the changes of a run did not give the returning domain these shares of the answers, in percent and in
-    this order.
-    """
-    shares: dict[str, list[int | None]] = {}
-    for step in run.plan.steps:
-        if isinstance(step, ChangeRecordsStep) and run.steps[step.id].verification is not None:
-            shares.setdefault(f"{step.application} at {step.zone}", []).append(step.traffic_percent)
-    wrong = [
-        f"the failback of application {name} returned traffic in stages of {found} %, but the scenario expects {wanted} %"
-        for name, found in shares.items()
-        if found != wanted
-    ]
-    return wrong or (
-        []
-        if shares
-        else [
-            "the failback's traffic percentages cannot be checked, because the run has no verified DNS change"
-        ]
-    )
-
-
-def _epochs(entries: list[JournalEntry]) -> list[int]:
-    """The epoch of each journal entry, in order."""
-    return [int(entry.epoch) for entry in entries]
 
 
 _VERDICTS_BY_SEVERITY = (

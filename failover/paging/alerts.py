@@ -14,7 +14,6 @@ from dataclasses import dataclass, replace
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.drills import DrillMethod, DrillOutcome
 from failover.model.observation import Signal
-from failover.model.store_member import LEFT_BEHIND
 from failover.model.text import capitalised, join_abbreviated, one_line
 from failover.model.timing import Timing
 from failover.model.verdict import Vote
@@ -461,39 +460,6 @@ def alert_for_condition(condition: Condition, applications: tuple[str, ...] = ()
         runbook=condition.kind.runbook,
         ends_after_s=0.0 if condition.code in DECISION_CODES else RESOLVE_AFTER_S,
     )
-
-
-def alerts_without_leader(
-    alerts: Iterable[PagingAlert], holder: str, why: str, after_s: float
-) -> list[PagingAlert]:
-    """Return the alerts of a standby controller that cannot lead and knows of no leader: the missing leader, and the unhandled
-    incidents.
-    """
-    if why == LEFT_BEHIND:
-        sentence = f"Controller {holder} has come back, but {why}."
-        return [
-            alert_for_condition(
-                Condition(
-                    code="left-by-detach",
-                    severity=Severity.PAGE,
-                    summary="A controller still uses the old store after `failover store detach`",
-                    sentence=sentence,
-                )
-            )
-        ]
-    condition = Condition(
-        code="no-controller",
-        severity=Severity.PAGE,
-        summary="No controller is the leader",
-        sentence=f"Controller {holder} cannot become the leader, and knows of no other leader: {why}. Failover is not possible until there is a leader.",
-    )
-    runbook = "store-without-quorum" if "etcd" in why else condition.kind.runbook
-    unhandled = ("Automation cannot fail over any application, because no controller is the leader.",)
-    incidents = (one for one in alerts if one.code == INCIDENT)
-    return [
-        replace(alert_for_condition(condition), begins_after_s=after_s, runbook=runbook),
-        *(replace(one, details=unhandled, commands=("failover status",)) for one in incidents),
-    ]
 
 
 def _limit_per_code(alerts: Sequence[PagingAlert], opened: set[str]) -> Iterator[PagingAlert]:

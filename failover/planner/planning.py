@@ -23,7 +23,6 @@ from failover.planner.databases.leaving import plan_with_followers
 from failover.planner.databases.parts import with_databases
 from failover.planner.databases.together import sort_by_dependencies
 from failover.planner.desired.missing_workloads import with_missing_workloads
-from failover.planner.explain import totals
 from failover.planner.failback.shared_capacity import plan_failbacks
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.connections import with_connection_drain
@@ -46,6 +45,7 @@ from failover.planner.steps.assumptions import assumptions_of, steady_sources
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.steps.shed import renumber_shed_steps
 from failover.planner.steps.split import split_large_steps
+from failover.planner.summary import summarize_plan
 from failover.planner.target.baseline_recording import baseline_rows
 from failover.planner.target.lost_moves import stranded_writers
 from failover.planner.together.groups import published_in
@@ -439,7 +439,7 @@ def _assemble(
         verdicts=verdicts,
         applications=applications,
         steps=steps,
-        reasons=_reasons(fleet, parts, refusals),
+        reasons=summarize_plan(fleet, parts, refusals),
         assumptions=assumptions_of(
             fleet.policy.generation, verdicts, steps, steady_sources(fleet.sources, request.failing_percent)
         ),
@@ -458,60 +458,3 @@ def _assemble(
             if kind is VerdictKind.UNKNOWN and name in fleet.verdicts and fleet.verdicts[name].serves
         ),
     )
-
-
-def _left_out_reasons(parts: list[ApplicationSteps]) -> tuple[str, ...]:
-    """One sentence for each application that is left out, with the reason."""
-    return tuple(
-        f"{part.plan.application} is left out: {part.plan.left_out}"
-        for part in parts
-        if part.plan.left_out is not None
-    )
-
-
-def _reasons(
-    fleet: FleetView, parts: list[ApplicationSteps], refusals: tuple[Refusal, ...]
-) -> tuple[str, ...]:
-    """Returns the sentences that summarize the plan for people."""
-    request = fleet.request
-    word = "assumed to be" if request.assume_down else "is"
-    sources = ", ".join(f"{cluster} {word} {fleet.kind(cluster)}" for cluster in sorted(fleet.sources))
-    reasons = [f"{request.run_kind} of {request.domain}: {sources or 'no clusters'}"]
-    if request.failing_percent < 100:
-        reasons.append(
-            f"these clusters fail again and again: {request.failing_percent} % of the requests to them fail"
-        )
-    if request.run_kind is RunKind.REBALANCE:
-        moves = request.moves or fleet.policy.guards.rebalance_moves
-        reasons = [f"rebalance of {request.domain}: at most {moves} replicas may move"]
-    if request.run_kind.about_applications:
-        return (*_left_out_reasons(parts), *(refusal.sentence for refusal in refusals))
-    if request.run_kind is not RunKind.FAILBACK:
-        headroom = fleet.policy.fleet.headroom_percent
-        reasons.append(f"{headroom:g} % of each cluster's free capacity stays unused (headroom)")
-    reasons += [refusal.sentence for refusal in refusals]
-    if not parts:
-        return (
-            *reasons,
-            *(
-                ()
-                if refusals
-                else ("no application runs in these clusters or has a DNS record that points to them",)
-            ),
-        )
-    acting = [part.plan for part in parts if part.plan.left_out is None]
-    reasons.append(totals(request.run_kind, [part.plan for part in parts]))
-    shed = [row for part in acting for row in part.sheds if row.after < row.before]
-    if shed:
-        given = sum(row.before - row.after for row in shed)
-        owners = ", ".join(sorted({str(row.owner) for row in shed}))
-        reasons.append(
-            f"{given} replicas of lower-priority applications are stopped to free capacity: {owners}"
-        )
-    unplaced = sum(part.unplaced for part in acting)
-    if unplaced:
-        reasons.append(f"{unplaced} replicas cannot be replaced")
-    reasons += [
-        f"{part.plan.application} is left out: {part.plan.left_out}" for part in parts if part.plan.left_out
-    ]
-    return tuple(reasons)

@@ -10,7 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from failover.model.fitness import CLUSTER, DATABASE, NOTIFIER, ZONE
 from failover.model.text import capitalised, join_abbreviated
 from failover.status.condition import DEFAULT, Condition, Severity
-from failover.status.document import ControllerRow, LackRow, Status
+from failover.status.controller_rows import ControllerRow, LackRow
+from failover.status.document import Status
 
 DEPENDENCY_KINDS = (ZONE, CLUSTER, DATABASE, NOTIFIER)
 

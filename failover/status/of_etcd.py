@@ -5,7 +5,8 @@ from collections.abc import Iterator, Sequence
 from failover.model.store_member import LEFT_BEHIND
 from failover.model.text import capitalised, short_duration
 from failover.status.condition import DEFAULT, Condition, Rank
-from failover.status.document import EtcdMemberRow, Status
+from failover.status.controller_rows import EtcdMemberRow
+from failover.status.document import Status
 from failover.status.of_space import QUOTA_REMEDY, quota_of
 
 RUNBOOK = "runbooks/store-without-quorum.md"

@@ -277,15 +277,7 @@ def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
         domain, name = move["domain"], move["domain"].replace("/", " ")
         if domain in returning or not serving.issuperset(move["clusters"]):
             continue
-        summary = f"{name} was {MOVED[move['run_kind']]} {ago(move['since'], now)} ago"
-        summary += _undrained_clause(status, move)
-        stops = ""
-        if kept := move.get("keep_running"):
-            summary = (
-                f"{name} was drained of its traffic {ago(move['since'], now)} ago, and keeps "
-                f"running the replicas of {join_abbreviated(kept)}"
-            )
-            stops = f", and `failover drain {domain}` stops the replicas that still run in {name}"
+        summary, stops = _describe_move(status, move, now)
         waits, _ = failback_wait_reason(status, domain, now, may_ack=False)
         failback = f"{waits}{', ' if waits else ''}`failover failback {domain}`"
         if move.get("used_again"):
@@ -340,13 +332,31 @@ def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
         )
     for domain, sentence in back.items():
         if domain not in returning:
-            sentence, commands = (
-                f"{sentence}. To move traffic back to {domain.replace('/', ' ')}:",
-                (f"failover failback {domain}",),
-            )
-            yield Condition.of(
-                "returned", domain, sentence=sentence, commands=commands, summary="", rank=Rank.NONE
-            )
+            yield _recovered_condition(domain, sentence)
+
+
+def _describe_move(status: Status, move: MoveRow, now: float) -> tuple[str, str]:
+    """Returns a summary of the move, and a clause on how to stop the replicas that it left running ("" if there are none)."""
+    domain, name = move["domain"], move["domain"].replace("/", " ")
+    summary = f"{name} was {MOVED[move['run_kind']]} {ago(move['since'], now)} ago"
+    summary += _undrained_clause(status, move)
+    stops = ""
+    if kept := move.get("keep_running"):
+        summary = (
+            f"{name} was drained of its traffic {ago(move['since'], now)} ago, and keeps "
+            f"running the replicas of {join_abbreviated(kept)}"
+        )
+        stops = f", and `failover drain {domain}` stops the replicas that still run in {name}"
+    return summary, stops
+
+
+def _recovered_condition(domain: str, sentence: str) -> Condition:
+    """Returns the condition that suggests a failback to the domain. `sentence` describes its recovery."""
+    sentence, commands = (
+        f"{sentence}. To move traffic back to {domain.replace('/', ' ')}:",
+        (f"failover failback {domain}",),
+    )
+    return Condition.of("returned", domain, sentence=sentence, commands=commands, summary="", rank=Rank.NONE)
 
 
 def _undrained_clause(status: Status, move: MoveRow) -> str:

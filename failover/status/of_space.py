@@ -5,7 +5,8 @@ from collections.abc import Iterator, Mapping
 from failover.model.store_space import Fullness, Space, quota_space
 from failover.model.text import capitalised, join_abbreviated
 from failover.status.condition import Condition, Severity
-from failover.status.document import EtcdMemberRow, Status
+from failover.status.controller_rows import EtcdMemberRow
+from failover.status.document import Status
 
 VOLUME_REMEDY = (
     "Enlarge the volume; in a cluster it is the PersistentVolumeClaim "

@@ -9,8 +9,9 @@ from statistics import quantiles
 
 from failover.dashboard.source import StoreSource
 from failover.lab.faults import switch
+from failover.lab.simulation.fault_schedule import ScheduledFault, schedule_of
 from failover.lab.simulation.fleet import shape_of
-from failover.lab.simulation.player import ScheduledFault, play, schedule_of
+from failover.lab.simulation.player import play
 from failover.lab.virtual import run_virtual
 from failover.model.policy import Mode
 from failover.model.timing import Timing

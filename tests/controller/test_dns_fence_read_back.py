@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from failover.controller.runs.record_steps import _read_back_outcome, _was_resent
+from failover.controller.runs.record_comparison import read_back_outcome, was_resent
 from failover.lab.virtual import run_virtual
 from failover.model.changes import EffectResult, Intent, RecordsChange
 from failover.model.ids import ApplicationName, Epoch, IntentId, RunId, StepId, ZoneName
@@ -81,7 +81,7 @@ def test_a_lost_answer_is_settled_by_the_fence(
     held: RecordSet, fence: FenceRecord | None, landed: bool, says: str
 ) -> None:
     state = ZoneState(zone=ZONE, record_sets=(held,), fences=(fence,) if fence else ())
-    found, note = _read_back_outcome(intent(), STEP, state)
+    found, note = read_back_outcome(intent(), STEP, state)
     assert found is landed
     assert re.search(says, note)
 
@@ -98,7 +98,7 @@ def test_a_fence_that_an_earlier_part_of_the_run_left_proves_nothing_of_the_next
     change: RecordChange, held: RecordSet, landed: bool
 ) -> None:
     state = ZoneState(zone=ZONE, record_sets=(held,), fences=(OURS,))
-    found, _ = _read_back_outcome(intent(change, fence_before=OURS), STEP, state)
+    found, _ = read_back_outcome(intent(change, fence_before=OURS), STEP, state)
     assert found is landed
 
 
@@ -107,7 +107,7 @@ def test_raising_the_fence_over_equal_records_is_not_yet_a_change_made_once_more
     raised = intent(same, fence_before=replace(OURS, plan="plan-1", epoch=Epoch(1)))
     again = intent(same, fence_before=OURS)
     run = runs_progress(raised), runs_progress(again), runs_progress(intent(fence_before=OURS))
-    assert [_was_resent(item) for item in run] == [False, True, False]
+    assert [was_resent(item) for item in run] == [False, True, False]
 
 
 def runs_progress(sent: Intent) -> StepProgress:
@@ -214,6 +214,6 @@ def test_a_change_that_an_abort_leaves_behind_cannot_land_afterwards(lost: int) 
 def test_raising_a_fence_over_what_stands_is_read_back_as_no_change() -> None:
     kept = RecordChange(before=ALL, after=ALL)
     state = ZoneState(zone=ZONE, record_sets=(ALL,), fences=(OURS,))
-    landed, note = _read_back_outcome(intent(kept, fence_before=replace(OURS, epoch=Epoch(1))), STEP, state)
+    landed, note = read_back_outcome(intent(kept, fence_before=replace(OURS, epoch=Epoch(1))), STEP, state)
     assert not landed
     assert "only to block" in note

@@ -16,7 +16,8 @@ from failover.kube.fence import FENCE_NAME
 from failover.kube.permissions.rbac import fence_policy, manifest
 from failover.kube.workloads.objects import autoscaler_path, object_path
 from failover.lab.certificates import write_certificates
-from failover.lab.fakes.cluster import ClusterWorld, InMemoryCluster
+from failover.lab.fakes.cluster import InMemoryCluster
+from failover.lab.fakes.cluster_world import ClusterWorld
 from failover.lab.fakes.objects import parse_api_path
 from failover.lab.kubeapi.access import ALLOW_ALL_RULES, TokenTable
 from failover.lab.kubeapi.kubelets import Kubelets

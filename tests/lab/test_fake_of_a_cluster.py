@@ -1,7 +1,7 @@
 """The fake of a cluster puts whole replicas on nodes."""
 
 from failover.controller.clock import SystemClock
-from failover.lab.fakes.cluster import ClusterWorld
+from failover.lab.fakes.cluster_world import ClusterWorld
 from failover.model.policy import WorkloadRef
 from failover.model.resources import Resources
 

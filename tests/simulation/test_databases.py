@@ -9,6 +9,7 @@ import pytest
 from failover.lab.fakes.database import Write
 from failover.lab.simulation import coverage, trace
 from failover.lab.simulation.databases.policy import with_database
+from failover.lab.simulation.fault_schedule import schedule_of
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.faults.controllers import kill_at
 from failover.lab.simulation.faults.databases import match_nth_move_event
@@ -16,7 +17,6 @@ from failover.lab.simulation.fleet import DATABASE_SEEDS, SHAPES, WITH_DATABASE,
 from failover.lab.simulation.oracles import DATABASE_ORACLES
 from failover.lab.simulation.oracles.base import OracleDispatcher, Runs
 from failover.lab.simulation.oracles.databases import DatabaseIsWhole, NothingIsErased
-from failover.lab.simulation.player import schedule_of
 from failover.lab.simulation.sweep import Sweep
 from failover.lab.simulation.waiting import wait_until_healthy
 from failover.lab.simulation.world import SimulatedWorld

@@ -5,9 +5,10 @@ import pytest
 from failover.kube.connection import transport
 from failover.lab.fakes.cluster import InMemoryCluster
 from failover.lab.simulation import simulated_ports
+from failover.lab.simulation.fault_schedule import ScheduledFault
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.fleet import SHAPES, WEB, ZONE
-from failover.lab.simulation.player import ScheduledFault, play
+from failover.lab.simulation.player import play
 from failover.lab.simulation.simulated_ports import SimClusterPort
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.changes import RaiseFence, ScaleChange

@@ -5,8 +5,9 @@ import asyncio
 import pytest
 
 from failover.lab.simulation.controller_processes import SimProcess
+from failover.lab.simulation.fault_schedule import ScheduledFault
 from failover.lab.simulation.fleet import SHAPES, WEB, ZONE
-from failover.lab.simulation.player import ScheduledFault, play
+from failover.lab.simulation.player import play
 from failover.lab.simulation.simulated_ports import SimClusterPort, SimZonePort
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.errors import OutcomeUnknown, Unavailable

@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from failover.lab.simulation.fault_schedule import ScheduledFault, schedule_of
 from failover.lab.simulation.judge import rules
 from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
-from failover.lab.simulation.player import Result, ScheduledFault, play, schedule_of
+from failover.lab.simulation.player import Result, play
 from failover.lab.simulation.saved_seed import read_saved_seed
 from tests.simulation.mutants.catalog import MUTANTS, hunt
 

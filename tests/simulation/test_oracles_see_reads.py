@@ -5,6 +5,7 @@ import inspect
 import pytest
 
 from failover.lab.simulation import player, trace
+from failover.lab.simulation.fault_schedule import ScheduledFault
 from failover.lab.simulation.oracles import ORACLES
 from failover.lab.simulation.oracles.base import Oracle, OracleDispatcher
 from failover.lab.simulation.oracles.freeze_and_warm_up import WarmUpFirst
@@ -57,7 +58,7 @@ def test_a_read_changes_no_oracle_that_does_not_ask_for_it(monkeypatch: pytest.M
 
     monkeypatch.setattr(player, "OracleDispatcher", TellsAll)
     schedule = [
-        player.ScheduledFault(number=number, fault=fault, at=at, seconds=seconds)
+        ScheduledFault(number=number, fault=fault, at=at, seconds=seconds)
         for number, (fault, at, seconds) in enumerate(STORY)
     ]
     assert set(player.play(SEED_WITH_MANIFESTS, schedule).faults) == {fault for fault, _, _ in STORY}

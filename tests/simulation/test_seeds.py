@@ -11,11 +11,12 @@ import pytest
 
 from failover.execution.guards.rules import RULES
 from failover.lab.simulation import coverage
+from failover.lab.simulation.fault_schedule import schedule_of
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.faults.registry import drawn_faults, faults_of
 from failover.lab.simulation.fleet import SHAPES, TRAITS, shape_of
 from failover.lab.simulation.oracles import ORACLES
-from failover.lab.simulation.player import MIN_DURATION_S, play, schedule_of
+from failover.lab.simulation.player import MIN_DURATION_S, play
 from failover.lab.simulation.saved_seed import (
     SavedSeedError,
     read_saved_seed,

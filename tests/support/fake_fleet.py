@@ -11,7 +11,8 @@ from failover.controller.assembly import Host, assemble
 from failover.controller.clock import InlineCompute
 from failover.controller.pace import Pace
 from failover.controller.ports import ApiAddress, Identity, Ports
-from failover.lab.fakes.cluster import ClusterWorld, InMemoryCluster
+from failover.lab.fakes.cluster import InMemoryCluster
+from failover.lab.fakes.cluster_world import ClusterWorld
 from failover.lab.fakes.database import DatabaseWorld, InMemoryDatabaseDriver
 from failover.lab.fakes.receivers import Receivers
 from failover.lab.fakes.resolver import InMemoryResolver

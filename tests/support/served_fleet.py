@@ -19,7 +19,7 @@ from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.connection.config import ClusterConfig
 from failover.kube.connection.transport import ApiResponse, BeforeSend
 from failover.kube.workloads import scaled_objects as keda
-from failover.lab.fakes.cluster import ClusterWorld
+from failover.lab.fakes.cluster_world import ClusterWorld
 from failover.lab.kubeapi.access import ALLOW_ALL_RULES, TokenTable
 from failover.lab.kubeapi.kinds import CRD_KIND, Kind
 from failover.lab.kubeapi.kubelets import Kubelets

@@ -1,23 +1,15 @@
 """Follows a run: shows its progress until it ends, halts, or loses its controller."""
 
-from typing import TYPE_CHECKING, Any
-
-from failover.cli import exit_codes
-from failover.cli.render import print_message
-from failover.cli.views.outcome import OUTCOME_PREFIXES, Row, print_outcome
-
-if TYPE_CHECKING:
-    from failover.model.ports import StoreReader
-
-
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from failover.cli import clock
+from failover.cli import clock, exit_codes
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.render import print_message
 from failover.cli.views.journal_text import JournalFormatter
+from failover.cli.views.outcome import OUTCOME_PREFIXES, Row, print_outcome
 
 if TYPE_CHECKING:
     from failover.model.ports import StoreReader

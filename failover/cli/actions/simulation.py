@@ -157,7 +157,8 @@ def _play_seed(
     hours: float,
     output: render.Format,
 ) -> int:
-    from failover.lab.simulation.player import play, schedule_of
+    from failover.lab.simulation.fault_schedule import schedule_of
+    from failover.lab.simulation.player import play
 
     result = play(
         seed, schedule_of(seed, only=faults), least_s=_min_duration_s(hours), only=faults, tell=True

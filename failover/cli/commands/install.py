@@ -55,56 +55,74 @@ RestoreOverrides = Annotated[
         "Restart controllers despite an unhandled outage (outage) or a run in progress (open-run).",
     ),
 ]
+Images = Annotated[
+    list[str] | None,
+    _option(
+        "--image",
+        "[CLUSTER=]IMAGE",
+        "Container image; a new image starts an upgrade. Default: the running image.",
+    ),
+]
+NodeAddresses = Annotated[
+    list[str] | None,
+    _option(
+        "--address",
+        "CLUSTER=HOST",
+        "Node address at which the controller is reached, in a cluster without load balancers.",
+    ),
+]
+HelmValues = Annotated[
+    list[str] | None,
+    _option(
+        "--values",
+        "[CLUSTER=]FILE",
+        "Helm values for the chart. Later installs reuse them until you pass new ones.",
+    ),
+]
+ExternalVantages = Annotated[
+    list[str] | None,
+    _option("--vantage", "NAME", "Add an external vantage, and print its systemd unit."),
+]
+ReferenceAddresses = Annotated[
+    list[str] | None,
+    _option(
+        "--reference",
+        "ADDRESS[:PORT]",
+        "An address outside your regions that vantages probe to check their own network. Pass two such addresses.",
+    ),
+]
+NewCa = Annotated[
+    bool,
+    typer.Option(
+        "--new-ca",
+        help="Create a new CA and renew the certificates with it. Use this if the old CA's key is lost.",
+    ),
+]
+PrintTo = Annotated[
+    Path | None,
+    _option("--print", "DIR", "Write Helm values and manifests to this directory, and change nothing."),
+]
+GitOps = Annotated[
+    bool,
+    typer.Option(
+        "--gitops",
+        help="Use this if your GitOps tool applies the output of --print. The command "
+        "then performs only the other installation steps.",
+    ),
+]
 
 
 @app.command(rich_help_panel=SETUP_PANEL)
 def install(
     context: ControllerContexts = None,
-    image: Annotated[
-        list[str] | None,
-        _option(
-            "--image",
-            "[CLUSTER=]IMAGE",
-            "Container image; a new image starts an upgrade. Default: the running image.",
-        ),
-    ] = None,
-    address: Annotated[
-        list[str] | None,
-        _option(
-            "--address",
-            "CLUSTER=HOST",
-            "Node address at which the controller is reached, in a cluster without load balancers.",
-        ),
-    ] = None,
-    values: Annotated[
-        list[str] | None,
-        _option(
-            "--values",
-            "[CLUSTER=]FILE",
-            "Helm values for the chart. Later installs reuse them until you pass new ones.",
-        ),
-    ] = None,
-    vantage: Annotated[
-        list[str] | None,
-        _option("--vantage", "NAME", "Add an external vantage, and print its systemd unit."),
-    ] = None,
-    reference: Annotated[
-        list[str] | None,
-        _option(
-            "--reference",
-            "ADDRESS[:PORT]",
-            "An address outside your regions that vantages probe to check their own network. Pass two such addresses.",
-        ),
-    ] = None,
+    image: Images = None,
+    address: NodeAddresses = None,
+    values: HelmValues = None,
+    vantage: ExternalVantages = None,
+    reference: ReferenceAddresses = None,
     admin: Annotated[str, _option("--admin", "NAME", "Name of the first admin user.")] = "admin",
     renew: Annotated[bool, typer.Option("--renew", help="Replace the certificates.")] = False,
-    new_ca: Annotated[
-        bool,
-        typer.Option(
-            "--new-ca",
-            help="Create a new CA and renew the certificates with it. Use this if the old CA's key is lost.",
-        ),
-    ] = False,
+    new_ca: NewCa = False,
     replace: Annotated[
         str, _option("--replace", "CLUSTER", "Replace a permanently lost controller and etcd member.")
     ] = "",
@@ -113,18 +131,8 @@ def install(
     no_backup: NoBackup = False,
     older_file: OlderFiles = None,
     override: RestoreOverrides = None,
-    print_to: Annotated[
-        Path | None,
-        _option("--print", "DIR", "Write Helm values and manifests to this directory, and change nothing."),
-    ] = None,
-    gitops: Annotated[
-        bool,
-        typer.Option(
-            "--gitops",
-            help="Use this if your GitOps tool applies the output of --print. The command "
-            "then performs only the other installation steps.",
-        ),
-    ] = False,
+    print_to: PrintTo = None,
+    gitops: GitOps = False,
     timeout: Annotated[
         int, typer.Option("--timeout", metavar="SECONDS", min=1, help="Timeout for each step that waits.")
     ] = 300,

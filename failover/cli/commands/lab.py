@@ -38,57 +38,65 @@ def lab_run(
     )
 
 
+DnsProviders = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--dns",
+        metavar="PROVIDER",
+        help="DNS provider: rfc2136 (default), route53, clouddns, cloudflare or azure. Repeat to use several.",
+    ),
+]
+WeightedRecords = Annotated[
+    bool,
+    typer.Option(
+        "--weights",
+        help="Use weighted DNS records. With route53, also set `prepare: true`, so that you can try `dns prepare`.",
+    ),
+]
+SteeredRecords = Annotated[
+    bool,
+    typer.Option(
+        "--steer",
+        help="Create DNS records, weighted 50/30/20, as if another tool owned them, to try `steer: "
+        "true`. They are aliases at route53, and addresses at clouddns.",
+    ),
+]
+ControllerCount = Annotated[
+    int | None,
+    typer.Option(
+        "--controllers",
+        help="Number of controllers: 1, or 3 (one per region) with `--store etcd`.",
+        show_default=False,
+    ),
+]
+StoreKind = Annotated[
+    str,
+    typer.Option(
+        "--store", metavar="KIND", help="State store: sqlite, or etcd (one etcd member per region)."
+    ),
+]
+VantageCount = Annotated[
+    int,
+    typer.Option(
+        "--vantages",
+        help="Number of vantages: 5 or 3. Choosing 3 requires `--store etcd`; only the "
+        "controllers then probe, as after `failover install`.",
+    ),
+]
+
+
 @lab_app.command("up")
 def lab_up(
     directory: Annotated[Path, typer.Argument(metavar="DIRECTORY")] = Path("failover-lab"),
     controller: Annotated[
         bool, typer.Option("--controller/--no-controller", help="Also run the controller.")
     ] = True,
-    dns: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--dns",
-            metavar="PROVIDER",
-            help="DNS provider: rfc2136 (default), route53, clouddns, cloudflare or azure. Repeat to use several.",
-        ),
-    ] = None,
-    weights: Annotated[
-        bool,
-        typer.Option(
-            "--weights",
-            help="Use weighted DNS records. With route53, also set `prepare: true`, so that you can try `dns prepare`.",
-        ),
-    ] = False,
-    steer: Annotated[
-        bool,
-        typer.Option(
-            "--steer",
-            help="Create DNS records, weighted 50/30/20, as if another tool owned them, to try `steer: "
-            "true`. They are aliases at route53, and addresses at clouddns.",
-        ),
-    ] = False,
-    controllers: Annotated[
-        int | None,
-        typer.Option(
-            "--controllers",
-            help="Number of controllers: 1, or 3 (one per region) with `--store etcd`.",
-            show_default=False,
-        ),
-    ] = None,
-    store: Annotated[
-        str,
-        typer.Option(
-            "--store", metavar="KIND", help="State store: sqlite, or etcd (one etcd member per region)."
-        ),
-    ] = "sqlite",
-    vantages: Annotated[
-        int,
-        typer.Option(
-            "--vantages",
-            help="Number of vantages: 5 or 3. Choosing 3 requires `--store etcd`; only the "
-            "controllers then probe, as after `failover install`.",
-        ),
-    ] = 5,
+    dns: DnsProviders = None,
+    weights: WeightedRecords = False,
+    steer: SteeredRecords = False,
+    controllers: ControllerCount = None,
+    store: StoreKind = "sqlite",
+    vantages: VantageCount = 5,
     distance: Annotated[
         str,
         typer.Option("--distance", metavar="TIME", help="Round-trip time between etcd members, e.g. 80ms."),

@@ -35,6 +35,7 @@ from failover.cli.install.images import check_image_names, choose_images, etcd_i
 from failover.cli.install.inside import how_to_open
 from failover.cli.install.lock import locked
 from failover.cli.install.options import InstallOptions
+from failover.cli.install.planned_changes import planned_changes
 from failover.cli.install.pods import refused_pods, try_images
 from failover.cli.install.printing import print_values
 from failover.cli.install.record import (
@@ -44,13 +45,12 @@ from failover.cli.install.record import (
     uninstall_command,
     write_record,
 )
-from failover.cli.install.rollout import Rollout, moved_controllers, needs_helm_upgrade
+from failover.cli.install.rollout import Rollout, needs_helm_upgrade
 from failover.cli.install.services import make_services
-from failover.cli.install.site import Site, host_and_port
+from failover.cli.install.site import host_and_port
 from failover.cli.install.storage import (
     changed_claims,
     enlarge_volumes,
-    growing_volumes,
     has_only_unbound_claims,
     pending_resizes,
 )
@@ -226,7 +226,12 @@ class Installer:
 
     def _show_plan(self) -> bool:
         """Print the plan, and return whether anything would change."""
-        news = {one: self._planned_changes(one) for one in self._layout.sites}
+        news = {
+            one: planned_changes(
+                one, self._layout, self._wanted, self._credentials, self._files, restores=bool(self._restored)
+            )
+            for one in self._layout.sites
+        }
         own = [f"{image} in {name}" for name, image in self._own_images().items()]
         render.line(f"Fleet {self._fleet}, image {', '.join(filter(None, (self._common_image(), *own)))}")
         for sentence in etcd_image_sentences(self._layout.sites):
@@ -289,40 +294,6 @@ class Installer:
 
     def _common_image(self) -> str:
         return next((one.values["image"] for one in self._layout.sites if not one.values.get("ownImage")), "")
-
-    def _planned_changes(self, site: Site) -> list[str]:
-        before = site.installed
-        if not any(map(site.workload, site.parts)) and site.parts:
-            found = ["install"]
-        else:
-            found = (
-                []
-                if self._wanted.gitops or not needs_helm_upgrade(site)
-                else [
-                    f"upgrade from {before['image']}"
-                    if before.get("image", site.values["image"]) != site.values["image"]
-                    else "new values"
-                ]
-            )
-            found += self._credentials.news(site) or (["restart"] if site.outdated_pods() else [])
-        if self._restored and site.controller:
-            found.append("restore")
-        elif not self._wanted.gitops:
-            found += (f"{part}'s volume grows to {size}" for part, size in growing_volumes(site).items())
-        if site in moved_controllers(self._layout):
-            found.append("new address")
-        if lacking := files.undelivered_files(site, self._files):
-            found.append(f"gets {join_abbreviated(lacking)}")
-        joins = (
-            self._wanted.replace
-            and "etcd" in site.parts
-            and site.name not in set(self._layout.earlier) - {self._wanted.replace}
-        )
-        return (
-            [*found, f"replaces {self._wanted.replace}, with empty volumes"]
-            if joins and not site.runs("etcd")
-            else found
-        )
 
     def _warnings(self) -> Iterator[str]:
         if len(controllers := self._layout.controllers) == 1:

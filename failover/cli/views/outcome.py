@@ -3,14 +3,11 @@
 If some changes were not made, the last line names them, and the command to run next.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from failover.cli import exit_codes
 from failover.cli.render import print_message
 from failover.execution.guards.rules import unexplained_overrides
-
-if TYPE_CHECKING:
-    pass
 
 Row = dict[str, Any]
 

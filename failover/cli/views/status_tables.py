@@ -17,7 +17,8 @@ from failover.model.user import User
 from failover.status import drill_texts
 from failover.status.condition import Condition, Rank, Shown
 from failover.status.conditions import conditions_of
-from failover.status.document import ClusterRow, EtcdMemberRow, RunRow, ScheduleRow, Status
+from failover.status.controller_rows import EtcdMemberRow
+from failover.status.document import ClusterRow, RunRow, ScheduleRow, Status
 from failover.status.headline import headline_of
 from failover.status.of_automation import reason_suffix, stale_sentence
 from failover.status.off_target import format_ready_and_target

@@ -24,32 +24,7 @@ def show(found: dict[str, Any], output: render.Format) -> int:
 
 def _show(found: dict[str, Any], *, wide: bool) -> None:
     """Print the table of assumed losses, then the warnings and the objectives that would be missed."""
-    rows = [
-        [
-            " + ".join(item["domains"]),
-            "uncertain" if item["survives"] and item.get("uncertain") else ANSWERS[item["survives"]],
-            item["lost"],
-            item["replaced"],
-            item["waiting"] or "-",
-            item["unplaced"] or "-",
-            item["shed"] or "-",
-            f"{item['headroom_percent']:g} % {item['tightest']}" if item["tightest"] else "-",
-            _format_shortages(item["short"], wide=wide),
-        ]
-        for item in found["outcomes"]
-    ]
-    headings = [
-        "IF LOST",
-        "SURVIVES",
-        "LOST",
-        "REPLACED",
-        "BY OPERATOR",
-        "UNPLACED",
-        "SHED",
-        "HEADROOM",
-        "MISSING REPLICAS",
-    ]
-    render.table(headings, rows, optional=("HEADROOM", "BY OPERATOR", "SHED"), wide=wide)
+    _show_losses(found["outcomes"], wide=wide)
     _show_clients(found["outcomes"], wide=wide)
     doubts = dict.fromkeys(one for item in found["outcomes"] for one in item.get("uncertain", ()))
     for sentence in (*(f"uncertain: {one}" for one in doubts), *found.get("notes", ())):
@@ -103,6 +78,36 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
             + (", subject to the uncertainties above" if doubts else "")
             + ("" if all_well else "; the policy does not require surviving the losses marked NO or unknown")
         )
+
+
+def _show_losses(outcomes: list[dict[str, Any]], *, wide: bool) -> None:
+    """Print a table with one row for each assumed loss."""
+    rows = [
+        [
+            " + ".join(item["domains"]),
+            "uncertain" if item["survives"] and item.get("uncertain") else ANSWERS[item["survives"]],
+            item["lost"],
+            item["replaced"],
+            item["waiting"] or "-",
+            item["unplaced"] or "-",
+            item["shed"] or "-",
+            f"{item['headroom_percent']:g} % {item['tightest']}" if item["tightest"] else "-",
+            _format_shortages(item["short"], wide=wide),
+        ]
+        for item in outcomes
+    ]
+    headings = [
+        "IF LOST",
+        "SURVIVES",
+        "LOST",
+        "REPLACED",
+        "BY OPERATOR",
+        "UNPLACED",
+        "SHED",
+        "HEADROOM",
+        "MISSING REPLICAS",
+    ]
+    render.table(headings, rows, optional=("HEADROOM", "BY OPERATOR", "SHED"), wide=wide)
 
 
 def _show_clients(outcomes: list[dict[str, Any]], *, wide: bool) -> None:

@@ -11,9 +11,10 @@ import asyncio
 import json
 from collections.abc import Callable
 from contextlib import AsyncExitStack
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
+from failover.controller.decisions.checked_plan import CheckedPlan, expected_outcome, store_space_refusals
 from failover.controller.decisions.conflicting_runs import (
     describe_intervening_run,
     with_last_run,
@@ -31,7 +32,7 @@ from failover.controller.decisions.deploying import (
 )
 from failover.controller.decisions.hold_commands import find_domain
 from failover.controller.decisions.leaving import leave
-from failover.controller.decisions.missing_permissions import DeployPermissions, check_deploy_permissions
+from failover.controller.decisions.missing_permissions import check_deploy_permissions
 from failover.controller.decisions.open_run import open_run
 from failover.controller.decisions.override_hints import (
     OverrideHint,
@@ -64,12 +65,11 @@ from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import require_secrets
 from failover.controller.state.unanswered_objects import read_back_unanswered
 from failover.controller.status.rto_estimates import estimate_rtos
-from failover.controller.status.run_rows import outcome_row
 from failover.controller.status.survivability import survivability_row
 from failover.controller.watches.object_watch import read_target_objects
 from failover.execution.guards.admission import check_applications, check_run, is_automatic, with_overridden
 from failover.execution.guards.rules import override_error, refuse
-from failover.execution.runs.outcome import differs, outcome_of
+from failover.execution.runs.outcome import differs
 from failover.execution.runs.step_gate import is_superseded
 from failover.model import api
 from failover.model.codec import DecodeError, from_plain, to_plain
@@ -84,34 +84,6 @@ from failover.model.text import one_line
 from failover.model.verdict import Judgement
 from failover.planner import blast_radius, check_assumptions
 from failover.planner import plan as make_plan
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class CheckedPlan:
-    """A plan together with the result of checking it against the safety rules.
-
-    `asked` holds fresh probe results of the plan's source clusters, and `rights` the check of a deploy's Kubernetes
-    permissions. `command` is the command line that would override the refusals, or "". `also_overridden` explains the rules
-    that this command line overrides beyond those in `refusals`.
-    """
-
-    plan: Plan
-    refusals: tuple[Refusal, ...]
-    asked: tuple[ProbeWithResult, ...]
-    command: str
-    also_overridden: tuple[str, ...]
-    rights: DeployPermissions
-
-    def require_allowed(self) -> None:
-        """Raise Refused if any rule refuses the plan."""
-        if self.refusals:
-            raise Refused(self.refusals, command=self.command, also_overridden=self.also_overridden)
-
-
-def _store_space_refusals(context: Context, plan: Plan) -> tuple[Refusal, ...]:
-    return (
-        tuple(context.store_space.refusals()) if plan.run_kind is RunKind.DEPLOY and not plan.is_empty else ()
-    )
 
 
 class Commands:
@@ -273,7 +245,7 @@ class Commands:
             raise Refused([lacking])
         if refusals := (
             *check_run(fresh, situation, actor=caller.actor),
-            *_store_space_refusals(context, fresh),
+            *store_space_refusals(context, fresh),
         ):
             raise Refused(refusals)
         fresh = with_overridden(fresh, situation, actor=caller.actor)
@@ -349,7 +321,7 @@ class Commands:
         guards = () if plan.hypothetical else check_run(plan, situation, actor=actor)
         plan = with_last_deploy(with_overridden(plan, situation, actor=actor), context, actor)
         refusals = [*plan.refusals, *guards, *drill_conflict_refusals(context, plan, actor)]
-        refusals += () if read_only else _store_space_refusals(context, plan)
+        refusals += () if read_only else store_space_refusals(context, plan)
         if left_out and len(left_out) == len(plan.applications):
             refusals += left_out
         return with_superseding_notes(plan, (*taken, *taken_over_by(plan, context, wanted))), tuple(refusals)
@@ -407,7 +379,7 @@ class Commands:
                 }
             # Before the run opens: a large plan would hold up its first changes. `brief`: who asks has seen it.
             shown = (
-                _expected_outcome(plan, (), request)
+                expected_outcome(plan, (), request)
                 if caller.brief
                 else self._plan_response(plan, (), request)
             )
@@ -425,7 +397,7 @@ class Commands:
 
     def _plan_response(self, plan: Plan, refusals: tuple[Refusal, ...], request: api.Said) -> api.Data:
         return {
-            **_expected_outcome(plan, refusals, request),
+            **expected_outcome(plan, refusals, request),
             "plan": json.loads(plan.to_json()),
             "hash": plan.hash,
             "empty": plan.is_empty,
@@ -512,11 +484,3 @@ class Commands:
         if run.state is not RunState.HALTED and not left_running:
             raise UsageError(f"run {run.id} is {run.state}: only a halted run can be resumed")
         return await self._journal_run_command(run, caller, [RunResumed(actor=caller.actor)], state="running")
-
-
-def _expected_outcome(plan: Plan, refusals: tuple[Refusal, ...], request: api.Said) -> api.Data:
-    """The outcome of the plan if every step succeeds."""
-    of_run = tuple(one for one in refusals if not one.application)
-    refused = replace(plan, refusals=of_run) if of_run else plan
-    strict = isinstance(request, api.Planning) and request.strict
-    return {"expected_outcome": outcome_row(outcome_of(refused, strict=strict))}

@@ -21,7 +21,7 @@ from failover.model.journal import IntentRecorded
 from failover.model.permit import Permit
 from failover.model.policy import FenceMode
 from failover.model.records import FenceRecord, RecordChange, ZoneChange, ZoneState
-from failover.status.document import Fences
+from failover.status.controller_rows import Fences
 
 EVERY_S, RETRY_S = 0.5, 10.0
 DETACH_EPOCH_GAP = 1_000_000

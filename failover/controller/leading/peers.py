@@ -19,7 +19,7 @@ from failover.model.fitness import PROOF, LiveControllerState, UnusableTarget, U
 from failover.model.observation import Observation, VantageReport
 from failover.model.ports import ReplicatedStore
 from failover.model.store_space import Space
-from failover.status.document import ControllerRow
+from failover.status.controller_rows import ControllerRow
 
 VOTES_KEPT_S, ALIVE_S = 3.0, 5.0
 HANDOVER_AFTER_S = 20.0

@@ -21,7 +21,6 @@ from failover.paging.alerts import (
     INCIDENT,
     PagingAlert,
     active_alerts,
-    alerts_without_leader,
     awaiting_verdict,
     ended_by_failback,
 )
@@ -32,6 +31,7 @@ from failover.paging.outbox import (
     record_cleared_alerts,
     sendable_messages,
 )
+from failover.paging.without_leader import alerts_without_leader
 from failover.status.condition import Condition
 from failover.status.document import NotifierRow, Status
 from failover.supervision import cancel_and_wait, start_task

@@ -18,6 +18,13 @@ from failover.controller.runs.apply_changes import (
     read_back_entry,
 )
 from failover.controller.runs.ready_replicas import ReadinessReader
+from failover.controller.runs.record_comparison import (
+    read_back_outcome,
+    record_key,
+    records_match,
+    refuse_if_stale,
+    was_resent,
+)
 from failover.controller.runs.send import Effect
 from failover.controller.runs.target_checks import PAUSE_S, TargetChecks
 from failover.controller.state.backoff import Retries
@@ -34,8 +41,8 @@ from failover.model.changes import EffectResult, Intent, RecordsChange
 from failover.model.errors import TargetError
 from failover.model.fences import fence_text
 from failover.model.ids import Epoch, IntentId, RunId, StepId
-from failover.model.journal import EffectRecorded, Entry, Run, StepDone, StepFailed, StepProgress, fence_of
-from failover.model.members import Fallback, Routing
+from failover.model.journal import EffectRecorded, Entry, Run, StepDone, StepFailed, fence_of
+from failover.model.members import Fallback
 from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import RunKind
 from failover.model.ports import DNSZone, RateLimited
@@ -43,8 +50,6 @@ from failover.model.reasons import Refusal
 from failover.model.records import (
     FenceRecord,
     RecordChange,
-    RecordSet,
-    RecordType,
     ServerAnswer,
     Verification,
     ZoneChange,
@@ -103,7 +108,7 @@ class RecordSteps:
             return
         intent, step = run.steps[step.id].intent, _with_owners_edits(step, state)
         if settling and intent is not None:
-            landed, note = _read_back_outcome(intent, step, state)
+            landed, note = read_back_outcome(intent, step, state)
             if not landed and _is_final_attempt(run, step):
                 intent, note = await self._fence_abandoned_change(run, step, state, intent, note)
             if intent is not None:
@@ -111,14 +116,14 @@ class RecordSteps:
         elif self._is_already_applied(run, step, state):
             await self._record_unchanged(run, step)
         elif (
-            stale := _refuse_if_stale(step, state)
+            stale := refuse_if_stale(step, state)
             or self._refuse_if_unmanaged(step, state)
             or refuse_if_none_ready(context, run, step)
         ):
             await context.append([(run.id, StepFailed(step=step.id, refusal=stale))])
         else:
             # Record sets that are already as intended still get our fence, so that no older plan can change them later.
-            await self._change(run, step, state, again=_records_match(step, state))
+            await self._change(run, step, state, again=records_match(step, state))
 
     async def _fence_abandoned_change(
         self, run: Run, step: ChangeRecordsStep, state: ZoneState, intent: Intent, note: str
@@ -128,7 +133,7 @@ class RecordSteps:
         Returns the intent to settle and a note. The intent is None while the outcome is unknown.
         """
         epoch, standing = self._context.leadership.epoch, state.fence(step.application)
-        held = [item for change in step.changes if (item := state.find(*_key(change))) is not None]
+        held = [item for change in step.changes if (item := state.find(*record_key(change))) is not None]
         if epoch is None:
             return None, ""
         fence = self._fence(run, step, epoch)
@@ -174,8 +179,8 @@ class RecordSteps:
         if state is None or run.steps[step.id].attempts or not run.plan.run_kind.answers_loss:
             return None
         recent = self._context.now().mono - state.read_mono <= PLANNED_FROM_S
-        as_planned = all(one.before and one.before == state.find(*_key(one)) for one in step.changes)
-        return state if recent and as_planned and not _records_match(step, state) else None
+        as_planned = all(one.before and one.before == state.find(*record_key(one)) for one in step.changes)
+        return state if recent and as_planned and not records_match(step, state) else None
 
     async def _read(self, run: Run, step: ChangeRecordsStep, zone: DNSZone) -> ZoneState | None:
         """The present record sets of a step. None, after a pause, if the zone cannot be read."""
@@ -229,7 +234,7 @@ class RecordSteps:
     def _is_already_applied(self, run: Run, step: ChangeRecordsStep, state: ZoneState) -> bool:
         """Whether the records and the fence already are as this step would leave them."""
         fence, epoch = state.fence(step.application), self._context.leadership.epoch
-        if step.adopt or fence is None or epoch is None or not _records_match(step, state):
+        if step.adopt or fence is None or epoch is None or not records_match(step, state):
             return False  # an adoption writes the records again as they are
         return fence.text == FenceRecord.parse(self._fence(run, step, epoch).text).text
 
@@ -250,9 +255,9 @@ class RecordSteps:
         `whole`: include record sets that already are as intended.
         """
         changes = tuple(
-            RecordChange(before=state.find(*_key(change)), after=change.after)
+            RecordChange(before=state.find(*record_key(change)), after=change.after)
             for change in step.changes
-            if whole or not change.after.same_data(state.find(*_key(change)))
+            if whole or not change.after.same_data(state.find(*record_key(change)))
         )
         return ZoneChange(
             zone=step.zone,
@@ -277,7 +282,7 @@ class RecordSteps:
     def _refuse_if_unmanaged(self, step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
         if step.adopt or self._context.policy.zone(step.zone).adopt:
             return None
-        standing = [replace(change, before=state.find(*_key(change))) for change in step.changes]
+        standing = [replace(change, before=state.find(*record_key(change))) for change in step.changes]
         fence = state.fence(step.application)
         strange = unmanaged_record_sets(
             standing, step.zone, step.application, fence, self._context.journal.owned
@@ -318,7 +323,7 @@ class RecordSteps:
             return
         waited = (now - could_go_since(run, step)).total_seconds()
         pending = any(item.pending for item in answers)
-        if pending and waited > RESEND_AFTER_S and not _was_resent(progress):
+        if pending and waited > RESEND_AFTER_S and not was_resent(progress):
             await self._resend_stalled_change(run, step, zone, waited)
         elif any(item.lost for item in answers) and waited <= VERIFY_DEADLINE_S:
             await self._resend_lost_change(run, step, zone)
@@ -351,9 +356,9 @@ class RecordSteps:
         if state is None:
             return
         step = _with_owners_edits(step, state)
-        if stale := _refuse_if_stale(step, state):
+        if stale := refuse_if_stale(step, state):
             await context.append([(run.id, StepFailed(step=step.id, refusal=stale))])
-        elif _records_match(step, state) or run.steps[step.id].attempts >= ATTEMPTS_MAX:
+        elif records_match(step, state) or run.steps[step.id].attempts >= ATTEMPTS_MAX:
             await context.ports.clock.sleep(VERIFY_EVERY_S)
         else:
             sentence = (
@@ -370,7 +375,7 @@ class RecordSteps:
         if state is None:
             return
         step = _with_owners_edits(step, state)
-        if not _records_match(step, state):
+        if not records_match(step, state):
             # Somebody edited the records: the step fails at its deadline.
             await context.ports.clock.sleep(VERIFY_EVERY_S)
             return
@@ -387,74 +392,13 @@ def _completed(intent: Intent, effect: Effect) -> list[Entry]:
 
 def _with_owners_edits(step: ChangeRecordsStep, state: ZoneState) -> ChangeRecordsStep:
     return replace(
-        step, changes=tuple(with_owners_edits(one, state.find(*_key(one))) for one in step.changes)
+        step, changes=tuple(with_owners_edits(one, state.find(*record_key(one))) for one in step.changes)
     )
-
-
-def _records_match(step: ChangeRecordsStep, state: ZoneState) -> bool:
-    return all(change.after.same_data(state.find(*_key(change))) for change in step.changes)
-
-
-def _read_back_outcome(intent: Intent, step: ChangeRecordsStep, state: ZoneState) -> tuple[bool, str]:
-    """Whether a change whose answer was lost has landed, and how that is known.
-
-    The fence record was written in the same atomic change, so it decides. Equal record sets under another fence were written
-    by somebody else; other record sets under our fence were edited afterwards.
-    """
-    change, found = intent.change, state.fence(step.application)
-    assert isinstance(change, RecordsChange)
-    if not _changes_records(change.change) and not _records_match(step, state):
-        return (
-            False,
-            "read back: the records are not as planned, and the last write was meant only to block an abandoned change",
-        )
-    if found is None or found.text != FenceRecord.parse(change.change.fence_after.text).text:
-        equal = " the records are as intended, but" if _records_match(step, state) else ""
-        stands = (
-            "there is no fence"
-            if found is None
-            else f"the zone's fence (leader marker) was written by somebody else ({found.text})"
-        )
-        return False, f"read back:{equal} {stands}"
-    if fence_text(change.change.fence_before) == found.text:
-        # An earlier part of the run wrote the same fence, so only the record sets can tell.
-        if _changes_records(change.change) and _records_match(step, state):
-            return True, "read back: the DNS change had been applied"
-        return (
-            False,
-            (
-                "read back: the records are not as intended, so the change counts as not applied; "
-                "the zone's leader marker dates from earlier in this run"
-            ),
-        )
-    if not _records_match(step, state):
-        return (
-            True,
-            "read back: the change was applied, as this run's marker in the zone shows; the records have been edited since",
-        )
-    return True, "read back: the DNS change had been applied"
 
 
 def _is_final_attempt(run: Run, step: ChangeRecordsStep) -> bool:
     """Whether a change that has not landed will not be sent again: the run is aborted, or all attempts are used up."""
     return run.abort is not None or run.steps[step.id].attempts >= ATTEMPTS_MAX
-
-
-def _changes_records(change: ZoneChange) -> bool:
-    return not all(item.after.same_data(item.before) for item in change.changes)
-
-
-def _was_resent(progress: StepProgress) -> bool:
-    """Whether the last change only repeated an accepted one."""
-    intent = progress.intent.change if progress.intent is not None else None
-    if not isinstance(intent, RecordsChange):
-        return False
-    change, before = intent.change, intent.change.fence_before
-    return (
-        not _changes_records(change)
-        and before is not None
-        and before.plan == FenceRecord.parse(change.fence_after.text).plan
-    )
 
 
 def _not_served(
@@ -471,53 +415,3 @@ def _not_served(
         return Refusal(code="dns-not-effective", sentence=sentence, evidence=wrong)
     sentence += f"; the provider has accepted the change and may serve it later: check with `failover dns verify {step.zone}`"
     return Refusal(code="dns-pending", sentence=sentence, evidence=wrong)
-
-
-def _key(change: RecordChange) -> tuple[str, RecordType]:
-    return change.after.name, change.after.record_type
-
-
-def _refuse_if_stale(step: ChangeRecordsStep, state: ZoneState) -> Refusal | None:
-    """A refusal if a record set is neither as the plan saw it nor as the plan wants it."""
-    for change in step.changes:
-        found = state.find(*_key(change))
-        if change.after.same_data(found) or _is_partly_applied(change, found):
-            continue
-        if _values_with_weights(change.before) != _values_with_weights(found) or _routing_state(
-            change.before
-        ) != _routing_state(found):
-            return refuse(
-                "stale-plan",
-                f"{change.after.label} changed since the plan was made",
-                f"plan saw {', '.join(_values_with_weights(change.before)) or 'nothing'}",
-                f"now {', '.join(_values_with_weights(found)) or 'nothing'}",
-            )
-    return None
-
-
-def _is_partly_applied(change: RecordChange, found: RecordSet | None) -> bool:
-    """Whether each pool or routing control is in its old or new state. A provider may need a call for each, and fail between two."""
-    before, after = change.before, change.after
-    if (
-        before is None
-        or found is None
-        or found.routing is not Routing.SWITCHED
-        or found.members != after.members
-    ):
-        return False
-
-    def state(held: RecordSet, value: str) -> object:
-        return held.weight_of(value), [one for one in held.resting if one.value == value]
-
-    return all(state(found, value) in (state(before, value), state(after, value)) for value in found.values)
-
-
-def _routing_state(held: RecordSet | None) -> tuple[object, ...]:
-    return (held.members, held.resting) if held is not None else ((), ())
-
-
-def _values_with_weights(held: RecordSet | None) -> tuple[str, ...]:
-    """The values of a record set, with their weights if it has any."""
-    if held is None or not held.weights:
-        return held.values if held is not None else ()
-    return tuple(f"{value} (weight {w})" for value, w in zip(held.values, held.weights, strict=True))

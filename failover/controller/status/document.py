@@ -14,6 +14,7 @@ from typing import Any
 from failover.controller.state.context import Context
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.operator_state import OperatorState
+from failover.controller.state.starting import starting_clusters
 from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows
 from failover.controller.status.not_returned import not_returned
 from failover.controller.status.placement import placement_of, survives_row
@@ -21,7 +22,6 @@ from failover.controller.status.prepared import preparation_rows, without_prepar
 from failover.controller.status.published import published_clusters, used_again
 from failover.controller.status.records import record_row
 from failover.controller.status.run_rows import run_row
-from failover.controller.status.starting import starting_clusters
 from failover.controller.status.unserved import Unserved, has_never_answered, is_reached
 from failover.controller.status.waiting import rollout_rows, waiting_rows
 from failover.controller.status.zone_rows import zone_rows
@@ -42,6 +42,7 @@ from failover.model.time import Now
 from failover.model.verdict import Alert, Judgement, Verdict
 from failover.planner.databases.situation import NO_WRITER
 from failover.status import document as rows
+from failover.status.controller_rows import Leader
 
 STATUS_KEY = "status"
 STATUS_SCHEMA = 1
@@ -103,14 +104,7 @@ def build_status(
         "refusals": _refusal_rows(context.refusals),
         "notices": context.notices.recent(now),
         "recommendations": [_recommendation(plan) for plan in recommendations],
-        "clusters": [
-            {
-                **_cluster_row(policy, entry.name, judgement, observed, people, moves, now),
-                "unserved_since": unserved_since.get(entry.name),
-                "not_returned": not_returned(policy, entry.name, judgement, history, published),
-            }
-            for entry in policy.fleet.clusters
-        ],
+        "clusters": _cluster_rows(context, moves, published, unserved_since, now),
         "applications": [
             {
                 **_application_row(item, judgement, observed, moves, published[item.name], now),
@@ -159,7 +153,7 @@ def _moves(context: Context, away: frozenset[tuple[ClusterName, ApplicationName]
     )
 
 
-def _leader_row(context: Context) -> rows.Leader:
+def _leader_row(context: Context) -> Leader:
     leadership = context.leadership
     return {
         "holder": context.ports.identity.holder,
@@ -176,6 +170,26 @@ def _refusal_rows(refusals: Mapping[str, Iterable[Refusal]]) -> list[rows.Refusa
     Its `about` is what automation wanted to act on: `REGION`, `REGION/NAMES` of applications or clusters, or `zone/ZONE`.
     """
     return [to_plain(item) | {"about": about} for about, found in refusals.items() for item in found]
+
+
+def _cluster_rows(
+    context: Context,
+    moves: Moves,
+    published: Mapping[ApplicationName, frozenset[ClusterName]],
+    unserved_since: Mapping[ClusterName, str],
+    now: Now,
+) -> list[rows.ClusterRow]:
+    """Returns a row for each cluster. `published`: the clusters to which each application's DNS names point."""
+    policy, judgement, observed = context.policy, context.judgement, context.observed
+    people, history = context.operator_state, context.history
+    return [
+        {
+            **_cluster_row(policy, entry.name, judgement, observed, people, moves, now),
+            "unserved_since": unserved_since.get(entry.name),
+            "not_returned": not_returned(policy, entry.name, judgement, history, published),
+        }
+        for entry in policy.fleet.clusters
+    ]
 
 
 def _cluster_row(

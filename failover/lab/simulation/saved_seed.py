@@ -11,9 +11,10 @@ from pathlib import Path
 
 from failover.model.codec import DecodeError, from_plain, to_plain
 
+from .fault_schedule import ScheduledFault
 from .faults import FAULTS
 from .fleet import SHAPES
-from .player import Result, ScheduledFault, play
+from .player import Result, play
 
 BYTES_MAX = 1 << 20
 

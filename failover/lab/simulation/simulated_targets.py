@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Any, Protocol
 
 from failover.dnszones.steering.routing_records import RoutingRecord
-from failover.lab.fakes.cluster import ClusterWorld
+from failover.lab.fakes.cluster_world import ClusterWorld
 from failover.lab.fakes.objects import ObjectKey
 from failover.lab.fakes.routed_name import IsHealthy, all_healthy
 from failover.lab.fakes.zone import RecordKey, Version, ZoneWorld

@@ -13,12 +13,13 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, field
 
 from . import coverage
+from .fault_schedule import ScheduledFault, schedule_of
 from .faults.databases import LOSS, TROUBLE
 from .faults.registry import drawn_faults, faults_of
 from .findings import Harm, Violation
 from .fleet import SHAPES, Shape
 from .oracles import DATABASE_ORACLES, ORACLES
-from .player import MIN_DURATION_S, Result, ScheduledFault, play, schedule_of
+from .player import MIN_DURATION_S, Result, play
 
 OnProgress = Callable[["Sweep", int], None]
 """Called after each seed with the results so far and the total number of seeds."""

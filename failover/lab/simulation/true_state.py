@@ -16,15 +16,14 @@ from typing import Any
 from failover.controller.policies.stored_policy import REVISIONS_KEY
 from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import VirtualClock
-from failover.model.ids import ApplicationName, ClusterName, Epoch, RegionName, Subject, VantageName
+from failover.model.ids import ClusterName, Epoch, RegionName, Subject, VantageName
 from failover.model.journal import IntentRecorded
 from failover.model.observation import Outcome, ProbeDefinition, Signal
-from failover.model.policy import Policy, WorkloadRef
+from failover.model.policy import WorkloadRef
 from failover.model.records import RecordSet, RecordType
 
 from . import trace
 from .controller_processes import SimProcess
-from .databases.policy import with_database
 from .databases.truth import database_of
 from .fault_layers import AttributeOverrides, Layers
 from .fleet import (
@@ -45,14 +44,11 @@ from .fleet import (
     WRITER_CLUSTERS,
     ZONE,
     Shape,
-    add_timetable,
-    build_policy,
-    with_drill,
 )
 from .manifest_folder import ManifestFolder
+from .policy_state import PolicyState
 from .simulated_receivers import failing_receivers
 from .simulated_targets import SimCluster, SimZone
-from .steered_name import draw_steered_name
 from .vantages import VantageState
 
 LATENCY_S = 0.02
@@ -60,7 +56,7 @@ LATENCY_S = 0.02
 SLOW_START_S = 60.0
 
 
-class TrueState:
+class TrueState(PolicyState):
     """The clusters, zones, store and policy of one simulated fleet. `shape` selects the kind of fleet.
 
     `paths` holds the active faults of network paths, and `dead` the clusters whose machines are down. `mono` is the simulated
@@ -70,31 +66,7 @@ class TrueState:
     def __init__(self, seed: int, shape: Shape = WHOLE) -> None:
         self.random, self.dice_of_checks = random.Random(seed), random.Random(f"checks/{seed}")  # noqa: S311
         self.clock = VirtualClock()
-        policy = build_policy(self.random, shape)
-        self.policy: Policy = with_database(policy, seed) if shape.database else policy
-        self.policy = with_drill(self.policy, seed) if shape.drilled else self.policy
-        self.steered = draw_steered_name(seed, shape, self.policy) if shape.steered else None
-        """The DNS name whose routing records another tool owns; None if the fleet has none."""
-        if self.steered is not None:
-            self.policy = self.steered.apply_to_policy(self.policy)
-        self.to_push: Policy | None = None
-        """The policy that people want in the store; None in a fleet whose controllers get their policy directly."""
-        if shape.scheduled:
-            self.to_push = self.policy = add_timetable(self.policy, random.Random(f"jobs/{seed}"))  # noqa: S311 - reproducible, not secret
-        self.policies = 0
-        self.full_policy = self.policy
-        """The policy with all clusters. `policy` lacks those in `left_out`."""
-        self.left_out: list[ClusterName] = []
-        self.ever_left_out: set[ClusterName] = set()
-        """Clusters that any policy in force has lacked. Runs do not account for their replicas while they are missing.
-        """
-        self.unnamed: list[tuple[ApplicationName, ClusterName]] = []
-        """Clusters that `policy` does not list for an application's DNS name."""
-        self.unplaced: list[tuple[ApplicationName, ClusterName]] = []
-        """Clusters that `policy` lists in neither an application's DNS name nor its placement."""
-        self.ever_edited: set[tuple[ApplicationName, ClusterName]] = set()
-        self.in_force = {self.policy.generation: self.policy}
-        """Every policy that has been in force, by generation."""
+        super().__init__(seed, shape, self.random)
         self.disk = StoreDisk()
         self.receivers = failing_receivers(seed, self.clock)
         self.backups: list[StoreDisk] = []
@@ -414,10 +386,6 @@ class TrueState:
             if name == cluster and application in concerned and lasted >= blink
         )
         return max(times, default=float("-inf"))
-
-    def enforce_policy(self, policy: Policy) -> None:
-        """Make this the policy that every controller must follow."""
-        self.policy = self.in_force[policy.generation] = policy
 
     def stored_revision(self) -> tuple[int, str]:
         """Number and generation of the latest pushed policy on the disk. Before the first push: 0, and the first policy."""

@@ -52,12 +52,7 @@ def plan_relocation(
     writers = _single_writer_refusal(fleet, application, moves)
     for_data = writers is not None and writers.code == STARTS_EMPTY
     moving = _movable_workloads(fleet, moves, writers)
-    application = with_floor_for_partial_outage(
-        application,
-        lost=sum(move.loss.replicas for move in moving),
-        demand=sum(move.loss.demand for move in moving),
-        failing_percent=fleet.request.failing_percent,
-    )
+    application = _with_floor_for_moves(fleet, application, moving)
     only_writers = bool(application.workloads) and not moving
     traffic = Traffic() if only_writers else moved_traffic(fleet, application, cases, moves, targets)
     without_traffic = frozenset[ClusterName]().union(*(case.without_traffic for case in cases))
@@ -112,6 +107,18 @@ def plan_relocation(
         on_new_nodes=0 if left_out else sum(sum(one.values()) for one in new_nodes),
     )
     return ApplicationSteps(plan=part, steps=steps, starved=starved)
+
+
+def _with_floor_for_moves(
+    fleet: FleetView, application: Application, moving: tuple[Move, ...]
+) -> Application:
+    """Returns the application with the capacity floor that applies to these moves if only some requests fail."""
+    return with_floor_for_partial_outage(
+        application,
+        lost=sum(move.loss.replicas for move in moving),
+        demand=sum(move.loss.demand for move in moving),
+        failing_percent=fleet.request.failing_percent,
+    )
 
 
 def _movable_workloads(

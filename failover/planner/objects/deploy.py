@@ -28,7 +28,8 @@ from failover.planner.desired.versions import with_newer_version
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility
 from failover.planner.objects.cluster_work import webhook_wait_step, work_in_cluster
-from failover.planner.objects.division import ReplicaDivision, divide, notes_of
+from failover.planner.objects.division import divide
+from failover.planner.objects.division_result import ReplicaDivision, notes_of
 from failover.planner.objects.holds import Holds, held_back, is_named, with_servers_down
 from failover.planner.objects.jobs import once_jobs, without_writer_jobs
 from failover.planner.objects.object_steps import (

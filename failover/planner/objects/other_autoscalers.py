@@ -15,7 +15,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.text import join_abbreviated
 from failover.planner.fleet_view import FleetView
-from failover.planner.objects.division import ReplicaDivision
+from failover.planner.objects.division_result import ReplicaDivision
 
 LEFTOVER = "leftover-autoscaler"
 

@@ -11,7 +11,7 @@ from failover.model.objects import ClusterObjects, Release, object_of
 from failover.model.policy import Application
 from failover.model.steps import ScaleStep, WaitReadyStep
 from failover.planner.fleet_view import FleetView
-from failover.planner.objects.division import ReplicaDivision
+from failover.planner.objects.division_result import ReplicaDivision
 from failover.planner.objects.object_steps import ClusterSteps
 from failover.planner.objects.rollout import WatchedObjects
 from failover.planner.objects.webhook_workloads import is_webhook_workload

@@ -51,13 +51,7 @@ def plan_traffic(
     Each DNS name is planned separately. One whose zone cannot be read, or that would lose its last serving cluster, keeps its
     values, and the plan says so. A drain changes all DNS names or none (I13).
     """
-
-    def serves(cluster: ClusterName) -> bool:
-        if cluster in fleet.sources or not fleet.serves(cluster):
-            return False
-        own = fleet.application_verdicts.get((cluster, application.name))
-        return own is None or not own.kind.no_longer_serves or takes_traffic(cluster)
-
+    serves = partial(_keeps_serving, fleet, application, takes_traffic)
     may_join = partial(_may_join, fleet, takes_traffic)
     changes: list[tuple[ZoneName, RecordChange]] = []
     served: set[str] = set()
@@ -114,6 +108,19 @@ def plan_traffic(
             default=Fraction(0),
         ),
     )
+
+
+def _keeps_serving(
+    fleet: FleetView,
+    application: Application,
+    takes_traffic: Callable[[ClusterName], bool],
+    cluster: ClusterName,
+) -> bool:
+    """Whether the cluster serves the application's clients after the plan."""
+    if cluster in fleet.sources or not fleet.serves(cluster):
+        return False
+    own = fleet.application_verdicts.get((cluster, application.name))
+    return own is None or not own.kind.no_longer_serves or takes_traffic(cluster)
 
 
 def _may_join(fleet: FleetView, takes_traffic: Callable[[ClusterName], bool], cluster: ClusterName) -> bool:

@@ -203,7 +203,8 @@ class Catch:
 
 def hunt(mutant: Mutant, *, first: int = 1, seeds: int = 500, by: str = "") -> Catch:
     """Play seeds with the mutant until an oracle catches it. `by`: accept this invariant only."""
-    from failover.lab.simulation.player import play, schedule_of
+    from failover.lab.simulation.fault_schedule import schedule_of
+    from failover.lab.simulation.player import play
 
     first = max(first, DATABASE_SEEDS.start) if mutant.database else max(first, mutant.first)
     for seed in range(first, first + seeds):

@@ -388,7 +388,7 @@ def forgets_the_fence() -> list[Patch]:
         (permits, "_leadership_refusals", nothing),
         (fake_cluster.InMemoryCluster, "_check_fence", returns_none),
         (fake_cluster.InMemoryCluster, "_check_version", returns_none),
-        (record_steps, "_refuse_if_stale", returns_none),
+        (record_steps, "refuse_if_stale", returns_none),
     ]
 
 

@@ -188,9 +188,6 @@ class PlacementExplainer:
         demand = prepared.demands[prepared.demand[row]]
         site = prepared.sites[prepared.site[row]]
         held, kept = int(state.held[row]), int(state.kept[row])
-        lost = held == 0 < int(prepared.current[row]) and not state.takes[prepared.site[row]]
-        share = float(self._binding.shares(np.array([row]))[0])
-        weight = float(prepared.weight[row])
         said: dict[str, tuple[str, str]] = {
             "no-request": (
                 f"{demand.key} has no resource requests",
@@ -204,12 +201,7 @@ class PlacementExplainer:
                 f"keeps {held}: the free capacity of {site.name} is unknown",
                 "reading the cluster's free capacity again, or setting `assumedFree` in the policy",
             ),
-            "closed": (
-                f"{site.name} is assumed lost"
-                if lost
-                else f"keeps {held}: {site.closed_because or 'the cluster accepts no new replicas'}",
-                f"{site.name} serving again" if lost else f"{site.name} taking replicas again",
-            ),
+            "closed": self._explain_closed(row, held),
             "node-too-small": (
                 f"keeps {held}: no node of {site.name} is large enough for one replica",
                 self._describe_needed_node(row),
@@ -257,13 +249,7 @@ class PlacementExplainer:
                 "holds 0: other clusters cost less",
                 f"a lower price for {site.name}, or less free capacity in the other clusters",
             ),
-            "made-room": (
-                (
-                    f"holds {held}, {share - held:.1f} replicas fewer than the cluster's weight of "
-                    f"{weight:g} would give, to leave capacity for other workloads"
-                ),
-                "more free capacity there",
-            ),
+            "made-room": self._explain_made_room(row, held),
         }
         return said.get(rule) or self._explain_strategy(row, held, kept)
 
@@ -281,6 +267,28 @@ class PlacementExplainer:
             share = float(self._state.held[rows][beside].sum() * weight / prepared.weight[rows][beside].sum())
             how += " within its group"
         return f"{before}: the cluster's {how} gives it a share of {share:.1f} replicas", "another weight"
+
+    def _explain_closed(self, row: int, held: int) -> tuple[str, str]:
+        prepared, state = self._state.prepared, self._state
+        site = prepared.sites[prepared.site[row]]
+        lost = held == 0 < int(prepared.current[row]) and not state.takes[prepared.site[row]]
+        return (
+            f"{site.name} is assumed lost"
+            if lost
+            else f"keeps {held}: {site.closed_because or 'the cluster accepts no new replicas'}",
+            f"{site.name} serving again" if lost else f"{site.name} taking replicas again",
+        )
+
+    def _explain_made_room(self, row: int, held: int) -> tuple[str, str]:
+        share = float(self._binding.shares(np.array([row]))[0])
+        weight = float(self._state.prepared.weight[row])
+        return (
+            (
+                f"holds {held}, {share - held:.1f} replicas fewer than the cluster's weight of "
+                f"{weight:g} would give, to leave capacity for other workloads"
+            ),
+            "more free capacity there",
+        )
 
     def _explain_move(self, row: int, number: int) -> tuple[str, str]:
         prepared = self._state.prepared
