@@ -208,11 +208,11 @@ def _changed_applications(
     from failover.policy.bundle import bundle_of, documents_by_name, without_secret_digests
 
     both = (bundle_of(result, place.policies, held.key), held.bundle)
-    managed, theirs = (
+    local, theirs = (
         (documents_by_name(one, "Application"), {str(item.application): item for item in one.manifests})
         for one in (both if held.key else map(without_secret_digests, both))
     )
-    return [name for name in names if [one.get(name) for one in managed] != [one.get(name) for one in theirs]]
+    return [name for name in names if [one.get(name) for one in local] != [one.get(name) for one in theirs]]
 
 
 def secrets_for_run(place: Place, name: str) -> list[str]:

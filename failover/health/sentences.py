@@ -102,7 +102,7 @@ def _describe_unknown(subject: Subject, data: SignalView) -> str:
     why = [item.reason for item in data.votes if item.reason and item.vote is Vote.UNKNOWN]
     reasons = ", ".join([f"{why.count(reason)}x {reason}" for reason in sorted(set(why))])
     return (
-        f"too few vantages have fresh results for {subject}: {ups} voted up and {downs} down, but "
+        f"too few vantages have enough recent probe results for {subject}: {ups} voted up and {downs} down, but "
         f"{data.quorum} of {data.configured} must agree{f' ({reasons})' if reasons else ''}; "
         "automation moves no traffic without enough probe results"
     )

@@ -102,7 +102,8 @@ class ZoneSpec(Document):
         ge=0,
         le=10_000,
         description="All providers except `rfc2136`: API requests per second that the account may send. 0 selects the default of "
-        "10, or 1 for `cloudflare`. 40 % of the burst allowance is reserved for failovers.",
+        "10; 1 for `cloudflare`, 0.5 for `cloudflare-lb`, 2 for `arc` and `traffic-manager`. "
+        "40 % of the burst allowance is reserved for failovers.",
     )
     changes_per_second: float = Field(
         ZONE_CHANGES_PER_S,

@@ -56,7 +56,7 @@ def row_of(outcome: Outcome, code: str) -> Row:
     )
 
 
-NOT_STRUCK = ("lab/simulation", "lab/twins", "cli/simulating.py")
+NOT_STRUCK = ("lab/simulation", "lab/fakes", "cli/simulating.py")
 """No process of a cycle runs these."""
 
 

@@ -103,7 +103,7 @@ def test_no_data_is_not_down() -> None:
     story.run(120)
     assert {verdict.kind for verdict in story.judgement.verdicts} == {VerdictKind.UNKNOWN}
     assert not any(verdict.confirmed for verdict in story.judgement.verdicts)
-    assert "too few vantages have fresh results" in story.north.sentence
+    assert "too few vantages have" in story.north.sentence
     assert len(story.judgement.silent_vantages) == 5
 
 

@@ -107,7 +107,7 @@ def test_no_data_is_not_down() -> None:
     world.silence(*FIVE)
     world.run(60)
     assert {verdict.kind for verdict in world.judgement.verdicts} == {V.UNKNOWN}
-    assert "too few vantages have fresh results" in world.verdict("north-1").sentence
+    assert "too few vantages have" in world.verdict("north-1").sentence
 
 
 def test_local_faults_are_not_region_faults() -> None:

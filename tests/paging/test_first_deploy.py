@@ -88,3 +88,23 @@ def test_vantages_that_still_count_successes_are_not_called_missing() -> None:
         await found.fleet.stop()
 
     run_virtual(story())
+
+
+@pytest.mark.parametrize("recovers", [True, False])
+def test_automation_gives_the_slower_cluster_of_a_first_deploy_time_to_answer(recovers: bool) -> None:
+    async def story() -> None:
+        found = await pushed()
+        fleet = found.fleet
+        await found.command(verb="start")
+        await fleet.clock.sleep(2)
+        del fleet.paths.applications[SITE, NORTH]
+        await fleet.clock.sleep(8)
+        if recovers:
+            del fleet.paths.applications[SITE, SOUTH]
+        await fleet.clock.sleep(50)
+        (application,) = fleet.controller.status()["applications"]
+        published = {one["cluster"] for one in application["clusters"] if one["published"]}
+        assert published == ({NORTH, SOUTH} if recovers else {NORTH})
+        await fleet.stop()
+
+    run_virtual(story())

@@ -11,6 +11,7 @@ from math import inf
 
 from failover.controller.automation.intermittent import failing_regions
 from failover.controller.state.context import Context
+from failover.controller.state.starting import starting_clusters
 from failover.controller.state.stopped import stops_or_starts
 from failover.execution.guards.record_rules import endpoint_values
 from failover.model.dns_names import absolute_name, canonical_value
@@ -141,7 +142,7 @@ class OutageFinder:
         """Whether the application is on standby in this cluster, so that a failing probe is expected.
 
         That is so if the cluster gets none of its traffic, and runs either no replicas or only replicas next to a standby
-        database. A stopped application's probe is expected to fail too.
+        database. A stopped application's probe is expected to fail too, and so is the probe right after a first deploy.
         """
         policy, observed = self._context.policy, self._context.observed
         application = next((one for one in policy.applications if one.name == subject.application), None)
@@ -152,20 +153,24 @@ class OutageFinder:
         runs = any((state := seen.workload(ref)) is None or state.wanted for ref in refs)
         if (application.has_zero_replicas and not runs) or stops_or_starts(self._context, application):
             return True
-        if runs and not self._is_outside_writer_region(application, subject.cluster):
-            return False
-        entry = policy.fleet.cluster(subject.cluster)
+        published = [subject.cluster] if self._is_published(application, subject.cluster) else []
+        if subject.cluster in starting_clusters(self._context, application, published):
+            return True
+        return not published and (not runs or self._is_outside_writer_region(application, subject.cluster))
+
+    def _is_published(self, application: Application, cluster: ClusterName) -> bool:
+        entry = self._context.policy.fleet.cluster(cluster)
         for name in application.dns:
             own = {
                 canonical_value(name.record_type, value) for value in endpoint_values(entry, name.record_type)
             }
-            zone = observed.zones.get(name.zone)
+            zone = self._context.observed.zones.get(name.zone)
             for item in zone.record_sets if zone is not None else ():
                 if item.key == (absolute_name(name.name), name.record_type.value) and own & values_of(
                     name, item
                 ):
-                    return False
-        return True
+                    return True
+        return False
 
     def _is_outside_writer_region(self, application: Application, cluster: ClusterName) -> bool:
         context = self._context

@@ -53,7 +53,7 @@ class ReportSequence:
 class Inbox:
     """Collects probe results with their time of arrival, and the time of each cluster's latest heartbeat.
 
-    `on_request` is called with each result about an application, and with the reason why its vantage distrusts itself, if any.
+    `on_request` is called with each result about an application, and with the reason why its vantage fails its network check, if any.
     Of these results, only those of the application's own probe also join the queue.
     """
 
