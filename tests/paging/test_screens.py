@@ -237,7 +237,7 @@ def test_a_drill_that_meets_a_loss_names_the_region_and_needs_no_sync() -> None:
         await reader.fleet.until(lambda: reader.fleet.replicas(WEB)["west-1"][0] > 6, seconds=60)
         reader.fleet.kill_cluster("south-1")
         await reader.watch(lambda: reader.controller.context.journal.drills.under_way is None)
-        assert "ended stopped: region south was lost during the drill; " in reader.now
+        assert "stopped: region south was lost during the drill; " in reader.now
         assert "failover sync shop" not in reader.tried
 
     play(

@@ -53,7 +53,7 @@ WeightedRecords = Annotated[
         help="Use weighted DNS records. With route53, also set `prepare: true`, so that you can try `dns prepare`.",
     ),
 ]
-SteeredRecords = Annotated[
+SteerOption = Annotated[
     bool,
     typer.Option(
         "--steer",
@@ -93,7 +93,7 @@ def lab_up(
     ] = True,
     dns: DnsProviders = None,
     weights: WeightedRecords = False,
-    steer: SteeredRecords = False,
+    steer: SteerOption = False,
     controllers: ControllerCount = None,
     store: StoreKind = "sqlite",
     vantages: VantageCount = 5,
