@@ -33,7 +33,7 @@ def command_tables(panel: str) -> str:
         if own:
             parts.append(_table(own))
         if common:
-            parts.append(f"Also {common}.")
+            parts.append(f"This command accepts these [shared options](#shared-options): {common}.")
     return "\n\n".join(parts)
 
 

@@ -36,7 +36,8 @@ def database_switch(
 ) -> int:
     """Switch over to another writer without losing data.
 
-    Applications with `beside` move too. The writer stays there until the next switchover.
+    Applications that must be served in the writer's region (`beside: true`) move with the writer.
+    The writer stays in its new cluster until the next switchover.
     """
     return move(api.Planning(kind="switch", domain=name, cluster=to, reason=reason, overrides=override or ()))
 
@@ -106,7 +107,8 @@ def database_rejoin(
 ) -> int:
     """Turn an old writer into a standby database.
 
-    If the driver cannot do that, print the commands to run and, in a terminal, watch the result.
+    If failover cannot rebuild the old writer as a standby database itself, print the commands for you to run and,
+    in a terminal, watch the result.
     """
     from failover.cli.actions.rebuilding import is_cloned_by_hand, watch_member
     from failover.cli.run_plan import plan_only

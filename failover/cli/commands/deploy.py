@@ -161,7 +161,7 @@ def prune(
     override: Overrides = None,
     strict: Strict = False,
 ) -> int:
-    """Delete objects that failover created but that are no longer in any manifest. `failover get` lists them as extra."""
+    """Delete objects that failover created but that are no longer in any manifest (`extra` in `failover get`)."""
     return move(
         api.Planning(
             kind="prune",
@@ -213,7 +213,8 @@ def get(
 ) -> None:
     """Show the state of an application's objects in each cluster.
 
-    An object is ready, different, missing, not managed by failover, or pending.
+    An object is ready, different from its manifest, missing, not managed by failover, or pending (waiting for a
+    change that its cluster missed).
     """
     from failover.cli.actions.pending_objects import show_pending_objects
     from failover.cli.views.objects import show_objects

@@ -77,8 +77,9 @@ app.command(
 app.command(
     "resume",
     rich_help_panel=CONTROL_PANEL,
-    help="Resume automation after a pause, or after it stopped itself because too many "
-    "regions failed at once or the journal is unverified.",
+    help="Resume automation after a pause, or after it stopped itself.\n\n"
+    "Automation stops itself when too many regions fail at once, or when the journal (its log of changes) "
+    "is missing, was restored or contradicts the fleet.",
 )(_without_target(api.RESUME))
 
 
@@ -94,9 +95,9 @@ def ack(
     take_over: TakeOver = False,
     reason: Reason = "",
 ) -> None:
-    """Let a domain that flapped receive replicas again, or accept a rebuilt cluster.
+    """Let a domain that failed repeatedly receive replicas again, or confirm that a rebuilt cluster replaces the old one.
 
-    Without DOMAIN, the hold-down ends for all domains.
+    Without DOMAIN, every domain that was blocked for failing repeatedly may receive replicas again.
     """
     _send(api.ACK, name, reason, place_of(state, policies, take_over), identity=identity)
 

@@ -141,7 +141,10 @@ def install(
     state: State = None,
     policies: Policies = None,
 ) -> None:
-    """Install or upgrade one controller, or three in three regions, using `helm` and your permissions. Shows the plan and asks."""
+    """Install or upgrade one controller, or three in three regions, using `helm` and your permissions.
+
+    Shows the installation plan and asks for confirmation.
+    """
     from failover.cli.install.installer import install as carry_out
     from failover.cli.install.options import InstallOptions
 

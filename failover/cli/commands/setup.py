@@ -150,8 +150,9 @@ def run(
     health: HealthAddress = "",
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
-    """Run the controller: it probes the clusters, evaluates their health, and fails over. With `--policies store:` it uses pushed
-    policies.
+    """Run the controller: it probes the clusters, evaluates their health, and fails over.
+
+    With `--policies store:`, the controller uses the policy uploaded by `failover policy push` instead of a folder.
     """
     from failover.cli.controller_policy import PolicyOptions
     from failover.cli.controller_process import run_controller

@@ -74,9 +74,9 @@ def store_detach(
 
 @store_app.command("attach")
 def store_attach(reason: Reason = "", yes: Yes = False, state: State = None) -> None:
-    """Move a detached store back into etcd once etcd has a quorum.
+    """Undo `store detach`: move the controller's local state back into etcd once etcd has a quorum.
 
-    The other controllers follow automatically.
+    After `store attach`, all controllers automatically use the state that was moved into etcd.
     """
     from failover.cli.store_moves import attach
 

@@ -54,7 +54,7 @@ def app_deploy(
 
 @team_app.command("diff")
 def app_diff(path: Repository = Path(), state: State = None, output: Output = render.Format.TABLE) -> None:
-    """Validate a team's repository, and compare it with the last push. Exit with 2 if they differ."""
+    """Validate a team's repository, and compare it with the last push. Exit with 2 if the repository has unpushed changes."""
     from failover.cli.team_pushing import diff
 
     raise Stop(diff(place_of(state), path, output))

@@ -79,7 +79,10 @@ def user_add(
 
 @policy_app.command("diff")
 def policy_diff(directory: Folder = None, state: State = None, output: Output = render.Format.TABLE) -> None:
-    """Show how a folder differs from the controller's policy, and the consequences of a push. Exit with 2 if they differ."""
+    """Show how a folder differs from the controller's policy, and the consequences of a push.
+
+    Exit with 2 if the folder differs from the controller's policy.
+    """
     from failover.cli.pushing import diff
 
     raise Stop(diff(_with_folder(state, directory), output))
@@ -137,7 +140,7 @@ def policy_get(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Write the controller's policy files into an empty folder. `-o json` prints them, with the rendered manifests."""
+    """Write the controller's policy files into an empty folder, or with `-o json` print the files and the rendered manifests."""
     from failover.cli.pushing import get
 
     get(_with_folder(state, directory), revision, output)

@@ -37,7 +37,7 @@ def dns_status(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Show each zone: provider, fences, records changed outside failover, failing name servers, keys, quota."""
+    """Show each zone: provider, records that lock out former leaders, changes made outside failover, failing name servers, keys, quota."""
     from failover.cli.actions.zones import show_status
 
     raise Stop(show_status(place_of(state, policies), list(zones or ()), output))
@@ -50,7 +50,7 @@ def dns_verify(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Compare what every name server and resolver answers with what the zone should hold. Exit with 3 if one differs."""
+    """Query every name server and resolver, and exit with 3 if an answer differs from what the zone should hold."""
     from failover.cli.actions.zones import show_verification
 
     raise Stop(show_verification(place_of(state, policies), list(zones or ()), output))
@@ -65,7 +65,8 @@ def dns_discover(
 ) -> None:
     """List a zone's DNS names that point to the fleet.
 
-    Shows the policy line for each DNS name, or why none can be suggested. Changes nothing.
+    For each DNS name, shows the entry to add to an Application's `dns` list, or why none can be suggested.
+    Changes nothing.
     """
     from failover.cli.actions.zones import show_discovery
 
@@ -142,7 +143,7 @@ def dns_release(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Stop managing a DNS name that was removed from the policy. Its records stay unchanged."""
+    """Stop managing a DNS name that was removed from the policy, and leave its records unchanged."""
     from failover.cli.client.sending import command
     from failover.model.records import label_of
 
@@ -174,9 +175,10 @@ def dns_prepare(
 ) -> None:
     """Create the Route 53 health checks that a zone needs, after a confirmation.
 
-    DNS names with `steer` and latency or failover routing need one check that always fails; their records stay as they are.
-    With `prepare: true`, each endpoint gets a check on its weighted records, so that Route 53 stops returning a dead endpoint
-    even while the Route 53 API is down.
+    To turn off another tool's latency or failover record (`steer`) in an outage, failover attaches a health check that
+    always fails. `dns prepare` creates the one always-failing check without changing another tool's records.
+    With `prepare: true` in the DNSZone, each weighted record gets a health check, so that Route 53 stops returning
+    a dead endpoint even while its API is down.
     """
     from failover.cli.prepare_checks import prepare_checks
     from failover.cli.run_plan import NOTHING_CHANGED, move
