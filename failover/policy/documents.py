@@ -68,7 +68,7 @@ class PlacementDocument(Document):
 
 
 class SpreadDocument(Document):
-    """Spreads a workload over failure domains of one kind. Needs `atLeast` or `atMost`."""
+    """Spreads a workload over failure domains of one kind. Each `spread` entry needs a minimum number of domains (`atLeast`) or a maximum percentage of replicas per domain (`atMost`)."""
 
     over: Literal["provider", "region", "datacenter", "cluster"] = Field(
         description="Kind of failure domain to spread the replicas over."
@@ -158,7 +158,7 @@ class WorkloadDocument(Document):
 
 
 class WindowDocument(Document):
-    """A time window with different weights or groups ("follow the sun"). The windows of an application must not overlap."""
+    """A time window changes which clusters an application prefers at certain hours, for example to run more replicas where it is daytime. The windows of an application must not overlap."""
 
     name: Name = Field(description="Unique in the application.")
     cron: OneLine = Field(description="When the window begins: minute, hour, day, month, weekday.")

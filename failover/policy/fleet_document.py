@@ -86,7 +86,7 @@ class HoldDown(Document):
 
 
 class ObjectiveDocument(Document):
-    """How well a data plane must serve. A cluster that misses it is `DEGRADED`: that is reported, and nothing moves."""
+    """`objective` limits how many probes of a cluster's endpoint may fail or be slow. A cluster with too many failed or slow probes is reported as `DEGRADED`, but keeps its traffic and replicas."""
 
     errors_percent: float = Field(
         7.0,
@@ -103,7 +103,7 @@ class ObjectiveDocument(Document):
 
 
 class TimingDocument(Document):
-    """Overrides individual timings of the profile."""
+    """`timing` overrides individual intervals and timeouts, whose defaults come from the Fleet's `profile` (`balanced` or `fast`)."""
 
     interval: Duration | None = Field(
         None, description="Time between two probes of the same target from one vantage, 100ms to 10m."
@@ -159,7 +159,7 @@ class TimingDocument(Document):
 
 
 class Probes(Document):
-    """Where probes may go."""
+    """Probe ranges are the private or loopback IP address ranges to which vantages may send probes of cluster endpoints."""
 
     allow_cidrs: list[CIDR] = Field(
         [], description="Private or loopback ranges that data-plane probes may go to, such as `10.0.0.0/8`."

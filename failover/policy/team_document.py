@@ -45,7 +45,7 @@ HARMLESS_FIELDS = (*MANIFEST_FIELDS, "namespace", "replicas", "together", "failb
 
 
 class TeamDocument(Document):
-    """Lets a team deploy this application from its own repository (docs/guides/teams.md). Only a full administrator changes this field."""
+    """Lets a team deploy this application from its own repository (docs/guides/teams.md). Only an administrator of the whole fleet may change an Application's `team` field."""
 
     namespaces: Annotated[list[Name], Field(min_length=1, max_length=100)] = Field(
         description="Namespaces that the team's objects may be in. The team's pods can read every Secret there."
