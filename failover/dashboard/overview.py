@@ -44,6 +44,12 @@ _CAPITALISED_WORDS = (
     "vantage",
     "vantages",
     "too",
+    "two",
+    "many",
+    "there",
+    "this",
+    "application",
+    "controller",
     "a",
 )
 """First words that get a capital. A name keeps its spelling."""
