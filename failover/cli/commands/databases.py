@@ -107,8 +107,8 @@ def database_rejoin(
 ) -> int:
     """Turn an old writer into a standby database.
 
-    If failover cannot rebuild the old writer as a standby database itself, print the commands for you to run and,
-    in a terminal, watch the result.
+    If the old writer must be rebuilt by hand, `rejoin` prints the commands for you to run.
+    In a terminal, `rejoin` waits until the rebuilt database replicates.
     """
     from failover.cli.actions.rebuilding import is_cloned_by_hand, watch_member
     from failover.cli.run_plan import plan_only

@@ -97,7 +97,8 @@ def ack(
 ) -> None:
     """Let a domain that failed repeatedly receive replicas again, or confirm that a rebuilt cluster replaces the old one.
 
-    Without DOMAIN, every domain that was blocked for failing repeatedly may receive replicas again.
+    After repeated outages, the controller gives a domain no replicas for a while; `ack` without DOMAIN
+    ends that wait for all domains.
     """
     _send(api.ACK, name, reason, place_of(state, policies, take_over), identity=identity)
 

@@ -43,7 +43,7 @@ def init(
 ) -> None:
     """Create a fleet's first policy files and join these clusters.
 
-    Detects settings where possible, and asks no questions.
+    `init` asks no questions: where possible, it reads settings such as provider and region from the clusters.
     """
     from failover.cli.membership.first_policies import init as make
     from failover.cli.membership.permissions import JoinOptions

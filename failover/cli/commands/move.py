@@ -76,7 +76,10 @@ def plan(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Show what would be moved away from a domain, and why. Changes nothing. Exit with 4 if a rule refuses it."""
+    """Show what would be moved away from a domain, and why. Changes nothing.
+
+    The exit code is 4 if a safety rule refuses the plan.
+    """
     from failover.cli.planfile import write_plan
     from failover.cli.run_plan import plan_of_run, plan_only
     from failover.cli.suggestions import one_of

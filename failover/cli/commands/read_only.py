@@ -124,8 +124,8 @@ def audit_verify(
 ) -> None:
     """Check the hash chain of the journal, and report the first entry that breaks it.
 
-    Hashes alone cannot show that the journal's newest entries were removed. To detect removed entries, save the
-    printed `head` (the newest entry's number and hash), and pass it to a later `audit verify --anchor`.
+    Removing the journal's newest entries goes unnoticed unless you save the printed `head` (the newest
+    entry's number and hash) and pass it to a later `audit verify --anchor`.
     """
     from failover.cli.actions.history import verify_chain
 

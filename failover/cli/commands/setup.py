@@ -229,7 +229,7 @@ def heartbeat(
 def vantage_token(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="File to write the token to, with mode 0600.")],
 ) -> None:
-    """Make a token for a vantage or for heartbeats, and print its digest for the policy."""
+    """Make an access token for `failover vantage` or `failover heartbeat`, and print its digest for the policy."""
     from failover.cli.actions.validate import make_token
 
     make_token(file)

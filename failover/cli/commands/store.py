@@ -49,7 +49,10 @@ def store_copy(
     certificate: StoreCert = None,
     key: StoreKey = None,
 ) -> None:
-    """Copy a store to etcd, or into a new directory as a backup. After an interruption, run the same command again."""
+    """Copy the controllers' stored state to etcd, or into a new directory as a backup.
+
+    After an interruption, run the same command again.
+    """
     from failover.cli.store_moves import copy
 
     copy(source, target, ca, certificate, key)
@@ -65,7 +68,8 @@ def store_detach(
 ) -> None:
     """Let one controller work without etcd after a loss of quorum.
 
-    The controller's local copy becomes an independent store, so that people can make changes.
+    Without a quorum, etcd cannot record changes such as an evacuation, so `store detach` switches the
+    controller to its local copy of etcd's data.
     """
     from failover.cli.store_moves import detach
 
@@ -76,7 +80,7 @@ def store_detach(
 def store_attach(reason: Reason = "", yes: Yes = False, state: State = None) -> None:
     """Undo `store detach`: move the controller's local state back into etcd once etcd has a quorum.
 
-    After `store attach`, all controllers automatically use the state that was moved into etcd.
+    After `store attach`, all controllers automatically use etcd again.
     """
     from failover.cli.store_moves import attach
 

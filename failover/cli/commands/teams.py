@@ -54,7 +54,10 @@ def app_deploy(
 
 @team_app.command("diff")
 def app_diff(path: Repository = Path(), state: State = None, output: Output = render.Format.TABLE) -> None:
-    """Validate a team's repository, and compare it with the last push. Exit with 2 if the repository has unpushed changes."""
+    """Validate a team's application files, and compare them with the version that the controller has.
+
+    Exit with 2 if the local files differ from the controller's version.
+    """
     from failover.cli.team_pushing import diff
 
     raise Stop(diff(place_of(state), path, output))

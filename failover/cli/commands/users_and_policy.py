@@ -167,7 +167,10 @@ def policy_rollback(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Reactivate an earlier policy revision, after showing the consequences. Users and token digests stay as they are."""
+    """Reactivate an earlier policy revision, after showing the consequences.
+
+    A rollback keeps the current users and access tokens, even if the earlier revision listed others.
+    """
     from failover.cli.pushing import rollback
 
     rollback(

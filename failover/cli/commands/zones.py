@@ -83,7 +83,8 @@ def dns_selftest(
 ) -> None:
     """Test that a zone's provider behaves as a failover needs.
 
-    Uses scratch DNS names, or a write that changes nothing. Exit with 3 unless every check passes.
+    The test writes temporary records at a DNS provider, and an update that changes nothing at a global
+    load balancer or routing control. Exit with 3 unless every check passes.
     """
     from failover.cli.actions.selftest import run_selftest
 
@@ -175,8 +176,9 @@ def dns_prepare(
 ) -> None:
     """Create the Route 53 health checks that a zone needs, after a confirmation.
 
-    To turn off another tool's latency or failover record (`steer`) in an outage, failover attaches a health check that
-    always fails. `dns prepare` creates the one always-failing check without changing another tool's records.
+    In an outage, failover turns off a latency-routing or failover-routing record by attaching a health
+    check that always fails. For records that another tool owns (`steer: true`), `dns prepare` creates
+    one health check that always fails, but leaves the records unchanged.
     With `prepare: true` in the DNSZone, each weighted record gets a health check, so that Route 53 stops returning
     a dead endpoint even while its API is down.
     """
