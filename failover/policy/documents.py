@@ -40,7 +40,7 @@ class Metadata(Document):
 class PlacementDocument(Document):
     """Clusters that may run a workload. Each entry has exactly one of `cluster`, `domain` and `labels`.
 
-    A cluster that several entries select belongs to the first of them.
+    If several `placement` entries select the same cluster, only the first entry's settings apply to it.
     """
 
     cluster: Name | None = Field(None, description="One cluster.")
@@ -176,7 +176,7 @@ class WindowDocument(Document):
 
 
 class DNSDocument(Document):
-    """One record set that publishes the application."""
+    """Each entry under an Application's `dns` describes a DNS name that sends clients to its clusters."""
 
     name: PublishedName = Field(
         description="DNS name that clients use, such as `shop.example.test`. `*.shop.example.test` matches "
@@ -222,7 +222,10 @@ class DNSDocument(Document):
 
 
 class OverrideDocument(Document):
-    """Overrides values of one object of `manifests` in some clusters. If several overrides set the same field, the last one wins."""
+    """An override changes a deployed Kubernetes object in chosen clusters, for example to use another image.
+
+    If several overrides set the same field, the last one wins.
+    """
 
     where: OneLine = Field(
         description="The cluster or failure domain that this override applies to, such as `provider/aws`."
