@@ -240,7 +240,7 @@ def test_no_run_waits_for_a_copy_and_a_refusal_is_logged_once() -> None:
         await lose_north(fleet)
         await fleet.clock.sleep(30)
         assert (wanted(fleet), copied(fleet, south), copied(fleet, west)) == ([6, 9, 9], None, None)
-        (logged,) = (line for line in fleet.log.lines if "baselines.trouble west-1" in line)
+        (logged,) = (line for line in fleet.log.lines if "baselines.trouble" in line and "west-1" in line)
         assert "403 Forbidden" in logged
         await fleet.stop()
 

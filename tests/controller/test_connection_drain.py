@@ -143,7 +143,7 @@ def test_a_failback_waits_before_it_empties_the_standby_of_a_database() -> None:
         answer = await fleet.ask("start", "failback", "north")
         assert await seconds_from_dns_to_stop(fleet, SOUTH) == pytest.approx(AFTER_TTL_S + 25, abs=2)
         assert (await fleet.finish(answer["run"])).state is RunState.DONE
-        assert "shop in south-1 stop after a wait of 25s" in about_connections(answer)[0]
+        assert "shop in cluster south-1 stop after a wait of 25s" in about_connections(answer)[0]
 
     play(story, database_policy(shop={"connection_drain_s": 25.0}))
 

@@ -138,7 +138,7 @@ def test_records_that_stand_as_intended_get_the_newer_plans_fence() -> None:
             fence_before=older,
             fence_after=replace(older, plan="late"),
         )
-        assert zone.apply(late) == "the fence"
+        assert zone.apply(late) == "the fence record"
         await fleet.stop()
 
     run_virtual(story())
@@ -203,7 +203,9 @@ def test_a_change_that_an_abort_leaves_behind_cannot_land_afterwards(lost: int) 
         assert "DNS was not changed" in run.sentence
         assert zone.current.record_sets[ALL.key].values == ALL.values
         assert zone.current.fences[SHOP].plan == run.plan.short_hash
-        assert zone.apply(sent.change.change) == "the fence", "it wakes, and sends what it had in its hand"
+        assert zone.apply(sent.change.change) == "the fence record", (
+            "it wakes, and sends what it had in its hand"
+        )
         (note,) = {item.note for item in run.steps.values() if "abandoned" in item.note}
         assert ("only to block" if lost else "cannot be applied later") in note
         await fleet.stop()
