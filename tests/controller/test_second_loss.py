@@ -120,7 +120,7 @@ def test_an_overloaded_region_keeps_its_address_until_a_person_moves_it() -> Non
         assert fleet.controller.context.judgement.of_cluster("far-1").kind is VerdictKind.DATA_PLANE_DOWN
         assert fleet.addresses("example-test", NAME) == (NORTH, SOUTH, WEST, FAR)
         refusals = {item["code"]: item["sentence"] for item in fleet.controller.status()["refusals"]}
-        assert re.search(r"far-1 .*traffic of east", refusals["overloaded"])
+        assert re.search(r"far-1 .*traffic from east", refusals["overloaded"])
         assert "changes 1 DNS record" in refusals["overloaded"]
         await fleet.stop()
 

@@ -141,8 +141,8 @@ async def test_members_that_are_answered_although_they_are_off_fail(aws: Route53
     ("step", "expected"),
     [
         ("creating", {CREATED: "fails", BY_WEIGHT[0]: "unknown", BY_WEIGHT[1]: "unknown"}),
-        ("switching off", {BY_WEIGHT[0]: "fails", BY_WEIGHT[1]: "unknown"}),
-        ("switching on", {BY_WEIGHT[1]: "fails"}),
+        ("disabling", {BY_WEIGHT[0]: "fails", BY_WEIGHT[1]: "unknown"}),
+        ("enabling", {BY_WEIGHT[1]: "fails"}),
     ],
 )
 async def test_a_change_that_is_never_served_fails(
@@ -189,7 +189,7 @@ async def test_records_that_cannot_be_removed_are_named_and_go_with_the_next_sel
     aws: Route53World,
 ) -> None:
     rows = await tried(
-        aws.zone, tell=at_step("switching on", lambda: setattr(aws.fake.faults, "denied", True))
+        aws.zone, tell=at_step("enabling", lambda: setattr(aws.fake.faults, "denied", True))
     )
     assert {name: row["result"] for name, row in rows.items()} == dict.fromkeys(
         (BY_WEIGHT[1], STALE_CHANGE, STALE_FENCE, REMOVED), "unknown"
@@ -202,8 +202,8 @@ async def test_records_that_cannot_be_removed_are_named_and_go_with_the_next_sel
 
 STEPS = (
     "creating",
-    "switching off",
-    "switching on",
+    "disabling",
+    "enabling",
     "sending a stale change",
     "sending a stale fence",
     "removing",

@@ -28,7 +28,7 @@ async def rename_ledger(kubeconfig: Path, context: str) -> None:
 def test_the_printed_lines_end_the_warning(shop: Shop, tmp_path: Path) -> None:  # noqa: F811
     admin = Laptop(shop.lab.folder / "lab-admin.config", tmp_path / "admin")
     viewer = Laptop(shop.lab.folder / "viewer.config", tmp_path / "viewer")
-    assert "match those found." in viewer.run("policy suggest")
+    assert "match those found in the clusters." in viewer.run("policy suggest")
     for cluster in shop.lab.lab.clusters:
         asyncio.run(rename_ledger(shop.lab.folder / "kubeconfig.yaml", cluster.name))
     shop.until(lambda status: any(one["code"] == "workload-missing" for one in status["differences"]))
@@ -49,4 +49,4 @@ def test_the_printed_lines_end_the_warning(shop: Shop, tmp_path: Path) -> None: 
     assert "@@" not in admin.run("policy suggest")
     admin.run("policy push --yes")
     shop.until(lambda status: not status["differences"] and not status["unlisted"])
-    assert "match those found." in viewer.run("policy suggest")
+    assert "match those found in the clusters." in viewer.run("policy suggest")
