@@ -105,7 +105,7 @@ def _row(
     entry: Zone, zone: DNSZone, problems: Sequence[Any], state: ZoneState | None, applications: Sequence[str]
 ) -> dict[str, Any]:
     able = zone.capabilities
-    can = ["weights"] if able.weights else ["traffic shares by address subset"]
+    can = ["weights"] if able.weights else ["shares by subset"]
     can += ["health checks"] if able.health_checked and entry.prepare else []
     return {
         "zone": str(entry.name),
