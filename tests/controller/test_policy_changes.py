@@ -75,14 +75,14 @@ def test_no_push_renames_a_cluster_from_the_start_of_a_move_to_its_failback() ->
                     await send(fleet, route, renaming(name))
                 (refusal,) = error.value.refusals
                 assert refusal.code == "renamed-in-move"
-                assert f"{name} is {role} of the {move} drain of region/west" in refusal.evidence[-1]
+                assert f"{name} is {role} of the {move}" in refusal.evidence[-1]
 
     async def story() -> None:
         fleet = await a_healthy_fleet()
         await start(fleet, "drain", domain="region/west")
-        await refused(fleet, "unfinished")
+        await refused(fleet, "unfinished drain of region/west")
         await ended(fleet)
-        await refused(fleet, "open")
+        await refused(fleet, "drain of region/west (awaiting failback)")
         assert (await revisions_in(fleet.controller.ports.store))[1] == []
         found = (await send(fleet, api.POLICY_CHECK, WITHOUT_SHOP))["consequences"]
         assert [one["code"] for one in found] == ["application-leaves", "name-leaves", "move-touched"]

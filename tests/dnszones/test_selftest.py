@@ -188,9 +188,7 @@ async def test_the_failing_check_is_not_skipped_where_a_name_needs_it(aws: Route
 async def test_records_that_cannot_be_removed_are_named_and_go_with_the_next_selftest(
     aws: Route53World,
 ) -> None:
-    rows = await tried(
-        aws.zone, tell=at_step("enabling", lambda: setattr(aws.fake.faults, "denied", True))
-    )
+    rows = await tried(aws.zone, tell=at_step("enabling", lambda: setattr(aws.fake.faults, "denied", True)))
     assert {name: row["result"] for name, row in rows.items()} == dict.fromkeys(
         (BY_WEIGHT[1], STALE_CHANGE, STALE_FENCE, REMOVED), "unknown"
     )
