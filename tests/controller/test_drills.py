@@ -221,7 +221,7 @@ def test_it_pages_while_its_extra_replicas_stay() -> None:
         lose_the_api_server(fleet)
         outcome, sentence = await end(fleet)
         assert outcome is DrillOutcome.FAILED
-        assert f"{WEST} keeps 1 extra replica" in sentence
+        assert f"{WEST} still has 1 extra replica" in sentence
         fleet.revive_cluster(WEST)
         await fleet.until(lambda: fleet.verdict(WEST) is VerdictKind.HEALTHY, seconds=60)
         await fleet.clock.sleep(15)

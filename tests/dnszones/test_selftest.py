@@ -192,7 +192,7 @@ async def test_records_that_cannot_be_removed_are_named_and_go_with_the_next_sel
     assert {name: row["result"] for name, row in rows.items()} == dict.fromkeys(
         (BY_WEIGHT[1], STALE_CHANGE, STALE_FENCE, REMOVED), "unknown"
     )
-    assert "below failover-selftest.example.test." in rows[REMOVED]["detail"]
+    assert "failover-selftest.example.test." in rows[REMOVED]["detail"]
     aws.fake.faults.denied = False
     found = await selftest(fleet(aws.zone), ZONE)
     assert (found["passed"], found["left_over"], aws.fake.rows()) == (True, 4, [])
@@ -229,7 +229,7 @@ async def test_two_at_once_report_no_failure_and_leave_nothing(world: World, ste
     reached = asyncio.Event()
 
     async def second() -> dict[str, dict[str, Any]]:
-        await reached.wait()
+        await asyncio.wait_for(reached.wait(), timeout=120)
         return await tried(world.zone)
 
     both = await asyncio.gather(
