@@ -39,7 +39,7 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
             said = f"{answer.get('error')} {answer.get('expected_outcome')}"
             if "By hand" in said:
                 clone_by_hand(world, request["cluster"])
-            if rule := next((one for one in SUGGESTED_OVERRIDES if one in said), ""):
+            if rule := next((one for one in SUGGESTED_OVERRIDES if _names_rule(said, one)), ""):
                 command = f"{command} --override {rule}"
                 answer = await world.command(
                     **request | {"overrides": [*request["overrides"], *SUGGESTED_OVERRIDES]}
@@ -119,3 +119,8 @@ def _request(words: list[str]) -> dict[str, Any]:
         case ["resume"]:
             return {"verb": "resume"}
     return {}
+
+
+def _names_rule(answer: str, code: str) -> bool:
+    """Whether the text of an answer has a rule's code, as opposed to the same word in a sentence."""
+    return any(form in answer for form in (f"{code}: ", f"'{code}'", f"--override {code}"))
