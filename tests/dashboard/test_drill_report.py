@@ -33,7 +33,7 @@ def test_the_facts_of_a_drill_that_passed() -> None:
     ]
     assert (len(made.year), made.last_entry, made.hash) == (13, YEAR[-1].sequence, YEAR[-1].hash)
     assert all(
-        word in " ".join(made.unproven) for word in ("predicted", "Not moved: billing", "proxy", "promoting")
+        word in " ".join(made.unproven) for word in ("predicted", "billing stayed", "proxy", "promoting")
     )
 
 

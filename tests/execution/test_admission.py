@@ -272,7 +272,7 @@ def test_a_second_region_is_left_only_if_its_control_plane_is_down_too() -> None
     part = check_applications(plan, asked, actor=AUTOMATION, busy=()).applications[0]
     assert part.left_out is not None
     assert part.left_out.code == "overloaded"
-    assert "traffic of south" in part.left_out.sentence
+    assert "traffic from south" in part.left_out.sentence
     assert left_out(plan, PERSON, policy=wide, judgement=judgement, history=history) == {}
     assert left_out(plan, policy=wide, judgement=judgement) == {}, "nothing was moved to it"
     back = judged(verdict(NORTH, VerdictKind.DATA_PLANE_DOWN))

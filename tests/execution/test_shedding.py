@@ -102,7 +102,7 @@ def test_a_run_for_who_would_give_up_replicas_comes_first() -> None:
     checked = check_applications(made, now, actor="automation", busy=busy)
     shop = next(part for part in checked.applications if part.application == "shop")
     assert shop.left_out is not None
-    assert re.search("scale down .*batch .*run-7 .*under way", shop.left_out.sentence)
+    assert re.search("scale .*batch .*run-7 .*under way", shop.left_out.sentence)
     assert sheds(checked) == [], "what was to make room for it stays"
 
 

@@ -113,9 +113,7 @@ def run(
     listen: Annotated[
         str,
         typer.Option(
-            "--listen",
-            metavar="HOST:PORT",
-            help="Address on which to accept TLS connections from vantages and users.",
+            "--listen", metavar="HOST:PORT", help="Address on which vantages and users connect by TLS."
         ),
     ] = "",
     tls_cert: Annotated[Path | None, typer.Option("--tls-cert", help="PEM certificate for --listen.")] = None,
