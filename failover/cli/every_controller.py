@@ -26,7 +26,7 @@ Controllers before version 0.3.0 send the second phrase.
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ControllerAnswers:
-    """What each controller answered to one check.
+    """The controllers' answers to one check.
 
     `results` and `failures` are keyed by controller name, leader first. `unasked`: controllers that no address reaches.
     """

@@ -1,4 +1,4 @@
-"""What the outage detector (`detector.judge`) remembers between two calls, as frozen values whose mappings are never changed in
+"""The state of the outage detector (`detector.judge`) between two calls, as frozen values whose mappings are never changed in
 place.
 
 A "subject" gets a verdict: it is a cluster, or an application with its own probe in a cluster. A "signal" is what is probed:

@@ -26,7 +26,7 @@ from failover.store.reader import NoStore, has_store
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeployedObjects:
-    """What the store knows about deployed objects.
+    """The store's records of deployed objects.
 
     `deployed`: the last deploy of each application. `deleted`: the applications that a person has deleted since. `ledger`: the
     list of objects that failover manages in each cluster.

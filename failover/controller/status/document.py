@@ -51,7 +51,7 @@ RECENT_RUNS = 20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Moves:
-    """What runs have moved, derived once for all rows of the status.
+    """The moves that runs have made, derived once for all rows of the status.
 
     `away` has the (cluster, application) pairs that were evacuated or drained, and `displaced` the moves that await failback.
     `overwritten` lists replica changes that somebody else undid. `prepared` has the replicas added before a loss was confirmed.

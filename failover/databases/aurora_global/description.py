@@ -17,7 +17,7 @@ OUT_OF_SERVICE = ("creating", "deleting", "fail", "inaccessible", "promoting", "
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AuroraDescription:
-    """What RDS in a member's region reports: `whole` is the GlobalCluster, and `own` is the member's DBCluster."""
+    """The RDS response from a member's region: `whole` is the GlobalCluster, and `own` is the member's DBCluster."""
 
     whole: dict[str, Any]
     own: dict[str, Any]

@@ -16,7 +16,7 @@ from failover.model.records import RecordSet
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SteeredRecords:
-    """What a steered DNS name should contain after a change.
+    """The desired records of a steered DNS name after a change.
 
     `records` has the routing records of all clusters, changed or not, by type and identifier. `lines` is the new content of the
     baseline TXT record.

@@ -21,7 +21,7 @@ HISTORY_MAX = 2000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillRecord:
-    """What the journal says about one drill.
+    """The journal's record of one drill.
 
     `turned` is set if the drill was cut short to fail back early. `first_entry` and `last_entry` are the sequence numbers of
     its journal entries, and `hash` is the hash of the last one.

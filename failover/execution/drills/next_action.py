@@ -21,7 +21,7 @@ MEASUREMENT_WAIT_S = 120.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillSituation:
-    """What the controller now sees of a drill and the fleet.
+    """The controller's current observations of a drill and the fleet.
 
     `runs` are the drill's drain and then its failbacks. `away` is true while something awaits failback, and `measurable` once
     every application's recovery time is known.
