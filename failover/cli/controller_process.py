@@ -124,32 +124,38 @@ def run_controller(
                     "the controller failed while waiting for `failover install` to send its initial store (state "
                     f"directory {state}, listen address {listen}): {os_error_text(error)}",
                 ) from None
-        way_back: Attachment | None = None
-        while True:  # a detach or an attach ends one controller, and begins the next on the new store
-            source_of_policy = policies.source()
-            finish_detach(state)
-            if store is not None and not await follow_store(state, store):
-                log_line(
-                    f"this store was detached from {store}, and stays detached until you run "
-                    "`failover store attach`: see runbooks/store-without-quorum.md"
-                )
-            way_back = (way_back or _prepare_reattachment(state, store)) if detached_from(state) else None
-            await _run_on_current_store(
-                state,
-                source_of_policy,
-                policies.seed,
-                (host, port, served),
-                metrics,
-                source,
-                around,
-                way_back,
-            )
-            if way_back is not None and way_back.wanted:
-                await way_back.carry_out()
-                if way_back.failure:
-                    log_line(f"the store was not attached to etcd again: {way_back.failure}")
+        await _run_across_stores(state, policies, (host, port, served), metrics, source, around)
 
     run_until_signal(until_stopped())
+
+
+async def _run_across_stores(
+    state: Path,
+    policies: PolicyOptions,
+    listener: tuple[str, int, ServedCertificate | None],
+    metrics: str,
+    source: str,
+    around: ControllerHostSettings,
+) -> None:
+    """Run one controller after another: a detach or an attach ends one, and begins the next on the new store."""
+    store = around.store
+    way_back: Attachment | None = None
+    while True:
+        source_of_policy = policies.source()
+        finish_detach(state)
+        if store is not None and not await follow_store(state, store):
+            log_line(
+                f"this store was detached from {store}, and stays detached until you run "
+                "`failover store attach`: see runbooks/store-without-quorum.md"
+            )
+        way_back = (way_back or _prepare_reattachment(state, store)) if detached_from(state) else None
+        await _run_on_current_store(
+            state, source_of_policy, policies.seed, listener, metrics, source, around, way_back
+        )
+        if way_back is not None and way_back.wanted:
+            await way_back.carry_out()
+            if way_back.failure:
+                log_line(f"the store was not attached to etcd again: {way_back.failure}")
 
 
 def _exit_with_the_volume(state: Path, around: ControllerHostSettings) -> None:

@@ -22,6 +22,23 @@ from failover.cli.app import (
 from failover.cli.directories import place_of, policy_directory, state_directory
 from failover.cli.exit_codes import Stop
 
+ListenOption = Annotated[
+    str,
+    typer.Option("--listen", metavar="HOST:PORT", help="Address on which vantages and users connect by TLS."),
+]
+TlsCert = Annotated[Path | None, typer.Option("--tls-cert", help="PEM certificate for --listen.")]
+TlsKey = Annotated[Path | None, typer.Option("--tls-key", help="PEM key for --listen, mode 0600.")]
+MetricsOption = Annotated[
+    str, typer.Option("--metrics", metavar="HOST:PORT", help="Serve Prometheus metrics.")
+]
+DashboardUrl = Annotated[
+    str,
+    typer.Option(
+        "--dashboard-url",
+        metavar="URL",
+        help="URL of this controller's dashboard, linked in notifications unless the Fleet has a dashboardUrl.",
+    ),
+]
 Secrets = Annotated[
     Path | None,
     typer.Option(
@@ -118,19 +135,10 @@ CaCert = Annotated[
 def run(
     state: State = None,
     policies: Policies = None,
-    listen: Annotated[
-        str,
-        typer.Option(
-            "--listen", metavar="HOST:PORT", help="Address on which vantages and users connect by TLS."
-        ),
-    ] = "",
-    tls_cert: Annotated[Path | None, typer.Option("--tls-cert", help="PEM certificate for --listen.")] = None,
-    tls_key: Annotated[
-        Path | None, typer.Option("--tls-key", help="PEM key for --listen, mode 0600.")
-    ] = None,
-    metrics: Annotated[
-        str, typer.Option("--metrics", metavar="HOST:PORT", help="Serve Prometheus metrics.")
-    ] = "",
+    listen: ListenOption = "",
+    tls_cert: TlsCert = None,
+    tls_key: TlsKey = None,
+    metrics: MetricsOption = "",
     source: SourceAddress = "",
     secrets: Secrets = None,
     allow_exec: AllowExec = None,
@@ -143,14 +151,7 @@ def run(
     vantage: VantageOption = "",
     secrets_by_name: SecretsByName = False,
     seed_token: SeedToken = None,
-    dashboard_url: Annotated[
-        str,
-        typer.Option(
-            "--dashboard-url",
-            metavar="URL",
-            help="URL of this controller's dashboard, linked in notifications unless the Fleet has a dashboardUrl.",
-        ),
-    ] = "",
+    dashboard_url: DashboardUrl = "",
     member_cert: MemberCert = None,
     ca_cert: CaCert = None,
     backup_settings: BackupSettings = None,

@@ -27,7 +27,11 @@ from failover.controller.status.suspensions import add_suspensions
 from failover.controller.status.unserved import Unserved, has_never_answered, is_reached
 from failover.controller.status.waiting import rollout_rows, waiting_rows
 from failover.controller.status.zone_rows import zone_rows
-from failover.controller.watches.pending_changes import find_pending_changes, pending_row
+from failover.controller.watches.pending_changes import (
+    PendingClusterChanges,
+    find_pending_changes,
+    pending_row,
+)
 from failover.execution.runs.external_changes import OverwrittenScale, find_overwritten_scales
 from failover.health.sentences import commonest_failure
 from failover.health.votes import HIDDEN
@@ -87,16 +91,14 @@ def build_status(
     """Builds the whole document. Every list is sorted, and nothing in it is secret."""
     now, policy, judgement, observed = context.now(), context.policy, context.judgement, context.observed
     people, history, pending = context.operator_state, context.history, find_pending_changes(context)
-    runs, windows, held = history.runs, dict(context.windows()), context.blocked_reasons()
+    runs, held = history.runs, context.blocked_reasons()
     desired, differences = comparison.rows()
     unserved_since = unserved.since(judgement, now)
-    incomplete = {one["application"]: one["sentence"] for one in differences if one["code"] == "torn"}
     published = published_clusters(policy, history.written, observed.zones)
     in_use = used_again(history, published)
     moves = _moves(context, history.away - in_use, now)
     values = context.services.advance(published, comparison.empty_places(), comparison.shortages())
     failing = {name for name, one in values.items() if one.fails_for(ServiceReader.PLAN)}
-    single_writers = observed.single_by_volume()
     status: rows.Status = {
         "schema": STATUS_SCHEMA,
         "at": to_plain(now.wall),
@@ -116,30 +118,9 @@ def build_status(
         "recommendations": [_recommendation(plan) for plan in recommendations],
         "clusters": _cluster_rows(context, moves, published, unserved_since, now),
         "outage_series_since": unserved.series_since(judgement, now),
-        "applications": [
-            {
-                **_application_row(item, judgement, observed, moves, published[item.name], now),
-                "torn": incomplete.get(item.name, ""),
-                "intended": desired.get(item.name),
-                "adaptive": why_not_adaptive(item, single_writers) is None,
-                "stopped": comparison.is_stopped(item),
-                "starting": sorted(
-                    {
-                        *starting_clusters(context, item, published[item.name]),
-                        *starting_standbys(item.name, moves.prepared, judgement).difference(
-                            published[item.name]
-                        ),
-                    }
-                ),
-                "placement": placement_of(item, runs, windows.get(item.name, "")),
-                "owed": [
-                    pending_row(pending_change)
-                    for pending_change in pending
-                    if pending_change.application == item.name
-                ],
-            }
-            for item in policy.applications
-        ],
+        "applications": _application_rows(
+            context, comparison, desired, differences, moves, published, pending, now
+        ),
         "differences": differences,
         "unlisted": unlisted_rows(context),
         "moves": move_rows(context, in_use),
@@ -366,6 +347,44 @@ def _duplicate_replicas(
         if replicas:
             found.append({"run": item.run, "replicas": replicas, "domain": str(item.domain)})
     return found[::-1]
+
+
+def _application_rows(
+    context: Context,
+    comparison: DriftRows,
+    desired: Mapping[ApplicationName, rows.DesiredRow],
+    differences: Sequence[rows.DifferenceRow],
+    moves: Moves,
+    published: Mapping[ApplicationName, frozenset[ClusterName]],
+    pending: Sequence[PendingClusterChanges],
+    now: Now,
+) -> list[rows.ApplicationRow]:
+    """Returns a row for each application."""
+    judgement, observed, windows = context.judgement, context.observed, dict(context.windows())
+    incomplete = {one["application"]: one["sentence"] for one in differences if one["code"] == "torn"}
+    single_writers = observed.single_by_volume()
+    return [
+        {
+            **_application_row(item, judgement, observed, moves, published[item.name], now),
+            "torn": incomplete.get(item.name, ""),
+            "intended": desired.get(item.name),
+            "adaptive": why_not_adaptive(item, single_writers) is None,
+            "stopped": comparison.is_stopped(item),
+            "starting": sorted(
+                {
+                    *starting_clusters(context, item, published[item.name]),
+                    *starting_standbys(item.name, moves.prepared, judgement).difference(published[item.name]),
+                }
+            ),
+            "placement": placement_of(item, moves.runs, windows.get(item.name, "")),
+            "owed": [
+                pending_row(pending_change)
+                for pending_change in pending
+                if pending_change.application == item.name
+            ],
+        }
+        for item in context.policy.applications
+    ]
 
 
 def _application_row(

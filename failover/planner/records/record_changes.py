@@ -90,16 +90,8 @@ def plan_traffic(
         if not is_managed(fleet, application.name, name):
             stuck[not_adopted_refusal(application.name, name.zone, (name.label,))] = None
             continue
-        had, dead = values_of(name, before), failing_values(fleet, name)
-        if fleet.unplanned or dead >= had:  # the clients that move are not served now either
-            dead = frozenset()
-        answering = {
-            value
-            for value in after.answered
-            if is_served(fleet, name, value, serves)
-            and value not in dead
-            and (value in had or is_served(fleet, name, value, takes_traffic))
-        }
+        had = values_of(name, before)
+        answering = _answering_values(fleet, name, had, after, serves, takes_traffic)
         if not answering and values_of(name, after) != had and not _falls_to_foreign(fleet, after):
             stuck[_refuse_no_serving_cluster(application.name, name, before, values_of(name, after))] = None
             continue
@@ -115,10 +107,7 @@ def plan_traffic(
         served=frozenset(served),
         notes=(*notes, *(refusal.sentence for refusal in stuck)),
         held_back=tuple(stuck),
-        failing=min(
-            (_leaving_share(fleet, application, one) for _, one in changes if _moves_clients(one)),
-            default=Fraction(0),
-        ),
+        failing=_least_leaving_share(fleet, application, [change for _, change in changes]),
     )
 
 
@@ -310,6 +299,34 @@ def foreign_record_refusal(fleet: FleetView, application: Application, name: DNS
         application=application.name,
         overridable=True,
     )
+
+
+def _answering_values(
+    fleet: FleetView,
+    name: DNSName,
+    had: frozenset[str],
+    after: RecordSet,
+    serves: Callable[[ClusterName], bool],
+    takes_traffic: Callable[[ClusterName], bool],
+) -> set[str]:
+    """Returns the values of `after` at which clients would be served. `had`: the DNS name's values before the change."""
+    dead = failing_values(fleet, name)
+    if fleet.unplanned or dead >= had:  # the clients that move are not served now either
+        dead = frozenset()
+    return {
+        value
+        for value in after.answered
+        if is_served(fleet, name, value, serves)
+        and value not in dead
+        and (value in had or is_served(fleet, name, value, takes_traffic))
+    }
+
+
+def _least_leaving_share(
+    fleet: FleetView, application: Application, changes: Collection[RecordChange]
+) -> Fraction:
+    shares = (_leaving_share(fleet, application, one) for one in changes if _moves_clients(one))
+    return min(shares, default=Fraction(0))
 
 
 def _next_set_healthy_first(
