@@ -17,7 +17,7 @@ from failover.model.records import CAPABILITIES, ZoneCapabilities
 from tests.project.command_tables import command_tables, shared_options
 from tests.project.openapi import openapi_text
 from tests.project.policy_tables import field_tables
-from tests.simulation.mutants.catalog import MUTANTS
+from tests.simulation.mutants.catalog import ADAPTIVE_MUTANTS, MUTANTS
 
 DOCS = Path(__file__).parents[2] / "docs"
 OVERRIDES = {
@@ -64,7 +64,7 @@ def simulation_table() -> str:
         "kinds of faults": len(FAULTS),
         "rules of the judge": len(JUDGES_RULES),
         "oracles": len({*ORACLES, *DATABASE_ORACLES}),
-        "mutants, each caught by the invariants that it names": len(MUTANTS),
+        "mutants, each caught by the invariants that it names": len(MUTANTS) + len(ADAPTIVE_MUTANTS),
         "replayed post-mortems": len(known_scripts()),
     }
     return "| what | number |\n|---|---|\n" + "\n".join(
