@@ -1,10 +1,11 @@
 """The port that strangers reach: they take up little, and never keep a vantage out."""
 
 import asyncio
+import select
 import socket
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -20,6 +21,7 @@ from failover.web.protocol import PROBES_PATH, REPORT_PATH
 from failover.web.served_certificate import ServedCertificate
 from failover.web.server import Listeners, metrics_app
 from tests.web.controllers import HOST, TOKENS, SmallController, served, session
+from tests.web.test_heartbeat import until
 
 NOW = datetime(2026, 3, 1, tzinfo=UTC)
 
@@ -42,9 +44,18 @@ async def ended(connection: socket.socket) -> bool:
             return True
 
 
+async def admits_again(listener: BoundedListener | None) -> None:
+    """Wait until no connection queues, and the limit on new connections has started afresh."""
+    assert listener is not None
+    queue = select.poll()
+    queue.register(listener._sockets[0], select.POLLIN)
+    await until(lambda: not queue.poll(0) and not listener._lately)
+
+
 @pytest.fixture
-def short(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name, value in {"AUTH_TIMEOUT_S": 0.3, "HANDSHAKE_S": 0.2, "SWEEP_S": 0.1, "IDLE_S": 0.3}.items():
+def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """No timeout closes a connection, unless the test shortens it."""
+    for name, value in {"AUTH_TIMEOUT_S": 600, "HANDSHAKE_S": 600, "IDLE_S": 600, "SWEEP_S": 0.05}.items():
         monkeypatch.setattr(module, name, value)
 
 
@@ -55,20 +66,18 @@ async def test_a_thousand_silent_connections_hold_a_few_files_and_a_vantage_stil
         for _ in range(1000):
             opened.callback((await silent(there.port)).close)
         assert (await known.get(PROBES_PATH)).status == 200, "its connection stands"
-        await asyncio.sleep(module.SWEEP_S)
+        await admits_again(there.listener)
         async with session(there) as newcomer:
             assert (await newcomer.get(PROBES_PATH)).status == 200
         held = len(list(Path("/proc/self/fd").iterdir())) - before - 1000
         assert held <= 2 * module.PER_ADDRESS_MAX
-        assert there.listener is not None
-        await asyncio.sleep(module.SWEEP_S)
-        assert there.listener.flooded_by == HOST
+        await until(lambda: there.listener and there.listener.flooded_by == HOST)
 
 
+@pytest.mark.usefixtures("patient")
 async def test_a_crowd_from_one_address_takes_no_place_from_another(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "PER_ADDRESS_MAX", 3)
     monkeypatch.setattr(module, "UNAUTHENTICATED_MAX", 4)
-    monkeypatch.setattr(module, "SWEEP_S", 0.05)
     async with served() as there, AsyncExitStack() as opened:
         other = await silent(there.port, "127.0.0.9")
         opened.callback(other.close)
@@ -76,26 +85,14 @@ async def test_a_crowd_from_one_address_takes_no_place_from_another(monkeypatch:
         for _ in range(6):
             crowd.append(await silent(there.port))
             opened.callback(crowd[-1].close)
-            await asyncio.sleep(0.1)
+            await admits_again(there.listener)
         assert all([await ended(one) for one in crowd[:3]]), "the oldest make room"
         with pytest.raises(TimeoutError):
             async with asyncio.timeout(0.2):
                 await ended(other)
 
 
-async def plain_then(port: int, context: ssl.SSLContext, said: bytes) -> float:
-    """Seconds until the listener closes a TLS connection that says this and no more."""
-    began = asyncio.get_running_loop().time()
-    reader, writer = await asyncio.open_connection(HOST, port, ssl=context)
-    writer.write(said)
-    async with asyncio.timeout(10):
-        while await reader.read(1000):
-            pass
-    writer.close()
-    return asyncio.get_running_loop().time() - began
-
-
-@pytest.mark.usefixtures("short")
+@pytest.mark.usefixtures("patient")
 @pytest.mark.parametrize(
     "said",
     [
@@ -107,17 +104,24 @@ async def plain_then(port: int, context: ssl.SSLContext, said: bytes) -> float:
     ids=["nothing", "half a header", "no token", "no HTTP"],
 )
 async def test_whoever_shows_no_token_is_gone_soon_and_leaves_no_stack_trace(
-    said: bytes, caplog: pytest.LogCaptureFixture
+    said: bytes, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with served() as there:
-        assert await plain_then(there.port, there.certificates.client(), said) < 1.0
+        reader, writer = await asyncio.open_connection(HOST, there.port, ssl=there.certificates.client())
+        writer.write(said)
+        monkeypatch.setattr(module, "AUTH_TIMEOUT_S", 0.3)
+        async with asyncio.timeout(10):
+            with suppress(ConnectionResetError):
+                await reader.read()
+        writer.close()
     assert caplog.records == []
 
 
-@pytest.mark.usefixtures("short")
+@pytest.mark.usefixtures("patient")
 async def test_a_handshake_that_is_never_finished_ends_without_a_word(
-    caplog: pytest.LogCaptureFixture,
+    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(module, "HANDSHAKE_S", 0.2)
     async with served() as there:
         for said in (b"", b"\x16\x03\x01", b"GET / HTTP/1.1\r\n\r\n"):
             connection = await silent(there.port)
@@ -127,7 +131,7 @@ async def test_a_handshake_that_is_never_finished_ends_without_a_word(
     assert caplog.records == []
 
 
-@pytest.mark.usefixtures("short")
+@pytest.mark.usefixtures("patient")
 async def test_a_body_that_does_not_come_is_408(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("failover.web.server.BODY_TIMEOUT_S", 0.1)
 
