@@ -294,8 +294,10 @@ async def test_a_drain_stops_nothing_while_route_53_falls_back_to_its_member(rou
 
 
 async def test_a_member_returns_after_its_owner_has_renamed_it_and_deleted_its_check(
-    route53: Route53World,
+    route53: Route53World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    for name in ("CHECKS_EVERY_S", "CHECKS_WHILE_OFF_S"):  # the cached list of checks outlasts the test
+        monkeypatch.setattr(f"failover.dnszones.route53.zone.{name}", 3600.0)
     owner = Owner(route53.zone)
     check = await owner.check(Type="TCP", FullyQualifiedDomainName=host("north"), Port=443)
     await owner.write(

@@ -18,6 +18,7 @@ from failover.controller.state.own_writes import OwnWrites
 from failover.controller.state.workload_lists import WorkloadLists
 from failover.controller.state.zone_health import ZoneHealth
 from failover.dnszones.rate_budget import urgently
+from failover.dnszones.uncached import uncached
 from failover.model.cron_jobs import CronJobState
 from failover.model.dns_names import absolute_name
 from failover.model.errors import LocalFault, Rejected, TargetError, Throttled
@@ -404,7 +405,8 @@ class ObservedFleet:
     async def refresh_all(self, policy: Policy) -> None:
         """Reads everything now, except clusters that have just failed to answer."""
         clusters = [name for name in self._ports.clusters if not self.is_silent(name)]
-        await self.refresh(policy, clusters, self._ports.zones)
+        with uncached():
+            await self.refresh(policy, clusters, self._ports.zones)
         if self.after_refresh is not None:
             await self.after_refresh(policy, clusters)
 

@@ -32,14 +32,16 @@ from failover.dnszones.route53.scratch_records import latency_items
 from failover.dnszones.route53.stored_checks import StoredChecks
 from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
 from failover.dnszones.switches.baselines import Documents
+from failover.dnszones.uncached import is_uncached
 from failover.dnszones.wire.names import absolute_name
 from failover.model.dns_names import canonical_value
 from failover.model.errors import LocalFault, Rejected, TargetError, Throttled, Unavailable
+from failover.model.ids import ApplicationName
 from failover.model.malformed import why_malformed
 from failover.model.members import Routing
 from failover.model.policy import ClusterEntry, Policy
 from failover.model.ports import Store
-from failover.model.records import Quota, RecordSet, RecordType, ZoneChange
+from failover.model.records import Quota, RecordSet, RecordType, ZoneChange, ZoneState
 
 ELEMENTS_MAX = 1_000
 CHARACTERS_MAX = 32_000
@@ -68,6 +70,8 @@ class Route53Zone(ProviderZone):
     _checks_due_at = NEVER
     _checks_error = ""
     """Why health checks could not be listed the last time; "" if they could."""
+    _saw_disabled = False
+    """Whether a record was disabled by a health check in any read since the last uncached one began."""
 
     @cached_property
     def stored_checks(self) -> StoredChecks:
@@ -149,14 +153,15 @@ class Route53Zone(ProviderZone):
         """
         if self._mono() < self._checks_due_at:
             return
-        self._checks_asked_at = self._mono()
+        asked_at = self._checks_asked_at = self._mono()
         self._checks_due_at = self._mono() + CHECKS_EVERY_S
         try:
-            self._checks = await self._list_checks(urgent=urgent)
+            listed = await self._list_checks(urgent=urgent)
         except TargetError as error:
             self._checks_error = str(error)
         else:
-            self._checks_read_at, self._checks_error = self._mono(), ""
+            if asked_at >= self._checks_read_at:  # two listings may end in the other order
+                self._checks, self._checks_read_at, self._checks_error = listed, asked_at, ""
 
     async def _prepare_objects(self, change: ZoneChange) -> None:
         """List the health checks again if one for this change is missing: `dns prepare` may have just created it.
@@ -210,6 +215,7 @@ class Route53Zone(ProviderZone):
             self._checks_read = self._checks.for_steering()
             if by_check:
                 await self.stored_checks.keep(self._checks_read)
+        self._saw_disabled |= any(one.check in self._checks_read.failing for one in records)
 
     def _check_of(self, value: str, held: str) -> str:
         """Chooses the health check id, or "", for the record of the address `value`, which now has the check `held`.
@@ -249,6 +255,19 @@ class Route53Zone(ProviderZone):
         return found
 
     # -- reading -------------------------------------------------------------------------------------------------------
+
+    async def read(
+        self, names: Sequence[RecordSet | tuple[str, str]], applications: Sequence[ApplicationName]
+    ) -> ZoneState:
+        """An uncached read lists the health checks again while a record is disabled, because its own may have been deleted.
+
+        The listing comes first, so that no reading with a later `read_mono` rests on an older list.
+        """
+        if is_uncached() and self._saw_disabled and not self._checks_error:
+            self._checks_due_at = NEVER
+            await self._read_checks(urgent=True)
+            self._saw_disabled = False
+        return await super().read(names, applications)
 
     async def _fetch(self, keys: Sequence[RecordKey], *, urgent: bool) -> dict[RecordKey, ProviderRecords]:
         if self.entry.prepare:
