@@ -232,21 +232,43 @@ def displacements(runs: Sequence[Run]) -> tuple[Displacement, ...]:
 
 
 def moved_away(runs: Sequence[Run]) -> frozenset[tuple[ClusterName, ApplicationName]]:
-    """Pairs of a cluster and an application that finished runs moved away from it, until a failback returns it.
+    """Pairs of a cluster and an application that finished runs moved away from it, until a failback returns its clients.
 
     An aborted run that only added replicas moved nothing. A later run may use the cluster again, as a target or for the capacity
     that runs there: then the application is no longer away from it.
     """
     away: set[tuple[ClusterName, ApplicationName]] = set()
+    back = {pair for run in runs for pair in _reverted_in_dns(run)}
     for run in sorted(runs, key=lambda one: one.opened_at):
         if run.plan.run_kind not in DISPLACING_RUN_KINDS or not run.state.final:
             continue
         gone = frozenset(moved_applications(run)) - returned_from(run, runs)
-        away |= {(name, application) for application in gone for name in run.plan.sources}
+        away |= {
+            (name, application)
+            for application in gone
+            if (run.id, application) not in back
+            for name in run.plan.sources
+        }
         away -= {
             (name, application) for application in gone for name in clusters_relied_on(run.plan, application)
         }
     return frozenset(away)
+
+
+def _reverted_in_dns(run: Run) -> set[tuple[RunId, ApplicationName]]:
+    """The moves, by application, for which an incomplete failback made every DNS change.
+
+    Their clients are back. They stay among the `displacements`, so that another failback can remove the replacement replicas.
+    """
+    if run.plan.run_kind is not RunKind.FAILBACK or not run.state.final or run.state is RunState.DONE:
+        return set()
+    steps = [step for step in run.plan.steps if isinstance(step, ChangeRecordsStep)]
+    back = {step.application for step in steps} - {
+        step.application
+        for step in steps
+        if not landed(run, step.id) and run.steps[step.id].state is not StepState.DONE
+    }
+    return {(undone, name) for undone, name in run.plan.reverts if name in back}
 
 
 def only_added_replicas(run: Run) -> bool:
