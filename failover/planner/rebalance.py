@@ -20,7 +20,7 @@ from failover.model.text import join_abbreviated
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
-from failover.planner.desired.overload import needed_replicas
+from failover.planner.desired.overload import loads_of, needed_replicas
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, replica_requests
 from failover.planner.placement.adapter import problem_of
@@ -32,6 +32,7 @@ from failover.planner.placement.result import placement_reason
 from failover.planner.records.record_changes import Traffic, plan_traffic
 from failover.planner.steps.builder import ApplicationSteps, Builder, Resize, ids
 from failover.planner.target.lost_moves import emptied_by_lost_move
+from failover.planner.target.target import current_targets
 from failover.planner.together.groups import Group, Replicas, groups_of, runs_in_each
 from failover.planner.together.rebalancing import (
     Opening,
@@ -300,6 +301,8 @@ def _refuse_while_suspended(fleet: FleetView, application: Application) -> Refus
 def _refuse_while_prescaled(fleet: FleetView, application: Application) -> Refusal | None:
     """Refuses while pre-scaled replicas run. The rebalance would divide those too, and their later removal would undo the planned
     division.
+
+    A cluster that is scaled too low is the exception: it fails until it gets replicas, so the pre-scaling would never end.
     """
     holding = sorted(
         {
@@ -319,7 +322,20 @@ def _refuse_while_prescaled(fleet: FleetView, application: Application) -> Refus
         application=application.name,
         overridable=True,
     )
-    return refusal if holding and not fleet.overridden(refusal) else None
+    if not holding or _scaled_too_low(fleet, application).difference(holding):
+        return None
+    return None if fleet.overridden(refusal) else refusal
+
+
+def _scaled_too_low(fleet: FleetView, application: Application) -> set[ClusterName]:
+    """The clusters that are overloaded although all their replicas are ready."""
+    loads = loads_of(fleet, application, current_targets(fleet, application, frozenset()))
+    return {
+        one.cluster
+        for ref, load in loads.items()
+        for one in load.overloaded
+        if one.ready >= fleet.states[one.cluster, ref].wanted
+    }
 
 
 def _placement_requests(

@@ -401,6 +401,16 @@ def test_a_rebalancing_waits_until_prepared_replicas_are_gone() -> None:
     assert not left_out(stage.rebalance())
 
 
+def test_a_rebalancing_refills_a_cluster_whose_shortage_caused_the_prescaling() -> None:
+    stage = shop(Part("web", 12)).start().set(EAST, 2).set(WEST, 6)
+    stage.prepare(EAST)
+    request, (application,) = stage.request(RunKind.REBALANCE, by_person=True), stage.policy.applications
+    assert left_out(plan(stage.snapshot, stage.policy, request)) == "incident", "2 may always have sufficed"
+    usual = {(application.name, application.workloads[0].ref): dict.fromkeys(THREE, 4)}
+    made = plan(replace(stage.snapshot, usual=usual), stage.policy, request)
+    assert max(step.after for step in made.scales if step.cluster == EAST) >= 4
+
+
 def test_a_deploy_takes_no_surplus_of_an_unreachable_cluster_from_the_others() -> None:
     stage = shop(WEB).start().set(WEST, 6).set(EAST, 3)
     stage.kinds[WEST] = VerdictKind.CONTROL_PLANE_DOWN
