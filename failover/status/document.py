@@ -16,6 +16,7 @@ from failover.status.controller_rows import (
 )
 from failover.status.database_rows import DatabaseRow
 from failover.status.drill_rows import Drills
+from failover.status.incident_rows import IncidentRow
 from failover.status.suspension_rows import (
     SuspensionRow,
 )
@@ -499,6 +500,8 @@ class Status(TypedDict):
     outage_series_since: NotRequired[str | None]
     """Since when one cluster after another has had an unconfirmed outage."""
     applications: list[ApplicationRow]
+    incidents: NotRequired[list[IncidentRow]]
+    """The open incidents and the latest that have ended, oldest first."""
     databases: NotRequired[list[DatabaseRow]]
     drills: NotRequired[Drills]
     differences: NotRequired[list[DifferenceRow]]

@@ -1,0 +1,40 @@
+"""Defines the status rows of incidents. An incident joins the causes that concern the same applications or regions."""
+
+from typing import TypedDict
+
+
+class IncidentCauseRow(TypedDict):
+    """A cause that an incident has or had. `key` is that of the `IncidentCause`; `until` is None while the cause lasts."""
+
+    key: str
+    summary: str
+    since: str
+    until: str | None
+
+
+class IncidentRow(TypedDict):
+    """One incident. Its `id` never changes, but its times shift when the wall clock jumps."""
+
+    id: str
+    began_at: str
+    """The first failed request, or the start of the first cause."""
+    failed_from: str | None
+    """The first failed request; None if no client was hurt."""
+    failed_until: str | None
+    """When clients last failed; None while they fail, or if none was hurt."""
+    ended_at: str | None
+    hurts: bool
+    """Clients fail now."""
+    moved: bool
+    """Clients fail now, but only those whose resolvers have cached an old answer."""
+    lasting: bool
+    """Clients that were not moved fail now, and have failed for long enough to page."""
+    quiet_since: str | None
+    """Since when clients are served and no cause remains."""
+    relapses: int
+    """How often the trouble has come back. Each relapse lengthens the wait for the end."""
+    causes: list[IncidentCauseRow]
+    applications: list[str]
+    regions: list[str]
+    """The regions whose clients were hurt."""
+    runs: list[str]
