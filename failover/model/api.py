@@ -160,6 +160,10 @@ class OfApplication(Request):
     application: str = ""
 
 
+class TrafficSlot(Request):
+    slot: str = ""
+
+
 class Zones(Request):
     zones: Sequence[str] = ()
 
@@ -277,6 +281,7 @@ HELLO = Route("hello", "Identify the controller that answers and the user who se
 STATUS = Route("status", "The stored status; null if none has been stored yet.", Nothing, Data | None, method="GET", leader=False)
 STANDING = Route("standing", "Return the leader-election lease, and the sequence number and hash of the last journal entry.", Nothing, Standing, method="GET", leader=False)
 JOURNAL = Route("journal", f"At most {ENTRIES_MAX} journal entries, in order.", Page, Entries, method="GET", leader=False)
+TRAFFIC = Route("traffic", "The recent history of each cluster's share of traffic and failing share; null if there is none. " "With a `slot` from its `incidents`, the history of that ended incident.", TrafficSlot, Data | None, method="GET", leader=False)
 DEPLOYED = Route("deployed", "Return the last deploy of an application. If no application is given, return " "the stored requests to delete Kubernetes objects.", OfApplication, Data | list[Data] | None, ADMIN, method="GET", leader=False, fleet=True)
 CHECKPOINT = Route("checkpoint", "Return the latest checkpoint, a snapshot of the state that the journal " "describes; null if there is no checkpoint yet.", Nothing, Checkpoint, ADMIN, method="GET", leader=False, fleet=True)
 BACKUP = Route("backup", "Begin a backup: return all documents in the store, and the journal's last position at that moment.", Nothing, Data, ADMIN, method="GET", leader=False, fleet=True)

@@ -14,6 +14,7 @@ from failover.controller.state.releases import RELEASE_KEY
 from failover.execution.journal.checkpoint import CHECKPOINT_KEY
 from failover.model.api import ENTRIES_MAX, Page
 from failover.model.ports import Store, StoreReader
+from failover.model.traffic_history import TRAFFIC_KEY
 from failover.store.copier import contents_of, read_from
 from failover.store.reader import open_reader
 from failover.store.segments import next_segment, text_of_segment
@@ -62,6 +63,10 @@ class StoreReads:
 
     async def deployed(self, application: str) -> bytes:
         found = await self._store.get(f"{RELEASE_KEY}{application}" if application else DELETIONS_KEY)
+        return (found or (0, "null"))[1].encode()
+
+    async def traffic(self, slot: str) -> bytes:
+        found = await self._store.get(f"{TRAFFIC_KEY}/{slot}" if slot else TRAFFIC_KEY)
         return (found or (0, "null"))[1].encode()
 
     async def backup(self) -> bytes:

@@ -177,6 +177,8 @@ class UserApi:
             return await self._reads.journal(request)
         if isinstance(request, api.OfApplication):
             return await self._reads.deployed(request.application)
+        if isinstance(request, api.TrafficSlot):
+            return await self._reads.traffic(request.slot)
         if route is api.CHECKPOINT:
             return await self._reads.checkpoint()
         try:

@@ -36,6 +36,8 @@ class RemoteReader:
     def document(self, key: str) -> Any:
         if key.partition("/")[0] in ("releases", "deletions"):
             return self._get(api.DEPLOYED, api.OfApplication(application=key.partition("/")[2]))
+        if key.partition("/")[0] == "traffic":
+            return self._get(api.TRAFFIC, api.TrafficSlot(slot=key.partition("/")[2]))
         if key == "checkpoint":
             return self._get(api.CHECKPOINT, api.Nothing())["checkpoint"]
         if key != "status":
