@@ -5,7 +5,7 @@ A condition is one finding, such as a silent vantage, and its code (`vantage-sil
 """
 
 from dataclasses import KW_ONLY, dataclass
-from enum import IntEnum, StrEnum
+from enum import Enum, IntEnum, StrEnum, auto
 
 
 class Severity(StrEnum):
@@ -50,6 +50,50 @@ class Rank(IntEnum):
     NONE = 13
 
 
+class CausePart(IntEnum):
+    """The part that a condition plays in a cause, which says what it can be a symptom of. The lowest part leads the cause."""
+
+    LOSS = auto()
+    """A cluster is lost, or an application in a cluster."""
+    VERDICT = auto()
+    """The same places, when only some of their probes fail."""
+    DATABASE = auto()
+    """A symptom of the fault in the member's region."""
+    ZONE = auto()
+    CLIENTS = auto()
+    """Requests fail: because of the region in which they fail, an overload or a database, or else the application."""
+    API_SERVER = auto()
+    """Explains missing replicas, but no failed request."""
+    STORE = auto()
+    """No controller can act."""
+    MEMBER = auto()
+    """A vantage, a controller or an etcd member. The three fail together, and with their region."""
+    UNSEEN = auto()
+    """A verdict is missing, usually because a vantage is."""
+    DRIFT = auto()
+    """A symptom of any fault of the application, or of a region in which it runs."""
+    REPLICAS = auto()
+    """Like drift, which says more about the reason."""
+    RESPONSE = auto()
+    """A run or a refusal. It belongs to the zone that blocks it, or else to the fault that it answers."""
+    AFTERMATH = auto()
+    """Follows from any fault, although it names no place."""
+    ALONE = auto()
+    """Never a symptom."""
+
+
+class PersonNeeded(Enum):
+    """When a condition that pages asks a person for a decision."""
+
+    NEVER = auto()
+    AS_LEAD = auto()
+    """Unless it is a symptom."""
+    ALWAYS = auto()
+    """Automation leaves the cause to a person. All such conditions of one cause are one decision."""
+    SEPARATELY = auto()
+    """It is a decision of its own, such as an approval."""
+
+
 @dataclass(frozen=True, slots=True)
 class ConditionKind:
     """Holds what all conditions with one code share. A single condition may override `severity`, `rank`, `shown` and `summary`."""
@@ -65,6 +109,8 @@ class ConditionKind:
     Empty if the code needs none, or if its summary is written for each case.
     """
     _: KW_ONLY
+    part: CausePart = CausePart.ALONE
+    person: PersonNeeded = PersonNeeded.AS_LEAD
     counts_as: str = "condition"
     """The label `name` in the metric `failover_pages_total`."""
     present: bool = True

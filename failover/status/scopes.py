@@ -94,6 +94,11 @@ class Scopes:
                 self.of_domain(f"cluster/{first}"),
                 applications=tuple(name for row in rows for name in row["applications"]),
             )
+        if code == "dead-address":
+            names = {
+                one["application"] for one in self._status.get("differences", ()) if subject in one["failing"]
+            }
+            return replace(self.of_domain(f"cluster/{subject}"), applications=tuple(sorted(names)))
         if code == "refused":
             return _application_scope(one["application"] for one in self._status["refusals"])
         if code == "promise":

@@ -2,14 +2,14 @@
 
 A row gives the default severity, the rank (priority for the first line of the output), where the condition is shown, its
 runbook, and a summary template. `counts_as` is its label in the metric `failover_pages_total`. With `present=False`, it does
-not affect `status --exit-code`.
+not affect `status --exit-code`. `part` and `person` say how `causes.py` groups it, and when it asks for a decision.
 
 To add a condition, add a row here and yield `Condition.of(code, subject, sentence=...)` from a function in `of_*.py`.
 """
 
 from collections.abc import Mapping
 
-from failover.status.kind import ConditionKind, Rank, Severity, Shown
+from failover.status.kind import CausePart, ConditionKind, PersonNeeded, Rank, Severity, Shown
 
 PAGE, WARN, INFO = Severity.PAGE, Severity.WARN, Severity.INFO
 TASK, NOTE, ALERT, NOWHERE = Shown.TASK, Shown.NOTE, Shown.ALERT, Shown.NOWHERE
@@ -17,17 +17,32 @@ BLIND_SPOT = "blind"
 """The metric label (`counts_as`) of conditions that report a monitoring gap."""
 
 
-def _blind_spot(severity: Severity, summary: str) -> ConditionKind:
-    return ConditionKind(severity, Rank.BLIND, TASK, "something-unseen", summary, counts_as=BLIND_SPOT)
+def _blind_spot(severity: Severity, summary: str, *, part: CausePart = CausePart.ALONE) -> ConditionKind:
+    return ConditionKind(
+        severity, Rank.BLIND, TASK, "something-unseen", summary, counts_as=BLIND_SPOT, part=part
+    )
 
 
-def _notice(runbook: str, *, counts_as: str) -> ConditionKind:
-    return ConditionKind(WARN, Rank.NONE, NOTE, runbook, counts_as=counts_as, present=False, notice=True)
+def _notice(runbook: str, *, counts_as: str, part: CausePart = CausePart.ALONE) -> ConditionKind:
+    return ConditionKind(
+        WARN, Rank.NONE, NOTE, runbook, counts_as=counts_as, present=False, notice=True, part=part
+    )
 
+
+def _database(severity: Severity, rank: Rank, runbook: str) -> ConditionKind:
+    person = PersonNeeded.SEPARATELY if rank is Rank.OUTAGE else PersonNeeded.AS_LEAD
+    return ConditionKind(
+        severity, rank, TASK, runbook, counts_as="database", part=CausePart.DATABASE, person=person
+    )
+
+
+_DRIFT = ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences", part=CausePart.DRIFT)
 
 TABLE: Mapping[str, ConditionKind] = {
     # Controllers and their store
-    "no-controller": ConditionKind(PAGE, Rank.NONE, NOWHERE, "controller-dead", counts_as="leader.lost"),
+    "no-controller": ConditionKind(
+        PAGE, Rank.NONE, NOWHERE, "controller-dead", counts_as="leader.lost", part=CausePart.STORE
+    ),
     "doubt": ConditionKind(
         PAGE,
         Rank.HELD,
@@ -44,6 +59,8 @@ TABLE: Mapping[str, ConditionKind] = {
         "automation is frozen: too many regions appear to fail at once",
         counts_as="frozen",
         as_alert=None,
+        part=CausePart.AFTERMATH,
+        person=PersonNeeded.ALWAYS,
     ),
     "paused": ConditionKind(
         WARN, Rank.PAUSED, TASK, "automation-waits", "automation is paused until `failover resume`"
@@ -62,6 +79,7 @@ TABLE: Mapping[str, ConditionKind] = {
         "controller-dead",
         "the journal cannot be written, so automation does nothing",
         counts_as="journal.trouble",
+        part=CausePart.STORE,
     ),
     "disk-full": ConditionKind(
         PAGE,
@@ -89,6 +107,7 @@ TABLE: Mapping[str, ConditionKind] = {
         "store-without-quorum",
         "the store cannot be written, so no changes can be made",
         counts_as="journal.trouble",
+        part=CausePart.STORE,
     ),
     "detached": ConditionKind(WARN, Rank.NONE, TASK, "store-without-quorum"),
     "left-by-detach": ConditionKind(
@@ -97,6 +116,7 @@ TABLE: Mapping[str, ConditionKind] = {
         TASK,
         "store-without-quorum",
         "this controller still uses etcd, but another controller's store was detached from etcd",
+        part=CausePart.STORE,
     ),
     "volume-fills": ConditionKind(WARN, Rank.BLIND, TASK, "store-fills"),
     "quota-fills": ConditionKind(WARN, Rank.BLIND, TASK, "store-fills"),
@@ -107,55 +127,153 @@ TABLE: Mapping[str, ConditionKind] = {
         WARN, Rank.BLIND, TASK, "backups", "the backup of controller {subject} is overdue"
     ),
     "restore-unfinished": ConditionKind(WARN, Rank.BLIND, TASK, "backups", "a restore has not finished"),
-    "store-member": ConditionKind(WARN, Rank.BLIND, TASK, "store-without-quorum"),
-    "standby": ConditionKind(WARN, Rank.BLIND, TASK, "store-without-quorum", "controller {subject} {state}"),
+    "store-member": ConditionKind(WARN, Rank.BLIND, TASK, "store-without-quorum", part=CausePart.MEMBER),
+    "standby": ConditionKind(
+        WARN, Rank.BLIND, TASK, "store-without-quorum", "controller {subject} {state}", part=CausePart.MEMBER
+    ),
     "controller-unfit": ConditionKind(WARN, Rank.BLIND, TASK, "something-unseen"),
     "notifier": ConditionKind(
         WARN, Rank.BLIND, TASK, "notifier-fails", "messages do not reach notifier {subject}"
     ),
     "notifier-file": ConditionKind(INFO, Rank.NONE, NOTE, "notifier-fails"),
     # Outages, and the way back
-    "loss": ConditionKind(PAGE, Rank.OUTAGE, NOWHERE, "region-lost", "{place} is {state}", counts_as="loss"),
-    "down": ConditionKind(PAGE, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=None),
+    "loss": ConditionKind(
+        PAGE,
+        Rank.OUTAGE,
+        NOWHERE,
+        "region-lost",
+        "{place} is {state}",
+        counts_as="loss",
+        part=CausePart.LOSS,
+        person=PersonNeeded.NEVER,
+    ),
+    "down": ConditionKind(
+        PAGE,
+        Rank.NONE,
+        NOWHERE,
+        "something-unseen",
+        counts_as=BLIND_SPOT,
+        as_alert=None,
+        part=CausePart.VERDICT,
+        person=PersonNeeded.NEVER,
+    ),
     "data-plane-down": ConditionKind(
-        PAGE, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=None
+        PAGE,
+        Rank.NONE,
+        NOWHERE,
+        "something-unseen",
+        counts_as=BLIND_SPOT,
+        as_alert=None,
+        part=CausePart.VERDICT,
+        person=PersonNeeded.NEVER,
     ),
     "isolated": ConditionKind(
-        PAGE, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=None
+        PAGE,
+        Rank.NONE,
+        NOWHERE,
+        "something-unseen",
+        counts_as=BLIND_SPOT,
+        as_alert=None,
+        part=CausePart.VERDICT,
+        person=PersonNeeded.NEVER,
     ),
-    "not-moved": ConditionKind(PAGE, Rank.NONE, TASK, "two-things-broken", counts_as="guard.refused"),
-    "refused": ConditionKind(PAGE, Rank.NONE, TASK, "two-things-broken", counts_as="guard.refused"),
-    "recommended": ConditionKind(WARN, Rank.NONE, TASK, "region-lost"),
+    "not-moved": ConditionKind(
+        PAGE,
+        Rank.NONE,
+        TASK,
+        "two-things-broken",
+        counts_as="guard.refused",
+        part=CausePart.RESPONSE,
+        person=PersonNeeded.ALWAYS,
+    ),
+    "refused": ConditionKind(
+        PAGE,
+        Rank.NONE,
+        TASK,
+        "two-things-broken",
+        counts_as="guard.refused",
+        part=CausePart.RESPONSE,
+        person=PersonNeeded.ALWAYS,
+    ),
+    "recommended": ConditionKind(
+        WARN, Rank.NONE, TASK, "region-lost", part=CausePart.RESPONSE, person=PersonNeeded.ALWAYS
+    ),
     "drained": ConditionKind(INFO, Rank.MOVED, NOTE, "failback", "{move}"),
     "moved": ConditionKind(INFO, Rank.MOVED, NOTE, "failback", "{move}"),
     "returned": ConditionKind(INFO, Rank.MOVED, TASK, "failback", "{move} and waits for its failback"),
     "held-down": ConditionKind(INFO, Rank.NONE, NOWHERE, "failback", as_alert=NOWHERE),
     # Suspended addresses
     "suspended": ConditionKind(
-        WARN, Rank.FAILING, NOTE, "address-suspended", "{subject} {verb} DNS for {applications}"
+        WARN,
+        Rank.FAILING,
+        NOTE,
+        "address-suspended",
+        "{subject} {verb} DNS for {applications}",
+        part=CausePart.CLIENTS,
     ),
     "suspension-waits": ConditionKind(INFO, Rank.NONE, NOTE, "address-suspended"),
     "suspension-lasts": ConditionKind(
-        PAGE, Rank.FAILING, TASK, "address-suspended", "{place} has been suspended for over {duration}"
+        PAGE,
+        Rank.FAILING,
+        TASK,
+        "address-suspended",
+        "{place} has been suspended for over {duration}",
+        part=CausePart.CLIENTS,
     ),
     "suspension-undone": ConditionKind(
-        PAGE, Rank.WAITS, TASK, "address-suspended", "the suspension of {place} did not help, and was undone"
+        PAGE,
+        Rank.WAITS,
+        TASK,
+        "address-suspended",
+        "the suspension of {place} did not help, and was undone",
+        part=CausePart.CLIENTS,
+        person=PersonNeeded.ALWAYS,
     ),
     "suspension-limit": ConditionKind(
-        PAGE, Rank.WAITS, TASK, "address-suspended", "{place} fails, and its DNS name has changed too often"
+        PAGE,
+        Rank.WAITS,
+        TASK,
+        "address-suspended",
+        "{place} fails, and its DNS name has changed too often",
+        part=CausePart.CLIENTS,
+        person=PersonNeeded.ALWAYS,
     ),
     # Runs
     "approval": ConditionKind(
-        PAGE, Rank.WAITS, TASK, "region-lost", "the {run} waits for approval", counts_as="run.opened"
+        PAGE,
+        Rank.WAITS,
+        TASK,
+        "region-lost",
+        "the {run} waits for approval",
+        counts_as="run.opened",
+        part=CausePart.RESPONSE,
+        person=PersonNeeded.SEPARATELY,
     ),
     "run-halted": ConditionKind(
-        PAGE, Rank.WAITS, TASK, "automation-waits", "the {run} is halted", counts_as="run.halted"
+        PAGE,
+        Rank.WAITS,
+        TASK,
+        "automation-waits",
+        "the {run} is halted",
+        counts_as="run.halted",
+        part=CausePart.RESPONSE,
+        person=PersonNeeded.SEPARATELY,
     ),
     "moving": ConditionKind(
-        PAGE, Rank.RUNNING, NOWHERE, "region-lost", "{run}, {progress}", counts_as="run.opened", present=False
+        PAGE,
+        Rank.RUNNING,
+        NOWHERE,
+        "region-lost",
+        "{run}, {progress}",
+        counts_as="run.opened",
+        present=False,
+        part=CausePart.RESPONSE,
+        person=PersonNeeded.NEVER,
     ),
     "running": ConditionKind(INFO, Rank.RUNNING, NOWHERE, "planned-drain", "{run}, {progress}"),
-    "run-stopped": ConditionKind(WARN, Rank.RUNNING, TASK, "controller-dead", "{run}, {progress}"),
+    "run-stopped": ConditionKind(
+        WARN, Rank.RUNNING, TASK, "controller-dead", "{run}, {progress}", part=CausePart.STORE
+    ),
     "run-partial": ConditionKind(
         PAGE,
         Rank.NONE,
@@ -164,9 +282,17 @@ TABLE: Mapping[str, ConditionKind] = {
         "the {run} ended incomplete",
         counts_as="run.closed",
         present=False,
+        part=CausePart.RESPONSE,
+        person=PersonNeeded.ALWAYS,
     ),
     "schedule": ConditionKind(
-        PAGE, Rank.NONE, NOTE, "planned-drain", counts_as="schedule.finished", present=False
+        PAGE,
+        Rank.NONE,
+        NOTE,
+        "planned-drain",
+        counts_as="schedule.finished",
+        present=False,
+        part=CausePart.AFTERMATH,
     ),
     # Verdicts that are neither healthy nor an outage
     "intermittent": ConditionKind(
@@ -176,6 +302,8 @@ TABLE: Mapping[str, ConditionKind] = {
         "two-things-broken",
         "{subject} fails again and again",
         counts_as="failing",
+        part=CausePart.LOSS,
+        person=PersonNeeded.NEVER,
     ),
     "control-plane-down": ConditionKind(
         WARN,
@@ -183,6 +311,7 @@ TABLE: Mapping[str, ConditionKind] = {
         NOWHERE,
         "control-plane-lost",
         "the API server of {place} is down; clients are still served",
+        part=CausePart.API_SERVER,
     ),
     "control-plane-unknown": ConditionKind(
         WARN,
@@ -190,6 +319,7 @@ TABLE: Mapping[str, ConditionKind] = {
         NOWHERE,
         "control-plane-lost",
         "the health of the API server of {place} is unknown; clients are still served",
+        part=CausePart.API_SERVER,
     ),
     "path-problem": ConditionKind(
         WARN,
@@ -198,6 +328,7 @@ TABLE: Mapping[str, ConditionKind] = {
         "two-things-broken",
         "vantages disagree about the health of {place}, so automation waits",
         counts_as="failing",
+        part=CausePart.VERDICT,
     ),
     "unknown": ConditionKind(
         WARN,
@@ -206,6 +337,7 @@ TABLE: Mapping[str, ConditionKind] = {
         "something-unseen",
         "there are not yet enough probe results to determine the health of {place}",
         counts_as=BLIND_SPOT,
+        part=CausePart.UNSEEN,
     ),
     "degraded": ConditionKind(
         WARN,
@@ -213,8 +345,11 @@ TABLE: Mapping[str, ConditionKind] = {
         NOWHERE,
         "planned-drain",
         "{place} is slow or returns errors, but still serves clients",
+        part=CausePart.VERDICT,
     ),
-    "not-judged": ConditionKind(PAGE, Rank.NONE, TASK, "something-unseen", counts_as=BLIND_SPOT),
+    "not-judged": ConditionKind(
+        PAGE, Rank.NONE, TASK, "something-unseen", counts_as=BLIND_SPOT, part=CausePart.UNSEEN
+    ),
     "probes-blocked": ConditionKind(
         PAGE,
         Rank.VERDICT,
@@ -223,19 +358,26 @@ TABLE: Mapping[str, ConditionKind] = {
         "probes of {clusters} get HTTP {statuses}",
         counts_as=BLIND_SPOT,
     ),
-    "lone-dissenter": ConditionKind(PAGE, Rank.NONE, ALERT, "two-things-broken", counts_as="failing"),
-    "no-dissent": ConditionKind(INFO, Rank.NONE, ALERT, "something-unseen", counts_as=BLIND_SPOT),
+    "lone-dissenter": ConditionKind(
+        PAGE, Rank.NONE, ALERT, "two-things-broken", counts_as="failing", part=CausePart.VERDICT
+    ),
+    "no-dissent": ConditionKind(
+        INFO, Rank.NONE, ALERT, "something-unseen", counts_as=BLIND_SPOT, part=CausePart.AFTERMATH
+    ),
     "badly-served": ConditionKind(INFO, Rank.NONE, TASK, "planned-drain"),
     # Blind spots: what the controller cannot see. `failover status` lists them in this order, so the worst is first.
     "loss-unseen": _blind_spot(
-        WARN, "too few vantages are voting, so a future outage could not be confirmed"
+        WARN,
+        "too few vantages are voting, so a future outage could not be confirmed",
+        part=CausePart.AFTERMATH,
     ),
     "cluster-unreadable": _blind_spot(
-        WARN, "cluster {subjects} cannot be read, so it receives no new replicas"
+        WARN, "cluster {subjects} cannot be read, so it receives no new replicas", part=CausePart.API_SERVER
     ),
     "application-unreadable": _blind_spot(
         WARN,
         "application {subjects} cannot be read from the API server, so its state in that cluster is unknown",
+        part=CausePart.API_SERVER,
     ),
     "fence-missing": _blind_spot(PAGE, "cluster {subjects} would not reject changes from a former leader"),
     "cluster-replaced": ConditionKind(
@@ -247,7 +389,9 @@ TABLE: Mapping[str, ConditionKind] = {
         counts_as="cluster.stranger",
     ),
     "kubeconfig-unreadable": _blind_spot(WARN, "the kubeconfig of {subjects} cannot be read any more"),
-    "key-unreadable": _blind_spot(WARN, "the key of DNS zone {subjects} cannot be read any more"),
+    "key-unreadable": _blind_spot(
+        WARN, "the key of DNS zone {subjects} cannot be read any more", part=CausePart.ZONE
+    ),
     "credentials-end": _blind_spot(WARN, "the credentials for {subjects} expire soon"),
     "zone-credentials-end": _blind_spot(WARN, "the credentials for DNS zone {subjects} expire soon"),
     "user-token-ends": ConditionKind(
@@ -258,9 +402,13 @@ TABLE: Mapping[str, ConditionKind] = {
         "the token of user {subjects} expires soon or has expired",
     ),
     "same-cluster": _blind_spot(WARN, "cluster {subjects} is in the policy twice"),
-    "vantage-silent": _blind_spot(WARN, "vantage {subjects} is silent"),
-    "self-suspect": _blind_spot(WARN, "vantage {subjects} fails its own network check and does not vote"),
-    "vantage-voteless": _blind_spot(WARN, "vantage {subjects} cannot vote on the health of any cluster"),
+    "vantage-silent": _blind_spot(WARN, "vantage {subjects} is silent", part=CausePart.MEMBER),
+    "self-suspect": _blind_spot(
+        WARN, "vantage {subjects} fails its own network check and does not vote", part=CausePart.MEMBER
+    ),
+    "vantage-voteless": _blind_spot(
+        WARN, "vantage {subjects} cannot vote on the health of any cluster", part=CausePart.MEMBER
+    ),
     "reference-unasked": _blind_spot(
         WARN, "vantage {subjects} skips some addresses in its own network check"
     ),
@@ -280,10 +428,20 @@ TABLE: Mapping[str, ConditionKind] = {
         INFO, Rank.NONE, NOWHERE, "something-unseen", counts_as=BLIND_SPOT, as_alert=NOWHERE
     ),
     # DNS
-    "dead-address": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address"),
-    "address-down": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address"),
+    "dead-address": ConditionKind(
+        PAGE,
+        Rank.OUTAGE,
+        TASK,
+        "differences",
+        counts_as="dead-address",
+        part=CausePart.CLIENTS,
+        person=PersonNeeded.ALWAYS,
+    ),
+    "address-down": ConditionKind(
+        PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address", part=CausePart.CLIENTS
+    ),
     "still-answered": ConditionKind(
-        PAGE, Rank.OUTAGE, TASK, "dns-refuses", "{name} still resolves to {cluster}"
+        PAGE, Rank.OUTAGE, TASK, "dns-refuses", "{name} still resolves to {cluster}", part=CausePart.ZONE
     ),
     "zone-unreadable": ConditionKind(
         WARN,
@@ -292,8 +450,11 @@ TABLE: Mapping[str, ConditionKind] = {
         "something-unseen",
         "DNS zone {subject} cannot be read",
         counts_as=BLIND_SPOT,
+        part=CausePart.ZONE,
     ),
-    "name-server": ConditionKind(PAGE, Rank.NONE, NOTE, "dns-refuses", counts_as="dns.server", present=False),
+    "name-server": ConditionKind(
+        PAGE, Rank.NONE, NOTE, "dns-refuses", counts_as="dns.server", present=False, part=CausePart.ZONE
+    ),
     "unprobed-address": ConditionKind(
         INFO,
         Rank.DIFFERENCE,
@@ -304,34 +465,36 @@ TABLE: Mapping[str, ConditionKind] = {
     "zone": ConditionKind(INFO, Rank.NONE, NOTE, "dns-refuses"),
     "no-names": ConditionKind(INFO, Rank.NONE, NOTE, "dns-refuses"),
     # Drift from the desired state. The summary is the first clause of the planner's sentence.
-    "name-deleted": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences"),
-    "no-replicas": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address"),
+    "name-deleted": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences", part=CausePart.CLIENTS),
+    "no-replicas": ConditionKind(
+        PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address", part=CausePart.CLIENTS
+    ),
     "writer-runs-twice": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences"),
-    "member-on": ConditionKind(PAGE, Rank.DIFFERENCE, TASK, "differences"),
+    "member-on": ConditionKind(PAGE, Rank.DIFFERENCE, TASK, "differences", part=CausePart.DRIFT),
     "not-deployed": ConditionKind(INFO, Rank.DIFFERENCE, TASK, "differences"),
-    "name-missing": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "name-missing": _DRIFT,
     "name-dropped": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "left-behind": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "name-lacks": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "name-holds": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "left-behind": _DRIFT,
+    "name-lacks": _DRIFT,
+    "name-holds": _DRIFT,
     "name-unwritable": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "workload-missing": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "workload-missing": _DRIFT,
     "metrics-unknown": ConditionKind(INFO, Rank.NONE, NOTE, "something-unseen"),
     "workload-unlisted": ConditionKind(INFO, Rank.NONE, NOTE, "differences"),
-    "newer-version": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "old-version": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "unproven-version": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "rollout-stopped": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "too-few-replicas": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "surplus-replicas": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "misplaced-replicas": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "stuck-replicas": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "torn": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "cron-job": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
-    "event-consumer": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
+    "newer-version": _DRIFT,
+    "old-version": _DRIFT,
+    "unproven-version": _DRIFT,
+    "rollout-stopped": _DRIFT,
+    "too-few-replicas": _DRIFT,
+    "surplus-replicas": _DRIFT,
+    "misplaced-replicas": _DRIFT,
+    "stuck-replicas": _DRIFT,
+    "torn": _DRIFT,
+    "cron-job": _DRIFT,
+    "event-consumer": _DRIFT,
     # Replicas and capacity
     "clients-fail": ConditionKind(
-        PAGE, Rank.OUTAGE, TASK, "clients-fail", "clients of {subject} fail{where}"
+        PAGE, Rank.OUTAGE, TASK, "clients-fail", "clients of {subject} fail{where}", part=CausePart.CLIENTS
     ),
     "not-ready": ConditionKind(
         WARN,
@@ -340,6 +503,7 @@ TABLE: Mapping[str, ConditionKind] = {
         "not-enough-room",
         "{subject} has {ready} of {wanted} replicas ready",
         present=False,
+        part=CausePart.REPLICAS,
     ),
     "uneven": ConditionKind(
         WARN,
@@ -348,28 +512,42 @@ TABLE: Mapping[str, ConditionKind] = {
         "not-enough-room",
         "{subject} has too few ready replicas for the traffic that DNS sends to {places}",
         present=False,
+        part=CausePart.REPLICAS,
     ),
     "cannot-start": ConditionKind(INFO, Rank.NONE, NOTE, "not-enough-room", present=False),
     "unclear-replicas": ConditionKind(INFO, Rank.NONE, NOTE, "differences", present=False),
     "owed": ConditionKind(INFO, Rank.NONE, NOTE, "differences"),
     "set-back": ConditionKind(
-        PAGE, Rank.NONE, NOTE, "not-enough-room", counts_as="workload.taken-back", present=False
+        PAGE,
+        Rank.NONE,
+        NOTE,
+        "not-enough-room",
+        counts_as="workload.taken-back",
+        present=False,
+        part=CausePart.REPLICAS,
+        person=PersonNeeded.ALWAYS,
     ),
     "promise": ConditionKind(
-        PAGE, Rank.NONE, NOTE, "not-enough-room", counts_as="survivability", present=False
+        PAGE,
+        Rank.NONE,
+        NOTE,
+        "not-enough-room",
+        counts_as="survivability",
+        present=False,
+        part=CausePart.AFTERMATH,
     ),
     # Databases. The planner writes the summary, and decides in each case whether it pages.
-    "no-writer": ConditionKind(PAGE, Rank.OUTAGE, TASK, "database-waits", counts_as="database"),
-    "writer-stranded": ConditionKind(PAGE, Rank.OUTAGE, TASK, "database-waits", counts_as="database"),
-    "writer-unreachable": ConditionKind(PAGE, Rank.OUTAGE, TASK, "database-waits", counts_as="database"),
-    "two-writers": ConditionKind(PAGE, Rank.OUTAGE, TASK, "old-writer-is-back", counts_as="database"),
-    "writer-name": ConditionKind(PAGE, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
-    "unfenced": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "old-writer-is-back", counts_as="database"),
-    "copy-diverged": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "old-writer-is-back", counts_as="database"),
-    "copy-behind": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
-    "member-not-ready": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
-    "host-missing": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
-    "database-unseen": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "database-waits", counts_as="database"),
+    "no-writer": _database(PAGE, Rank.OUTAGE, "database-waits"),
+    "writer-stranded": _database(PAGE, Rank.OUTAGE, "database-waits"),
+    "writer-unreachable": _database(PAGE, Rank.OUTAGE, "database-waits"),
+    "two-writers": _database(PAGE, Rank.OUTAGE, "old-writer-is-back"),
+    "writer-name": _database(PAGE, Rank.DIFFERENCE, "database-waits"),
+    "unfenced": _database(WARN, Rank.DIFFERENCE, "old-writer-is-back"),
+    "copy-diverged": _database(WARN, Rank.DIFFERENCE, "old-writer-is-back"),
+    "copy-behind": _database(WARN, Rank.DIFFERENCE, "database-waits"),
+    "member-not-ready": _database(WARN, Rank.DIFFERENCE, "database-waits"),
+    "host-missing": _database(WARN, Rank.DIFFERENCE, "database-waits"),
+    "database-unseen": _database(WARN, Rank.DIFFERENCE, "database-waits"),
     # Drills and recovery objectives
     "drill": ConditionKind(INFO, Rank.RUNNING, NOTE, "drill", "drill {subject} of {domain} is under way"),
     "drill-away": ConditionKind(
@@ -397,16 +575,16 @@ TABLE: Mapping[str, ConditionKind] = {
     ),
     # Notices: recent events in one controller. They describe the past, so they never page.
     "defect": _notice("controller-dead", counts_as="defect"),
-    "leader.lost": _notice("controller-dead", counts_as="leader.lost"),
-    "change.fenced": _notice("controller-dead", counts_as="change.fenced"),
-    "journal.trouble": _notice("controller-dead", counts_as="journal.trouble"),
+    "leader.lost": _notice("controller-dead", counts_as="leader.lost", part=CausePart.AFTERMATH),
+    "change.fenced": _notice("controller-dead", counts_as="change.fenced", part=CausePart.AFTERMATH),
+    "journal.trouble": _notice("controller-dead", counts_as="journal.trouble", part=CausePart.STORE),
     "clock.jump": _notice("automation-waits", counts_as="clock.jump"),
-    "dns.silent": _notice("dns-refuses", counts_as="dns.silent"),
-    "dns.stranded": _notice("dns-refuses", counts_as="dns.stranded"),
-    "run.gives-way": _notice("two-things-broken", counts_as="run.gives-way"),
-    "run.widened": _notice("planned-drain", counts_as="run.widened"),
-    "schedule.refused": _notice("planned-drain", counts_as="schedule.refused"),
-    "window.failed": _notice("planned-drain", counts_as="window.failed"),
+    "dns.silent": _notice("dns-refuses", counts_as="dns.silent", part=CausePart.ZONE),
+    "dns.stranded": _notice("dns-refuses", counts_as="dns.stranded", part=CausePart.ZONE),
+    "run.gives-way": _notice("two-things-broken", counts_as="run.gives-way", part=CausePart.RESPONSE),
+    "run.widened": _notice("planned-drain", counts_as="run.widened", part=CausePart.RESPONSE),
+    "schedule.refused": _notice("planned-drain", counts_as="schedule.refused", part=CausePart.AFTERMATH),
+    "window.failed": _notice("planned-drain", counts_as="window.failed", part=CausePart.AFTERMATH),
 }
 
 UNLISTED = ConditionKind(WARN, Rank.DIFFERENCE, TASK, "something-unseen", counts_as=BLIND_SPOT)

@@ -1,0 +1,273 @@
+"""Attributes each condition to the fault that explains it, by the `part` of its row in `table.TABLE`.
+
+A fault is named by a key such as `region/north`, `application/shop`, `database/orders`, `zone/example` or `vantage/north`.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+
+from failover.model.checks import FailureCause
+from failover.status.condition import Condition, Rank, Severity
+from failover.status.document import ApplicationRow, Status
+from failover.status.kind import CausePart, PersonNeeded
+from failover.status.scopes import Scope
+
+ScopedCondition = tuple[Condition, Scope]
+GONE = ("DOWN", "ISOLATED")
+"""Verdicts that no overload and no bad release explains, because the API server fails too."""
+OVERLOAD_CAUSES = (FailureCause.SLOW, FailureCause.TOO_FEW_REPLICAS)
+STORE_KEY, VERDICTS_KEY = "controllers", "verdicts"
+
+
+def failing_clusters(application: ApplicationRow) -> list[str]:
+    """The clusters in which clients of the application fail."""
+    measured = {one["cluster"] for one in application.get("failures", ())}
+    return [
+        one["cluster"]
+        for one in application["clusters"]
+        if one["cluster"] in measured or (one.get("published") and not one["serves"])
+    ]
+
+
+class FaultAttribution:
+    """Finds the faults behind the conditions that warn or page.
+
+    `failing`: by application, the clusters in which its clients fail.
+    `overloaded`: by application, the key of the lost region whose clients the other clusters cannot carry.
+    `everywhere`: the applications that fail in all their remaining clusters, of which there are several.
+    `blocked`: by application, the key of a DNS zone in which its records cannot be changed.
+    """
+
+    def __init__(self, status: Status, scoped: Sequence[ScopedCondition]) -> None:
+        self._status = status
+        self._clusters = {one["name"]: one for one in status["clusters"]}
+        self._applications = {one["name"]: one for one in status["applications"]}
+        self.failing = {
+            name: found for name, one in self._applications.items() if (found := failing_clusters(one))
+        }
+        self._parts: dict[CausePart, list[ScopedCondition]] = {part: [] for part in CausePart}
+        for pair in scoped:
+            self._parts[pair[0].kind.part].append(pair)
+        unwell = self._whole_clusters(CausePart.LOSS, CausePart.VERDICT)
+        self.overloaded = {
+            name: key for name, one in self._applications.items() if (key := self._overloaded_by(one, unwell))
+        }
+        self.everywhere = {name for name in self.failing if self._fails_everywhere(name)}
+        self.blocked = {
+            name: self.home(one, scope)
+            for one, scope in self._parts[CausePart.ZONE]
+            if one.code == "zone-unreadable"
+            for name in scope.applications
+        }
+        self._borrowed = {name: found for name in unwell if (found := self._fails_through(name))}
+        self._failing_regions = {self._region_key(name) for name in unwell if name not in self._borrowed}
+        self._failing_regions |= self._regions_failing_most_applications()
+        self._regions = self._failing_regions | {
+            self._region_key(name) for name in self._whole_clusters(CausePart.API_SERVER)
+        }
+        self._without_writer = {
+            name: self._of_database(one) or self.home(one, scope)
+            for one, scope in self._parts[CausePart.DATABASE]
+            if one.kind.rank is Rank.OUTAGE
+            for name in scope.applications
+        }
+        self._faults = self._keys(CausePart.LOSS, CausePart.VERDICT, CausePart.CLIENTS)
+        self._faults += self._without_writer.values()
+        self._members = self._keys(CausePart.STORE, CausePart.MEMBER)
+
+    def key_of(self, condition: Condition, scope: Scope) -> str:
+        """The key of the condition's cause."""
+        return self._explanation(condition, scope) or self.home(condition, scope)
+
+    def home(self, condition: Condition, scope: Scope) -> str:
+        """The key of the condition's cause if no other fault explains it."""
+        part, subject = condition.kind.part, condition.subject
+        own = "/".join(filter(None, condition.key))
+        match part:
+            case CausePart.ALONE | CausePart.AFTERMATH:
+                return own
+            case CausePart.STORE:
+                return STORE_KEY
+            case CausePart.DATABASE:
+                return f"database/{subject.partition('@')[0]}"
+            case CausePart.ZONE:
+                return f"zone/{subject.partition('/')[0]}"
+            case CausePart.MEMBER:
+                members = self._status.get("members", ())
+                return f"vantage/{_first(one['name'] for one in members if one['address'] == subject) or subject}"
+            case CausePart.UNSEEN if condition.severity is not Severity.PAGE or not scope.regions:
+                return VERDICTS_KEY
+        domain = _first(run["domain"] for run in self._status["runs"] if run["id"] == subject)
+        if domain.startswith("database/"):
+            return domain
+        if len(scope.applications) == 1 and (
+            "@" in subject or part is CausePart.CLIENTS or not scope.regions
+        ):
+            return f"application/{scope.applications[0]}"
+        return f"region/{scope.regions[0]}" if scope.regions else f"run/{domain}" if domain else own
+
+    def clusters_of(self, key: str, scoped: Sequence[ScopedCondition]) -> tuple[str, ...]:
+        """The clusters in which the fault lies, given its conditions."""
+        found = {name for _, scope in scoped for name in scope.clusters}
+        for one, scope in scoped:
+            if one.kind.part in (CausePart.LOSS, CausePart.CLIENTS) and not scope.clusters:
+                found.update(cluster for name in scope.applications for cluster in self.failing.get(name, ()))
+        if key.startswith("region/"):
+            return tuple(sorted(name for name in found if self._region_key(name) == key))
+        return tuple(sorted(name for name in found if self._region_key(name) not in self._failing_regions))
+
+    def _explanation(self, condition: Condition, scope: Scope) -> str:
+        match condition.kind.part:
+            case CausePart.LOSS | CausePart.VERDICT if "@" not in condition.subject:
+                names = [self._borrowed.get(name, "") for name in scope.clusters]
+                return self._of_application(names[0]) if names and all(names) else ""
+            case CausePart.LOSS | CausePart.VERDICT | CausePart.CLIENTS:
+                return self._of_clients(scope)
+            case CausePart.DATABASE:
+                return self._of_database(condition)
+            case CausePart.API_SERVER:
+                return self._region_among(scope.clusters, self._regions)
+            case CausePart.MEMBER:
+                return self._of_member(self.home(condition, scope).partition("/")[2])
+            case CausePart.UNSEEN:
+                return self._of_missing_verdict(condition, scope)
+            case CausePart.DRIFT | CausePart.REPLICAS:
+                return self._of_replicas(scope)
+            case CausePart.RESPONSE:
+                return self._of_response(condition, scope)
+            case CausePart.AFTERMATH:
+                return self._of_aftermath(condition, scope)
+        return ""
+
+    def _of_application(self, name: str) -> str:
+        return self._without_writer.get(name) or self.overloaded.get(name) or f"application/{name}"
+
+    def _of_clients(self, scope: Scope) -> str:
+        clusters = scope.clusters or [
+            one for name in scope.applications for one in self.failing.get(name, ())
+        ]
+        if clusters and all(self._region_key(name) in self._failing_regions for name in clusters):
+            return self._region_key(clusters[0])
+        keys = {self._of_application(name) for name in scope.applications}
+        return keys.pop() if len(keys) == 1 else ""
+
+    def _of_database(self, condition: Condition) -> str:
+        name, _, member = condition.subject.partition("@")
+        writer = _first(
+            one["writer"] or "" for one in self._status.get("databases", ()) if one["name"] == name
+        )
+        return self._region_among((member, writer), self._failing_regions)
+
+    def _of_member(self, name: str) -> str:
+        regions = (f"region/{one['region']}" for one in self._status["vantages"] if one["name"] == name)
+        return _first(
+            key for key in (*regions, self._region_key(name), f"region/{name}") if key in self._regions
+        )
+
+    def _of_missing_verdict(self, condition: Condition, scope: Scope) -> str:
+        """A region that stays without a verdict for long enough to page may be lost itself, so no other region explains it."""
+        here = self._region_among(scope.clusters, self._regions)
+        here = here or _first(
+            self._of_application(self._borrowed[name]) for name in scope.clusters if name in self._borrowed
+        )
+        if here or (condition.severity is Severity.PAGE and scope.regions):
+            return here
+        return _first((*sorted(self._failing_regions), *self._members))
+
+    def _of_replicas(self, scope: Scope) -> str:
+        rows = (self._applications[name] for name in scope.applications if name in self._applications)
+        clusters = [place["cluster"] for one in rows for place in one["clusters"]]
+        return (
+            self._application_fault(scope)
+            or self._region_among(clusters, self._failing_regions)
+            or self._region_among(clusters, self._regions)
+        )
+
+    def _of_response(self, condition: Condition, scope: Scope) -> str:
+        if condition.kind.person is PersonNeeded.ALWAYS and (
+            zone := _first(self.blocked.get(name, "") for name in scope.applications)
+        ):
+            return zone
+        if scope.clusters:
+            return self._region_among(scope.clusters, self._failing_regions) or self._application_fault(scope)
+        return self._of_replicas(scope) if scope.applications else _first(self._faults)
+
+    def _of_aftermath(self, condition: Condition, scope: Scope) -> str:
+        if scope.applications:
+            return self._of_replicas(scope)
+        minor = (
+            self._members
+            if condition.severity is not Severity.PAGE or condition.kind.rank is Rank.BLIND
+            else ()
+        )
+        return _first(
+            (*sorted(self._failing_regions), *minor, *(self._faults if condition.rank is Rank.HELD else ()))
+        )
+
+    def _application_fault(self, scope: Scope) -> str:
+        return _first(
+            key for name in scope.applications if (key := self._of_application(name)) in self._faults
+        )
+
+    def _keys(self, *parts: CausePart) -> list[str]:
+        return list(dict.fromkeys(self.key_of(*pair) for part in parts for pair in self._parts[part]))
+
+    def _region_key(self, cluster: str) -> str:
+        return f"region/{self._clusters[cluster]['region']}" if cluster in self._clusters else ""
+
+    def _region_among(self, clusters: Iterable[str], keys: Collection[str]) -> str:
+        return _first(key for name in clusters if (key := self._region_key(name)) in keys)
+
+    def _whole_clusters(self, *parts: CausePart) -> set[str]:
+        pairs = (pair for part in parts for pair in self._parts[part])
+        return {name for one, scope in pairs if "@" not in one.subject for name in scope.clusters}
+
+    def _remaining(self, application: ApplicationRow) -> set[str]:
+        """The clusters that get the application's clients, and that are not gone."""
+        published = (one["cluster"] for one in application["clusters"] if one.get("published"))
+        return {name for name in published if self._clusters[name]["verdict"] not in GONE}
+
+    def _fails_everywhere(self, name: str) -> bool:
+        remaining = self._remaining(self._applications[name])
+        return len(remaining) > 1 and (
+            self._applications[name].get("fails_everywhere", False) or remaining.issubset(self.failing[name])
+        )
+
+    def _overloaded_by(self, application: ApplicationRow, unwell: set[str]) -> str:
+        """The lost region after whose failover all remaining clusters fail, while they are slow or lack replicas; or ""."""
+        places = application["clusters"]
+        lost = [
+            one["cluster"]
+            for one in places
+            if one["cluster"] in unwell and not (one["serves"] or one.get("published"))
+        ]
+        remaining = self._remaining(application) if lost else set()
+        if not remaining or not remaining <= unwell.union(self.failing.get(application["name"], ())):
+            return ""
+        desired = application.get("intended")
+        short = application["ready"] < application["wanted"] or bool(desired and desired.get("starved"))
+        slow = any(one["failure"]["cause"] in OVERLOAD_CAUSES for one in places if "failure" in one)
+        return self._region_key(lost[0]) if short or slow else ""
+
+    def _fails_through(self, cluster: str) -> str:
+        """The application that makes a cluster's own probe fail, because it is overloaded or broken in every cluster; or ""."""
+        if not (self.overloaded or self.everywhere):
+            return ""
+        here = [name for name, one in self._applications.items() if cluster in self._remaining(one)]
+        return (
+            _first(here) if all(name in self.overloaded or name in self.everywhere for name in here) else ""
+        )
+
+    def _regions_failing_most_applications(self) -> set[str]:
+        """Regions with a cluster that passes its own probe, but fails most of its applications, which work elsewhere."""
+        failing, hosted = Counter[str](), Counter[str]()
+        for name, one in self._applications.items():
+            if name not in self.everywhere and name not in self.overloaded:
+                suspended = {place["cluster"] for place in one["clusters"] if "suspension" in place}
+                failing.update(suspended.union(self.failing.get(name, ())))
+                hosted.update(suspended | self._remaining(one))
+        return {self._region_key(name) for name, count in failing.items() if count > max(1, hosted[name] / 2)}
+
+
+def _first(keys: Iterable[str]) -> str:
+    return next(filter(None, keys), "")

@@ -1,0 +1,193 @@
+"""Groups conditions into causes, so that one fault is reported once.
+
+A lost region is one cause. Its silent vantage, its etcd member and the missing replicas are symptoms. Every condition that
+pages or warns is the lead or a symptom of exactly one cause; `attribution.py` decides of which.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from failover.status.attribution import FaultAttribution, ScopedCondition
+from failover.status.cause_texts import CauseFacts, advice_for, summary_of
+from failover.status.condition import Condition, Rank, Severity, Shown
+from failover.status.conditions import SEVERITIES
+from failover.status.document import Status
+from failover.status.kind import CausePart, PersonNeeded
+from failover.status.scopes import Scopes
+from failover.status.times import seconds_of
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class IncidentCause:
+    """One fault, with the conditions that it explains."""
+
+    key: str
+    """Stays the same over retries and changes of verdict: `region/north`, `application/shop`, `zone/example`."""
+    lead: Condition
+    symptoms: tuple[Condition, ...] = ()
+    severity: Severity
+    """The worst of its conditions."""
+    summary: str
+    """One line with the evidence, without a full stop."""
+    doing: str = ""
+    """What automation does or waits for, in whole sentences."""
+    command: str = ""
+    """The best next command."""
+    runbook: str
+    """The file in `runbooks/`, without `.md`."""
+    since: str | None = None
+    applications: tuple[str, ...] = ()
+    clusters: tuple[str, ...] = ()
+    regions: tuple[str, ...] = ()
+    decision: str = ""
+    """A stable key for what a person must decide now; "" if nothing pages, or automation can end it alone."""
+    blocks_failover: bool = False
+    """Clients cannot be moved until a person acts."""
+
+    @property
+    def conditions(self) -> tuple[Condition, ...]:
+        return (self.lead, *self.symptoms)
+
+    @property
+    def rank(self) -> Rank:
+        return min(one.rank for one in self.conditions)
+
+
+def causes_of(status: Status, conditions: Sequence[Condition]) -> list[IncidentCause]:
+    """The causes of all conditions that page or warn, the newest serious one first."""
+    relevant = [one for one in conditions if one.severity is not Severity.INFO]
+    if not relevant:
+        return []
+    scopes = Scopes(status)
+    scoped = [(one, scopes.of(one)) for one in relevant]
+    faults = FaultAttribution(status, scoped)
+    groups: dict[str, list[ScopedCondition]] = {}
+    for pair in scoped:
+        groups.setdefault(faults.key_of(*pair), []).append(pair)
+    return sorted((_cause(status, faults, key, group) for key, group in groups.items()), key=_urgency)
+
+
+def _urgency(cause: IncidentCause) -> tuple[int, float]:
+    """Outages come first, then decisions, then faults that spare clients. A loss that has been failed over follows them."""
+    settled = cause.lead.rank is Rank.MOVED and cause.rank > Rank.FAILING
+    tiers = (
+        cause.rank is Rank.OUTAGE or cause.blocks_failover,
+        cause.rank <= Rank.FAILING or bool(cause.decision),
+        cause.rank is Rank.VERDICT and not settled,
+        cause.severity is Severity.PAGE,
+    )
+    return tiers.index(True) if any(tiers) else len(tiers) + cause.rank, -seconds_of(cause.since)
+
+
+def _cause(
+    status: Status, faults: FaultAttribution, key: str, group: Sequence[ScopedCondition]
+) -> IncidentCause:
+    own = [
+        pair for pair in group if pair[0].kind.part < CausePart.DRIFT and faults.home(*pair) == key
+    ] or group
+    lead = min(
+        (one for one, _ in own), key=lambda one: (one.kind.part, SEVERITIES.index(one.severity), one.rank)
+    )
+    symptoms = tuple(one for one, _ in group if one is not lead)
+    direct = [pair for pair in group if pair[0] is lead or pair[0].kind.part <= CausePart.API_SERVER]
+    applications = _sorted(name for _, scope in direct for name in scope.applications)
+    clusters = faults.clusters_of(key, direct)
+    facts = CauseFacts(
+        key=key,
+        lead=lead,
+        symptoms=symptoms,
+        request=_request(lead, symptoms),
+        applications=applications,
+        clusters=clusters,
+        everywhere=any(key == f"application/{name}" for name in faults.everywhere),
+        overloaded=tuple(name for name, lost in faults.overloaded.items() if lost == key),
+        zone=next((faults.blocked[name] for name in applications if name in faults.blocked), ""),
+    )
+    severity = min((one.severity for one, _ in group), key=SEVERITIES.index)
+    advice = advice_for(status, facts)
+    return IncidentCause(
+        key=key,
+        lead=lead,
+        symptoms=symptoms,
+        severity=severity,
+        summary=summary_of(status, facts),
+        doing=advice.doing,
+        command=advice.command,
+        runbook=advice.runbook,
+        since=min(filter(None, (one.since for one, _ in direct)), key=seconds_of, default=None)
+        or _failing_since(status, facts),
+        applications=applications,
+        clusters=clusters,
+        regions=_sorted(one["region"] for one in status["clusters"] if one["name"] in clusters),
+        decision=_decision(facts) if severity is Severity.PAGE else "",
+        blocks_failover=_blocks_failover(facts, faults),
+    )
+
+
+def _request(lead: Condition, symptoms: Sequence[Condition]) -> Condition | None:
+    """The condition that asks a person for the most specific decision."""
+    asking = [
+        one
+        for one in (lead, *symptoms)
+        if one.kind.person in (PersonNeeded.ALWAYS, PersonNeeded.SEPARATELY)
+        and one.shown is not Shown.NOWHERE
+        if one.severity is Severity.PAGE or one.kind.severity is Severity.WARN
+    ]
+    return min(
+        asking,
+        key=lambda one: (
+            one.kind.person is PersonNeeded.ALWAYS,
+            one.kind.part is not CausePart.RESPONSE,
+            one.shown is not Shown.TASK,
+        ),
+        default=None,
+    )
+
+
+def _decision(facts: CauseFacts) -> str:
+    request = facts.request
+    if request is not None and request.kind.person is PersonNeeded.SEPARATELY:
+        if request.kind.part is CausePart.DATABASE:
+            return f"{request.kind.runbook}/{request.subject.partition('@')[0]}"
+        return "/".join(request.key)
+    if (
+        request is not None
+        or facts.everywhere
+        or facts.overloaded
+        or facts.lead.kind.person is not PersonNeeded.NEVER
+    ):
+        return f"repair/{facts.key}"
+    return ""
+
+
+def _blocks_failover(facts: CauseFacts, faults: FaultAttribution) -> bool:
+    if facts.lead.kind.part is CausePart.ZONE:
+        return facts.key == facts.zone and not faults.failing.keys().isdisjoint(facts.applications)
+    if any(one.rank in (Rank.HELD, Rank.JOURNAL, Rank.PAUSED) for one in (facts.lead, *facts.symptoms)):
+        return bool(faults.failing.keys() - faults.everywhere)
+    if facts.request is None or facts.everywhere or facts.overloaded:
+        return False
+    return facts.request.shown is Shown.TASK and facts.request.kind.part in (
+        CausePart.RESPONSE,
+        CausePart.DATABASE,
+    )
+
+
+def _failing_since(status: Status, facts: CauseFacts) -> str | None:
+    if facts.lead.kind.part > CausePart.CLIENTS:
+        return None
+    failures = (
+        one
+        for row in status["applications"]
+        if row["name"] in facts.applications
+        for one in row.get("failures", ())
+    )
+    return min(
+        (one["since"] for one in failures if one["cluster"] in facts.clusters or not facts.clusters),
+        key=seconds_of,
+        default=None,
+    )
+
+
+def _sorted(names: Iterable[str]) -> tuple[str, ...]:
+    return tuple(sorted(set(names)))
