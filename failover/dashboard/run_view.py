@@ -58,11 +58,12 @@ class RunView:
                 getattr(made.phases, key),
                 starts.get(key, opened_s + (made.phases.approval_s or 0.0)),
             )
-            if seconds is not None and seconds < 0 and made.suspensions:
-                state, word = "done", f"{-seconds:.1f} s earlier, by a suspension"
-                start_s, seconds = max(0.0, opened_s + seconds), 0.0
+            if seconds == 0 and key in ("dns_change_s", "dns_effective_s") and made.suspended_before_s:
+                when = f"{made.suspended_before_s:.1f} s " if key == "dns_change_s" else ""
+                state, word = "done", f"{when}earlier, by a suspension"
+                start_s = max(0.0, opened_s - made.suspended_before_s)
             elif seconds is not None and key in planned and made.phases.approval_s is not None:
-                seconds -= made.phases.approval_s
+                seconds = max(0.0, seconds - made.phases.approval_s)
                 state, word = "done", f"{seconds:.1f} s after approval"
             elif seconds is not None:
                 state, word = "done", f"{seconds:.1f} s"

@@ -1,8 +1,7 @@
 """Plays a scenario in the lab: executes its steps, prints a timeline, and checks the expected end state.
 
 A scenario is a list of steps such as "kill a region" and "wait until the evacuation is done". Replicas and DNS answers are
-checked at the lab's own servers, not taken from the controller's word. An "epoch" is the number of a leader, which rises with
-each takeover.
+checked at the lab's own servers, not taken from the controller's word.
 """
 
 import signal
@@ -12,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from failover.execution.runs.fold import fold
+from failover.execution.runs.story import RunStory
 from failover.lab.commands import LabCommand, write_page
 from failover.lab.database.truth import (
     check_recovery_point,
@@ -31,10 +31,11 @@ from failover.lab.truth import (
     check_removed_from_dns,
 )
 from failover.model.codec import from_plain, to_plain
-from failover.model.journal import JournalEntry, Run
+from failover.model.drills import DrillBegan, DrillEnded, DrillTurned
+from failover.model.journal import JournalEntry, LeaderChanged, Run, RunOpened
 from failover.model.ports import StoreReader
-from failover.model.records import PROXIED
 from failover.store.reader import NoStore, open_reader
+from failover.store.status_reading import page_in
 
 POLL_S = 0.1
 ASK_CLUSTERS_EVERY_S = 0.5
@@ -65,6 +66,7 @@ class Director:
         self._verdicts: dict[str, str] = {}
         self._worst: dict[str, str] = {}
         self._shown_entries = 0
+        self._story = RunStory({one.address: one.name for one in lab.lab.clusters})
         self._journal: list[JournalEntry] = []
         self._fault_at: float | None = None
         self._reader: StoreReader | None = None
@@ -81,63 +83,42 @@ class Director:
             if self._reader is None:
                 self._reader = open_reader(self.lab.state)
             status = self._reader.document("status")
-            entries = self._reader.entries(after=self._shown_entries)
+            entries = page_in(self._reader, after=self._shown_entries)
         except NoStore:
             self._reader = None
             return None
-        for entry in entries:
-            self._shown_entries = entry["sequence"]
-            self._show_entry(entry)
         for item in (status or {}).get("clusters", []):
             name, verdict = item["name"], item["verdict"]
             if self._verdicts.get(name) != verdict:
                 if name in self._verdicts:
-                    self.say(f"{name}: {verdict} ({item['sentence']})")
+                    self.say(f"{name} is {verdict}: {VERDICT_MEANINGS[verdict]}")
                 self._verdicts[name] = verdict
                 if self._fault_at is not None:
                     self._worst[name] = _worse(self._worst.get(name), verdict)
+        for entry in entries:
+            self._shown_entries = entry.sequence
+            self._show_entry(entry)
         return dict(status) if status else None
 
-    def _show_entry(self, entry: dict[str, Any]) -> None:
-        event = entry["entry"]
-        kind = event["kind"]
-        if kind == "run-opened":
-            plan = event["plan"]
-            self.say(
-                f"run {entry['run']} opened by {event['actor']}: {plan['run_kind']} of {plan['domain']['name']}"
-            )
-        elif kind == "effect" and event["result"] == "applied":
-            self.say(
-                f"  {event['before'] or '…'} -> {event['after'] or event['detail']}   [{event['step'].split(':')[0]} {_step_target(event['step'])}]"
-            )
-        elif kind == "step-done" and event.get("verification"):
-            servers = [item for item in event["verification"]["servers"] if item["server"] != PROXIED]
-            agreeing = sum(1 for item in servers if item["matches"])
-            apis = [f"the {item['server']}" for item in servers if item["server"].endswith(" API")]
-            self.say(
-                f"  DNS read back at {apis[0] if apis else f'{agreeing} of {len(servers)} name servers'}"
-            )
-        elif kind == "step-done" and event["note"].endswith("ready"):
-            self.say(f"  {event['note']}")
-        elif kind in ("run-halted", "step-failed"):
-            self.say(f"  {kind}: {event['refusal']['sentence']}")
-        elif kind == "run-closed":
-            self.say(f"run {entry['run']} {event['state']}: {event['sentence']}")
-        elif kind == "drill-began":
-            self.say(f"drill {event['id']} of {event['domain']} begins")
-        elif kind == "drill-turned":
-            self.say(f"the drill starts to fail back: {event['reason']}")
-        elif kind == "drill-ended":
-            self.say(f"drill {event['id']} {event['outcome']}: {event['sentence']}")
-        elif kind == "leader-changed":
-            self.say(f"the controller is now the leader (epoch {event['epoch']})")
+    def _show_entry(self, entry: JournalEntry) -> None:
+        for sentence in self._story.tell(entry):
+            self.say(sentence if isinstance(entry.entry, RunOpened) else f"  {sentence}")
+        match event := entry.entry:
+            case DrillBegan():
+                self.say(f"drill {event.id} of {event.domain} begins")
+            case DrillTurned():
+                self.say(f"the drill starts to fail back: {event.reason}")
+            case DrillEnded():
+                self.say(f"drill {event.id} {event.outcome}: {event.sentence}")
+            case LeaderChanged():
+                self.say("a new leader takes over" if event.epoch > 1 else "the controller has started")
 
     # -- steps ---------------------------------------------------------------------------------------------------------
 
     def play(self) -> dict[str, Any]:
         """Start the lab, execute all steps, and return the report. Raises LabError if a step fails."""
         self.say(
-            f"starting {len(self.lab.lab.regions)} regions, two name servers, {len(self.lab.lab.vantages)} vantages"
+            f"starting {len(self.lab.lab.regions)} regions, 2 name servers, and {len(self.lab.lab.vantages)} vantages that probe the clusters"
         )
         self.lab.prepare()
         self.lab.start_world()
@@ -188,12 +169,12 @@ class Director:
         """Injects the fault `kind` into `target`."""
         options = {key: value for key, value in argument.items() if key not in ("kind", "target")}
         self._fault_at = time.monotonic()
-        self.say(f"FAULT {argument['kind']} {argument['target']}")
+        self.say(f"FAULT: the lab breaks {_fault_name(argument)}")
         switch(self.lab, argument["kind"], str(argument["target"]), on=True, options=options)
 
     def _clear(self, argument: dict[str, Any]) -> None:
         options = {key: value for key, value in argument.items() if key not in ("kind", "target")}
-        self.say(f"the fault ends: {argument['kind']} {argument['target']}")
+        self.say(f"the lab repairs {_fault_name(argument)}")
         switch(self.lab, argument["kind"], str(argument["target"]), on=False, options=options)
 
     def _wait_run(self, argument: dict[str, Any]) -> None:
@@ -416,6 +397,7 @@ class Director:
             "replicas": made["replicas"],
             "records": made["records"],
             "suspensions": made.get("suspensions", []),
+            "suspended_before_s": made.get("suspended_before_s"),
             **({"database": database} if database else {}),
             **({"drill_report": str(self._page)} if self._page else {}),
             "violations": violations,
@@ -435,17 +417,23 @@ class Director:
         }
 
 
-_VERDICTS_BY_SEVERITY = (
-    "HEALTHY",
-    "DEGRADED",
-    "UNKNOWN",
-    "PATH_PROBLEM",
-    "CONTROL_PLANE_UNKNOWN",
-    "CONTROL_PLANE_DOWN",
-    "DATA_PLANE_DOWN",
-    "ISOLATED",
-    "DOWN",
-)
+VERDICT_MEANINGS = {
+    "HEALTHY": "it serves clients, and its API server answers",
+    "DEGRADED": "some probes fail or are slow",
+    "UNKNOWN": "too few vantages have a result yet",
+    "PATH_PROBLEM": "only some vantages reach it",
+    "CONTROL_PLANE_UNKNOWN": "it serves clients; the state of its API server is unknown",
+    "CONTROL_PLANE_DOWN": "it serves clients, but its API server is down",
+    "DATA_PLANE_DOWN": "most vantages get no good answer from it",
+    "ISOLATED": "it still runs, but clients cannot reach it",
+    "DOWN": "neither its ingress nor its API server answers",
+}
+_VERDICTS_BY_SEVERITY = tuple(VERDICT_MEANINGS)
+
+
+def _fault_name(argument: dict[str, Any]) -> str:
+    kind, target = argument["kind"], argument["target"]
+    return f"{kind} {target}" if kind in ("region", "datacenter") else f"{target} (fault `{kind}`)"
 
 
 def _worse(one: str | None, other: str) -> str:
@@ -453,7 +441,3 @@ def _worse(one: str | None, other: str) -> str:
     return (
         other if one is None or _VERDICTS_BY_SEVERITY.index(other) > _VERDICTS_BY_SEVERITY.index(one) else one
     )
-
-
-def _step_target(step: str) -> str:
-    return " ".join(step.split(":")[1:4])

@@ -9,6 +9,7 @@ import json
 import signal
 import socket
 import tempfile
+import textwrap
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -16,7 +17,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from failover.execution.runs.phase_names import EARLY_DNS
+from failover.execution.runs.phase_names import PHASES, early_dns_note
 from failover.lab.database.truth import clock, describe_lost_writes, describe_writers, truth_of
 from failover.lab.director import Director
 from failover.lab.fault_requests import ANSWER_FILE, LAB_FILE, REQUEST_FILE
@@ -60,6 +61,9 @@ def play(
             talk if machine else line,
             kept=keep is not None,
         )
+        if not machine:
+            for text in (*textwrap.wrap(scenario.story, 80), ""):
+                line(text)
         try:
             found = director.play()
         except LabError as error:
@@ -82,20 +86,12 @@ def _start_afresh(folder: Path, talk: WriteLine) -> None:
 def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) -> None:
     line("")
     line(f"scenario {scenario.name}: {'as expected' if found['holds'] else 'NOT as expected'}")
-    line(f"  {scenario.story}")
     line(f"  verdict of {scenario.victim}: {found['verdict']}")
-    words = {
-        "detect_s": "failure to confirmed verdict",
-        "decide_s": "verdict to decision",
-        "capacity_s": "decision to readiness of the replacement replicas",
-        "dns_change_s": "decision to DNS change acknowledged",
-        "dns_effective_s": "decision to DNS change served by every name server",
-    }
-    for key, text in words.items():
-        value = found["phases"][key]
-        line(f"  {key[:-2].replace('_', '-'):<14} {'-' if value is None else f'{value:7.2f} s'}   {text}")
+    for key, text in PHASES.items():
+        if (value := found["phases"][key]) is not None:
+            line(f"  {key[:-2].replace('_', '-'):<14} {value:7.2f} s   {text}")
     if found.get("suspensions"):
-        line(f"  {EARLY_DNS}")
+        line(f"  {early_dns_note(found['suspended_before_s'])}")
     replicas, records = found["replicas"], found["records"]
     line(
         f"  replicas: {replicas['lost']} lost, {replicas['replaced']} requested elsewhere, {replicas['ready']} ready"
@@ -107,7 +103,7 @@ def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) ->
             line(f"  reported recovery point: writes after {clock(database['safe_until'])} may be lost")
         line(f"  actual data loss: {describe_lost_writes(database)}")
     for run in found["runs"]:
-        line(f"  run {run['id']}: {run['run_kind']} of {run['domain']}: {run['state']}")
+        line(f"  {run['run_kind']} of {run['domain']}: {run['state']}")
     if page := found.get("drill_report"):
         line(f"  the drill's report: {page}")
     for sentence in found["violations"]:

@@ -1,5 +1,8 @@
 """Names the steps of a plan for people. Step ids, such as `records:shop:main:8e81bafe3e`, belong in logs and JSON only."""
 
+from collections.abc import Sequence
+from dataclasses import replace
+
 from failover.model.cron_jobs import CronJobStep, WaitCronJobStep
 from failover.model.database_steps import (
     DatabaseAction,
@@ -22,7 +25,7 @@ from failover.model.steps import (
     WaitObjectStep,
     WaitReadyStep,
 )
-from failover.model.text import join_abbreviated
+from failover.model.text import counted, join_abbreviated
 
 NAMES_SHOWN = 2
 DATABASE_ACTION_NAMES = {
@@ -56,6 +59,16 @@ def step_name(step: Step) -> str:
         case DryRunStep():
             return f"the dry run of the objects of {step.application} in {step.cluster}"
     return f"the wait for {_describe_awaited(step)}"
+
+
+def steps_name(steps: Sequence[Step]) -> str:
+    """One noun phrase for steps that have failed for the same reason."""
+    records = [one for one in steps if isinstance(one, ChangeRecordsStep)]
+    if len(records) == len(steps) and len({one.zone for one in records}) == 1:
+        return step_name(replace(records[0], changes=tuple(each for one in records for each in one.changes)))
+    if len(steps) <= NAMES_SHOWN:
+        return " and ".join(map(step_name, steps))
+    return f"{step_name(steps[0])} and {counted(len(steps) - 1, 'more step')}"
 
 
 def _describe_awaited(step: Step) -> str:

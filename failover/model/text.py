@@ -55,3 +55,24 @@ def without_name(sentence: str, name: str) -> str:
 def capitalised(text: str) -> str:
     """The text with a capital first letter; the rest stays as it is."""
     return text[:1].upper() + text[1:]
+
+
+class ToldErrors:
+    """Remembers the errors that some output has shown, so that it shows each once."""
+
+    def __init__(self) -> None:
+        self._subjects: dict[str, list[str]] = {}
+        self._latest = ""
+
+    def news(self, subject: str, error: str) -> str | None:
+        """The end of a sentence about the subject's failure: the error, or a reference to it. None if both were told."""
+        told = self._subjects.setdefault(error, [])
+        if subject in told:
+            return None
+        told.append(subject)
+        follows, self._latest = self._latest == error, error
+        if not error:
+            return ""
+        if len(told) == 1:
+            return f": {error}"
+        return ", for the same reason" if follows else f", for the same reason as {told[0]}"

@@ -194,7 +194,7 @@ def test_what_cannot_be_read_back_ends_as_unknown_and_the_run_as_partial() -> No
     )
     (close,) = at(over, 620).actions
     assert close.state is RunState.PARTIAL  # type: ignore[union-attr]
-    assert describe_failed_steps(over) == (f"{step_name(SOUTH_SCALE)}: {action.refusal.sentence}",), (
+    assert describe_failed_steps(over) == (f"{step_name(SOUTH_SCALE)} failed: {action.refusal.sentence}",), (
         "causes, not what merely followed"
     )
 
@@ -228,9 +228,14 @@ def test_patience_is_counted_from_when_a_step_could_go() -> None:
 def test_causes_are_listed_up_to_a_few() -> None:
     refusal = Refusal(code="target-rejects", sentence="no")
     run = run_with(*((1.0, StepFailed(step=step.id, refusal=refusal)) for step in PLAN.steps))
+    assert describe_failed_steps(run) == (
+        f"{step_name(PLAN.steps[0])} and {len(PLAN.steps) - 1} more steps failed: no",
+    )
+    own = {step.id: Refusal(code="target-rejects", sentence=f"no {at}") for at, step in enumerate(PLAN.steps)}
+    run = run_with(*((1.0, StepFailed(step=step, refusal=one)) for step, one in own.items()))
     assert len(describe_failed_steps(run)) == len(PLAN.steps)
     assert describe_failed_steps(run, at_most=1) == (
-        f"{step_name(PLAN.steps[0])}: no",
+        f"{step_name(PLAN.steps[0])} failed: no 0",
         f"and {len(PLAN.steps) - 1} more",
     )
 

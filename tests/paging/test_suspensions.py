@@ -205,8 +205,9 @@ def test_prediction_and_report_match_the_dns_change_of_a_lost_region(region: str
         (run,), reader = evacuations(), JournalRows(await context.ports.store.entries())
         own = entries_in(reader, run=run.id)
         view = run_view(run, own, address_entries_near(reader, run, own))
-        assert view.report.phases.dns_change_s == pytest.approx(
-            (changed_at - run.opened_at).total_seconds(), abs=1.1
+        assert view.report.phases.dns_change_s == 0
+        assert view.report.suspended_before_s == pytest.approx(
+            (run.opened_at - changed_at).total_seconds(), abs=1.1
         )
         assert view.bars()[-1].word.endswith("earlier, by a suspension")
 

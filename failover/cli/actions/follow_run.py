@@ -12,6 +12,7 @@ from failover.cli.views.journal_text import JournalFormatter
 from failover.cli.views.outcome import OUTCOME_PREFIXES, Row, print_outcome
 
 if TYPE_CHECKING:
+    from failover.model.journal import Run
     from failover.model.ports import StoreReader
 
 POLL_EVERY_S = 0.1
@@ -33,6 +34,7 @@ class RunFollower:
         self._reader, self.run, self._seen, self._waits_for = reader, run, after, waits_for
         self._formatter = JournalFormatter(lambda name: reader.entries(run=name))
         self._news_at = self._wrote_at = time.monotonic()
+        self._waited = ""
         self.closed = ""
         self.halted = ""
 
@@ -43,14 +45,19 @@ class RunFollower:
 
     def poll(self) -> None:
         """Write the new entries."""
+        from failover.execution.runs.outcome import changes_made
+
         for row in self._reader.entries(after=self._seen, run=self.run):
             self._seen = row["sequence"]
-            self._news_at = self._wrote_at = time.monotonic()
+            self._news_at = time.monotonic()
             event = row["entry"]
             # Whether the command is done is for its last line to say.
-            steps_done = event["kind"] == "run-closed" and event["state"] == "done"
-            sentence = event["sentence"].partition(";")[0] if steps_done else self._formatter.progress(row)
+            if event["kind"] != "run-closed" or event["state"] == "aborted":
+                sentence = self._formatter.progress(row)
+            else:
+                sentence = changes_made(_run_named(self._reader, self.run))
             if sentence:
+                self._wrote_at = time.monotonic()
                 print_message(f"{row['at'][11:19]}  {sentence}")
             if event["kind"] == "run-halted":
                 self.halted = event["refusal"]["sentence"]
@@ -62,6 +69,10 @@ class RunFollower:
             self._wrote_at = time.monotonic()
             waits_for = self._waits_for()
             if waits_for:
+                waits_for, self._waited = (
+                    "still waiting" if waits_for == self._waited else waits_for,
+                    waits_for,
+                )
                 print_message(f"          {waits_for}")
 
 
@@ -149,14 +160,20 @@ def _describe_lost_leader(run: str, leader: dict[str, Any] | None) -> str:
     return f"the leader, controller {leader['holder']} (process {leader['process']}), {word}: {orphaned_run_advice(run)}"
 
 
-def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
-    """Compute a run's outcome from its journal entries, as plain data."""
-    from failover.controller.status.run_rows import outcome_row
+def _run_named(reader: "StoreReader", name: str) -> "Run":
     from failover.execution.runs.fold import fold
-    from failover.execution.runs.outcome import outcome_of
     from failover.store.status_reading import entries_in
 
     (run,) = fold(entries_in(reader, run=name)).values()
+    return run
+
+
+def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
+    """Compute a run's outcome from its journal entries, as plain data."""
+    from failover.controller.status.run_rows import outcome_row
+    from failover.execution.runs.outcome import outcome_of
+
+    run = _run_named(reader, name)
     return outcome_row(outcome_of(run.plan, run, strict=strict))
 
 

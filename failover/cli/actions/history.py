@@ -130,7 +130,7 @@ def show_report(place: Place, name: str, output: render.Format) -> None:
     made = to_plain(report(run, *_report_entries(place, run, entries)))
     objectives = _objective_results(place, run.id)
     if not render.data(made | {"promises": to_plain(objectives)}, output):
-        write_report(made, objectives)
+        write_report(made, objectives, wide=output is render.Format.WIDE)
         if not run.state.final:
             render.line(f"\nto see the run's plan: `failover plan --run {run.id}`")
 

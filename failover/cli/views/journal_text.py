@@ -11,7 +11,7 @@ from typing import Any
 from failover.cli.views.object_names import object_name
 from failover.model.drills import DRILLS
 from failover.model.records import PROXIED, label_of
-from failover.model.text import join_abbreviated
+from failover.model.text import ToldErrors, join_abbreviated
 
 Row = dict[str, Any]
 """An entry as the store's reader gives it; `entry` is the event."""
@@ -38,11 +38,18 @@ class JournalFormatter:
         self._entries_of = entries_of
         self._steps: dict[str, dict[str, Row]] = {}
         self._actors: dict[str, str] = {}
+        self._errors = ToldErrors()
 
     def progress(self, row: Row) -> str:
-        """Return a progress line for the entry, or "" for a bookkeeping entry."""
+        """Return a progress line for the entry, or "" for bookkeeping and for an error that was shown before."""
         kind, event = row["entry"]["kind"], row["entry"]
         step = self._step(row)
+        if kind == "step-failed" or (kind == "effect" and event["result"] not in SUCCESS_RESULTS):
+            return self._error(event, step)
+        if kind == "effect" and _is_fence(step):
+            return ""
+        if kind == "run-closed" and event["state"] in ("partial", "failed"):
+            return f"run {row['run']}: {event['state']}"
         stays = step.get("action") and not event.get("forgets")  # an object that should have gone
         quiet = kind == "intent" or (
             kind == "step-done"
@@ -52,6 +59,19 @@ class JournalFormatter:
         if quiet or (kind == "step-done" and not event["note"] and not event.get("verification")):
             return ""
         return self.sentence(row)
+
+    def _error(self, event: Row, step: Row) -> str:
+        about = step_text(step)
+        if step.get("kind") == "change-records":
+            about = f"DNS change of {join_abbreviated((one['after']['name'].rstrip('.') for one in step['changes']), 2)}"
+        if event["kind"] == "effect":
+            said, error = f"{about}: {event['result']}", event["detail"]
+        elif event["refusal"]["code"] != "needed-step-failed":
+            said, error = f"{about} failed", event["refusal"]["sentence"]
+        else:
+            return ""
+        news = self._errors.news(about, error)
+        return "" if news is None else f"{said}{news}{'; trying again' if event.get('not_before') else ''}"
 
     def sentence(self, row: Row) -> str:
         """One line for any entry."""
@@ -105,8 +125,11 @@ def step_text(step: Row) -> str:
         return f"{step['cluster']}: dry run of the remaining objects of {step['application']}"
     if kind is not None:
         return f"{step['application']}: {step['reason']}"
-    name = str(step["id"])
-    return f"{name.removeprefix('fence/')}: fence" if name.startswith("fence/") else "a step"
+    return f"{step['id'].removeprefix('fence/')}: fence" if _is_fence(step) else "a step"
+
+
+def _is_fence(step: Row) -> bool:
+    return str(step["id"]).startswith("fence/")
 
 
 def step_subject(step: Row) -> str:
@@ -182,7 +205,7 @@ def _describe_effect(row: Row, event: Row, step: Row) -> str:
     about = step_text(step)
     if step.get("kind") == "object" and event["result"] in SUCCESS_RESULTS:
         return _object_done(step, event["after"])
-    if about.endswith(": fence"):
+    if _is_fence(step):
         about += f" raised to epoch {row['epoch']}"
     if event["result"] in SUCCESS_RESULTS:
         return about + (" (already up to date)" if event["result"] == "unchanged" else "")

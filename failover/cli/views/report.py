@@ -8,22 +8,21 @@ from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import overriding
 from failover.cli.views.status_tables import state_of_run
 from failover.execution.guards.rules import unexplained_overrides
-from failover.execution.runs.phase_names import EARLY_DNS, PHASES
+from failover.execution.runs.phase_names import PHASES, early_dns_note
 
 if TYPE_CHECKING:
     from failover.execution.drills.report import ObjectiveResult
 
 
-PROBLEMS = {"left_out": "left out", "failures": "failed", "silent_servers": "unresponsive name server"}
-
-
-def write_report(made: dict[str, Any], objectives: "Sequence[ObjectiveResult]" = ()) -> None:
+def write_report(
+    made: dict[str, Any], objectives: "Sequence[ObjectiveResult]" = (), *, wide: bool = False
+) -> None:
     """Write the report for a person."""
     title = f"run {made['run']}: {made['run_kind']} of {made['domain']}, {state_of_run(made)}"
     render.paragraph(Coloured(title, Colour.BOLD))
     reason = f": {made['reason']}" if made["reason"] else ""
     about = [
-        made["sentence"],
+        made["progress"],
         f"started by {made['actor']}{overriding(made['overrides'])}{reason}",
         f"plan {made['plan']}, epoch {made['epoch']}",
         f"verdict: {made['verdict']}" if made["verdict"] else "",
@@ -41,28 +40,25 @@ def write_report(made: dict[str, Any], objectives: "Sequence[ObjectiveResult]" =
     ]
     render.table(["PHASE", "SECONDS", "FROM ... TO"], rows)
     if made.get("suspensions"):
-        render.paragraph(EARLY_DNS)
+        render.paragraph(early_dns_note(made["suspended_before_s"]))
     render.line()
     replicas, records = made["replicas"], made["records"]
     render.paragraph(
         f"replicas: {replicas['lost']} lost, {replicas['replaced']} requested elsewhere, {replicas['ready']} ready"
     )
     render.paragraph(f"DNS record sets: {records['changed']} changed, {records['verified']} read back")
-    for key, word in PROBLEMS.items():
-        for text in made[key]:
-            render.paragraph(f"! {word}: {text}")
-    left_out = {text.partition(":")[0] for text in made["left_out"]}
-    for text in made["missing"] if made["state"] == "done" else ():
-        if text.partition(" ")[0] not in left_out:
-            render.paragraph(f"! missing: {text}")
+    for text in (*made["missing"], *made["not_asked"]):
+        render.paragraph(f"! {text}")
+    for text in made["silent_servers"]:
+        render.paragraph(f"! unresponsive name server: {text}")
     if made["next_command"]:
         render.paragraph(f"to make the remaining changes: `{made['next_command']}`")
-        for text in unexplained_overrides([made["next_command"]], " ".join(made["left_out"])):
+        for text in unexplained_overrides([made["next_command"]], " ".join(made["missing"])):
             render.paragraph(text)
     for text in made["resolvers"]:
         render.paragraph(f"resolvers' answers after the old TTL expired: {text}")
     render.line("\ntimeline (UTC):")
-    for at, text in made["timeline"]:
+    for at, text in made["timeline" if wide else "story"]:
         render.paragraph(f"{at[11:23]}  {text}", indent="  ", hanging=" " * 14)
 
 

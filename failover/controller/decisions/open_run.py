@@ -80,6 +80,9 @@ async def open_run(
 async def open_on_verdicts(context: Context, plan: Plan, *, approved: bool = True) -> RunId:
     """Open an automatic run, citing the failed probes of the plan's source clusters as evidence. Raises Refused."""
     failed, confirmed = outage_times(context, plan.sources)
+    if confirmed is None and plan.answers_loss:  # only the applications have failed
+        own = outage_times(context, plan.sources, [part.application for part in plan.applications])
+        failed, confirmed = own if own[1] else (failed, confirmed)
     cited = tuple(
         f"{item.observation} {item.signal} {item.outcome}"
         for item in evidence_for(plan, context.guard_context())
@@ -97,10 +100,11 @@ async def open_on_verdicts(context: Context, plan: Plan, *, approved: bool = Tru
 
 
 def outage_times(
-    context: Context, clusters: Sequence[ClusterName]
+    context: Context, clusters: Sequence[ClusterName], applications: Sequence[str] = ()
 ) -> tuple[datetime | None, datetime | None]:
-    """Return when the first of these clusters began to fail, and when the last of their failures was confirmed."""
-    now, verdicts = context.now(), list(filter(None, map(context.judgement.of_cluster, clusters)))
+    """Return when the first of these clusters, or of these applications there, began to fail, and when the last was confirmed."""
+    keys = {(cluster, name) for cluster in clusters for name in applications or [""]}
+    now, verdicts = context.now(), [one for one in context.judgement.verdicts if one.subject.key in keys]
     firsts = [item.first_failure_mono for item in verdicts if item.first_failure_mono is not None]
     over = [item.confirming_s - item.confirm_needed_s for item in verdicts if item.confirming_s is not None]
     failed = now.wall_of(min(firsts)) if firsts else None

@@ -15,7 +15,7 @@ from failover.execution.runs.interrupted_deploys import UNREACHABLE_CODES
 from failover.execution.runs.next_command import command_line, connection_options, override_options
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.model.ids import StepId
-from failover.model.journal import Run, RunState
+from failover.model.journal import Run, RunState, StepState
 from failover.model.objects import ObjectSyncStatus
 from failover.model.plan import ApplicationPlan, ObjectRow, Plan, RunKind
 from failover.model.reasons import (
@@ -26,8 +26,8 @@ from failover.model.reasons import (
     WORKLOAD_MISSING,
     Refusal,
 )
-from failover.model.step_names import step_name
-from failover.model.steps import WaitObjectStep, is_change
+from failover.model.step_names import steps_name
+from failover.model.steps import Step, WaitObjectStep, is_change
 from failover.model.text import counted, join_abbreviated, one_line
 
 PENDING_CODE, UNPLACED = "owed", "unplaced"
@@ -109,13 +109,14 @@ class RunOutcome:
     @property
     def summary(self) -> str:
         """The first shortfalls on one line; "" if nothing is missing."""
-        more = len(self.missing) - LISTED_MAX
-        return "; ".join(
-            [
-                *(one_line(one.sentence, SENTENCE_MAX) for one in self.missing[:LISTED_MAX]),
-                *([f"and {more} more"] * (more > 0)),
-            ]
-        )
+        more = len(self.sentences) - LISTED_MAX
+        listed = (one_line(one, SENTENCE_MAX) for one in self.sentences[:LISTED_MAX])
+        return "; ".join([*listed, *([f"and {more} more"] * (more > 0))])
+
+    @property
+    def sentences(self) -> tuple[str, ...]:
+        """What is missing, each thing once: steps that failed for one reason share their sentence."""
+        return tuple(dict.fromkeys(one.sentence for one in self.missing))
 
 
 def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> RunOutcome:
@@ -220,12 +221,34 @@ def _root_failures(run: Run) -> Iterator[tuple[StepId, Refusal]]:
             yield step.id, refusal
 
 
+def steps_by_error(run: Run) -> dict[str, list[Step]]:
+    """The steps that failed by themselves, by the sentence of their error."""
+    found: dict[str, list[Step]] = {}
+    for step, refusal in _root_failures(run):
+        found.setdefault(refusal.sentence, []).append(run.plan.by_id[step])
+    return found
+
+
 def _failed_steps(run: Run) -> Iterator[Shortfall]:
-    steps = run.plan.by_id
-    for step_id, refusal in _root_failures(run) if run.state is not RunState.ABORTED else ():
-        step = steps[step_id]
+    failures = list(_root_failures(run)) if run.state is not RunState.ABORTED else []
+    names = {error: steps_name(steps) for error, steps in steps_by_error(run).items()} if failures else {}
+    for step, refusal in failures:
         code = refusal.code if refusal.code != "single-writer" else "step-failed"
-        yield _shortfall(step.application, code, f"{step_name(step)} failed: {refusal.sentence}")
+        sentence = f"{names[refusal.sentence]} failed: {refusal.sentence}"
+        yield _shortfall(run.plan.by_id[step].application, code, sentence)
+
+
+def changes_made(run: Run) -> str:
+    """How many of the run's changes are done, such as `3 of 5 changes were made and verified`."""
+    states = [run.steps[step.id].state for step in run.plan.steps if is_change(step)]
+    done = states.count(StepState.DONE)
+    if not states:
+        return "no change was needed"
+    if done < len(states):
+        return (
+            f"{done} of {counted(len(states), 'change')} {'was' if done == 1 else 'were'} made and verified"
+        )
+    return f"all {done} changes were made and verified" if done > 1 else "the change was made and verified"
 
 
 def _only_refusals(run: Run) -> bool:

@@ -8,6 +8,9 @@ PHASES = {
     "dns_change_s": "decision to DNS change accepted",
     "dns_effective_s": "decision to DNS change served by every name server",
 }
-EARLY_DNS = (
-    "The DNS phases count the earlier suspension of the addresses. A negative time is before the decision."
-)
+
+
+def early_dns_note(suspended_before_s: float | None) -> str:
+    """Explains the DNS phases of a run whose addresses a suspension had already removed."""
+    when = f" {suspended_before_s:.1f} s before the decision" if suspended_before_s else ""
+    return f"A suspension made the DNS change{when}."

@@ -5,8 +5,10 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from failover.execution.runs.early_removals import EarlyRemoval, early_removals
+from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.invariants import violations
-from failover.execution.runs.outcome import outcome_of
+from failover.execution.runs.outcome import changes_made, outcome_of, steps_by_error
+from failover.execution.runs.story import RunStory
 from failover.model.changes import EffectResult
 from failover.model.ids import RunId, StepId
 from failover.model.journal import (
@@ -26,9 +28,11 @@ from failover.model.journal import (
     StepFailed,
     StepState,
 )
+from failover.model.plan import RunKind
 from failover.model.records import PROXIED, ServerAnswer
 from failover.model.step_names import step_name_by_id
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
+from failover.model.text import join_abbreviated
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,7 +41,7 @@ class PhaseTimes:
 
     `detect_s`: from the first failure to the verdict. `decide_s`: from there to the opening of the run. The others count from
     the opening: until a person approves, the replacements are ready, the last record change is acknowledged, and every answering
-    server serves it. If a suspension had already made a record change, its times count, so the last two can be negative.
+    server serves it. If a suspension had already made a record change, its times count, and one before the opening counts as 0.
     """
 
     detect_s: float | None = None
@@ -108,7 +112,15 @@ class RunReport:
     resolvers: tuple[str, ...] = ()
     suspensions: tuple[str, ...] = ()
     """The runs that had already taken the failed clusters out of DNS."""
+    suspended_before_s: float | None = None
+    """How long before the opening they had made every DNS change; None if they had not."""
+    not_asked: tuple[str, ...] = ()
+    """Applications that are left out without being `missing`, such as those that automation leaves to a person."""
+    progress: str = ""
+    """`sentence` without the errors, which are in `missing`."""
     timeline: tuple[tuple[datetime, str], ...] = field(default=())
+    story: tuple[tuple[datetime, str], ...] = ()
+    """The short form of `timeline`, without the errors that are in `missing`."""
 
 
 def report(run: Run, entries: Sequence[JournalEntry], others: Sequence[JournalEntry] = ()) -> RunReport:
@@ -123,7 +135,7 @@ def report(run: Run, entries: Sequence[JournalEntry], others: Sequence[JournalEn
         domain=run.plan.subject,
         state=run.state.value,
         outcome=outcome.state.value,
-        missing=tuple(one.sentence for one in outcome.missing),
+        missing=outcome.sentences,
         next_command=outcome.next_command,
         sentence=run.sentence,
         actor=run.actor,
@@ -135,9 +147,7 @@ def report(run: Run, entries: Sequence[JournalEntry], others: Sequence[JournalEn
         verdict_at=run.verdict_at,
         opened_at=run.opened_at,
         closed_at=run.closed_at,
-        verdict=", ".join(
-            f"{cluster} {kind}" for cluster, kind in run.plan.verdicts if cluster in run.plan.sources
-        ),
+        verdict=_verdict(run),
         phases=_phases(run, entries, early),
         replicas=_replicas(run),
         records=_records(run),
@@ -154,8 +164,33 @@ def report(run: Run, entries: Sequence[JournalEntry], others: Sequence[JournalEn
         violations=violations(entries),
         resolvers=_resolver_lines(run),
         suspensions=tuple(suspended_at),
+        suspended_before_s=_suspended_before_s(run, early),
+        not_asked=tuple(
+            f"{part.application} is left out: {part.left_out.sentence}"
+            for part in run.plan.applications
+            if part.left_out and all(one.application != part.application for one in outcome.missing)
+        ),
+        progress=changes_made(run),
+        story=_story(run, entries, suspended_at, outcome.state),
         timeline=_timeline(run, entries, suspended_at),
     )
+
+
+def _verdict(run: Run) -> str:
+    """The verdicts of the source clusters. If these serve, automation has acted on the applications' own verdicts."""
+    plan = run.plan
+    kinds = {cluster: kind for cluster, kind in plan.verdicts if cluster in plan.sources}
+    said = ", ".join(f"{cluster} {kind}" for cluster, kind in kinds.items())
+    own = plan.own_failure or (not plan.intermittent and all(kind.serves for kind in kinds.values()))
+    if not (said and own and run.actor == AUTOMATION and plan.run_kind is RunKind.STEERING):
+        return said
+    return f"{said}, but {join_abbreviated(part.application for part in plan.applications)} failed there"
+
+
+def _suspended_before_s(run: Run, early: Mapping[StepId, list[EarlyRemoval]]) -> float | None:
+    records = {step.id for step in run.plan.steps if isinstance(step, ChangeRecordsStep)}
+    accepted = {step: max(one.accepted_at for one in removals) for step, removals in early.items()}
+    return _seconds_between(_latest_if_complete(records, accepted), run.opened_at) or None
 
 
 def _phases(
@@ -203,7 +238,7 @@ def _latest_if_complete(wanted: set[StepId], times: dict[StepId, datetime]) -> d
 
 
 def _seconds_between(start: datetime | None, end: datetime | None) -> float | None:
-    return None if start is None or end is None else round((end - start).total_seconds(), 3)
+    return None if start is None or end is None else max(0.0, round((end - start).total_seconds(), 3))
 
 
 def _replicas(run: Run) -> ReplicaTotals:
@@ -259,15 +294,33 @@ def _describe_answer(answer: ServerAnswer) -> str:
     return "returns the new records" if answer.matches else answer.detail or "does not answer"
 
 
-def _timeline(
-    run: Run, entries: Sequence[JournalEntry], suspended_at: Mapping[RunId, datetime]
-) -> tuple[tuple[datetime, str], ...]:
-    """The events that matter to a person, one sentence each. Scale steps are counted by phase, not listed."""
+def _prelude(run: Run, suspended_at: Mapping[RunId, datetime]) -> list[tuple[datetime, str]]:
     lines = [(at, f"addresses suspended from DNS by run {name}") for name, at in suspended_at.items()]
     if run.failed_at is not None:
         lines.append((run.failed_at, "first failure seen"))
     if run.verdict_at is not None:
         lines.append((run.verdict_at, "enough evidence" if run.plan.addresses else "verdict confirmed"))
+    return lines
+
+
+def _story(
+    run: Run, entries: Sequence[JournalEntry], suspended_at: Mapping[RunId, datetime], outcome: RunState
+) -> tuple[tuple[datetime, str], ...]:
+    story = RunStory({}, explained=steps_by_error(run) if outcome is not RunState.ABORTED else ())
+    lines = _prelude(run, suspended_at)
+    for entry in entries:
+        told = story.tell(entry)
+        if isinstance(entry.entry, RunClosed):
+            told[-1:] = [f"closed as {outcome}"]
+        lines += ((entry.at, one) for one in told)
+    return tuple(sorted(lines, key=lambda line: line[0]))
+
+
+def _timeline(
+    run: Run, entries: Sequence[JournalEntry], suspended_at: Mapping[RunId, datetime]
+) -> tuple[tuple[datetime, str], ...]:
+    """Every phase, DNS change and failed attempt, one sentence each. Scale steps are counted by phase, not listed."""
+    lines = _prelude(run, suspended_at)
     changing = [step.id for step in run.plan.steps if isinstance(step, ScaleStep | ChangeRecordsStep)]
     done = sum(1 for step in changing if run.steps[step].state is StepState.DONE)
     for entry in entries:

@@ -10,12 +10,12 @@ from datetime import datetime, timedelta
 from typing import TypeAlias
 
 from failover.execution.runs.fold import AUTOMATION
-from failover.execution.runs.outcome import outcome_of
+from failover.execution.runs.outcome import changes_made, outcome_of, steps_by_error
 from failover.execution.runs.step_gate import NONE_BLOCKED, Blocked, StepClearance, is_stopping, may_go
 from failover.model.journal import AbortRequested, Run, RunState, StepState
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
-from failover.model.step_names import step_name
+from failover.model.step_names import steps_name
 from failover.model.steps import ChangeRecordsStep, ChangeStep, ConditionStep, Step, WaitStep, is_change
 from failover.model.time import exponential_backoff_s
 
@@ -136,11 +136,11 @@ def _close(run: Run, *, stopping: bool) -> CloseRun | None:
         return None
     if not failed:
         left = outcome_of(run.plan, run).summary
-        made = f"all {len(changing)} changes were made and verified" if changing else "no change was needed"
+        made = changes_made(run)
         sentence = f"{made}; still missing: {left}" if left else made
         return CloseRun(state=RunState.DONE, sentence=sentence)
     causes = "; ".join(describe_failed_steps(run))
-    sentence = f"{changed} of {len(changing)} changes done, the rest failed: {causes}"
+    sentence = f"{changes_made(run)}; {causes}"
     return CloseRun(state=_failed_state(run), sentence=sentence)
 
 
@@ -165,11 +165,7 @@ def _failed_state(run: Run) -> RunState:
 
 
 def describe_failed_steps(run: Run, *, at_most: int = 5) -> tuple[str, ...]:
-    """Steps that failed, with the reason. Steps that failed only because they needed another one are left out."""
-    causes = [
-        f"{step_name(step)}: {refusal.sentence}"
-        for step in run.plan.steps
-        if (refusal := run.steps[step.id].refusal) is not None and refusal.code != "needed-step-failed"
-    ]
+    """Each error once, with its steps. Steps that failed only because they needed another one are left out."""
+    causes = [f"{steps_name(steps)} failed: {error}" for error, steps in steps_by_error(run).items()]
     more = len(causes) - at_most
     return (*causes[:at_most], f"and {more} more") if more > 0 else tuple(causes)

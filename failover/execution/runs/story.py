@@ -1,0 +1,196 @@
+"""Tells what runs did in few words, for the lab's timeline and for reports. `failover audit show` has every entry."""
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+
+from failover.model.changes import EffectResult, RecordsChange
+from failover.model.database_steps import DatabaseStep, RestartStep
+from failover.model.ids import StepId
+from failover.model.journal import (
+    AbortRequested,
+    EffectRecorded,
+    IntentRecorded,
+    JournalEntry,
+    RunApproved,
+    RunClosed,
+    RunHalted,
+    RunOpened,
+    RunResumed,
+    RunState,
+    RunWidened,
+    StepDone,
+    StepFailed,
+)
+from failover.model.plan import Plan, RunKind
+from failover.model.records import PROXIED, RecordChange, Verification
+from failover.model.step_names import step_name, step_name_by_id
+from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, WaitReadyStep
+from failover.model.text import ToldErrors, counted, join_abbreviated
+
+RUN_NAMES = {
+    RunKind.PREPARATION: "pre-scaling for {}",
+    RunKind.ADDRESS_SUSPENSION: "the suspension of {} from DNS",
+    RunKind.ADDRESS_RESTORE: "the return of {} to DNS",
+    RunKind.STEERING: "steering clients away from {}",
+    RunKind.FAILBACK: "the failback to {}",
+}
+
+
+def run_name(plan: Plan) -> str:
+    """A run's name for use in a sentence: `the evacuation of north`."""
+    subject = plan.subject if plan.run_kind.about_applications else plan.domain.name
+    return RUN_NAMES.get(plan.run_kind, f"the {plan.run_kind} of {{}}").format(subject)
+
+
+@dataclass(slots=True)
+class _RunSoFar:
+    """`records`: the DNS changes as they were sent, which a suspension may have made smaller than planned."""
+
+    plan: Plan
+    scales: Mapping[tuple[str, str], list[ScaleStep]]
+    applied: set[StepId] = field(default_factory=set)
+    ended: set[StepId] = field(default_factory=set)
+    records: dict[StepId, tuple[RecordChange, ...]] = field(default_factory=dict)
+
+
+class RunStory:
+    """Turns journal entries, in order, into sentences. `cluster_at`: the clusters' names by their addresses.
+
+    `explained`: errors that the reader sees elsewhere.
+    """
+
+    def __init__(self, cluster_at: Mapping[str, str], explained: Collection[str] = ()) -> None:
+        self._cluster_at, self._explained = cluster_at, explained
+        self._runs: dict[str, _RunSoFar] = {}
+        self._errors = ToldErrors()
+
+    def tell(self, entry: JournalEntry) -> list[str]:
+        """The news in this entry. There are none in bookkeeping, in a change that changed nothing, or in a repeated error."""
+        if isinstance(entry.entry, RunOpened):
+            self._runs[entry.run] = _RunSoFar(entry.entry.plan, _scale_groups(entry.entry.plan))
+        if (run := self._runs.get(entry.run)) is None:
+            return []
+        return list(filter(None, [_run_event(run.plan, entry.entry), *self._step_event(run, entry.entry)]))
+
+    def _step_event(self, run: _RunSoFar, event: object) -> list[str]:
+        match event:
+            case RunWidened():
+                run.plan, run.scales = event.plan, _scale_groups(event.plan)
+            case IntentRecorded() if isinstance(event.intent.change, RecordsChange):
+                run.records[event.intent.step] = event.intent.change.change.changes
+            case EffectRecorded() if event.result is EffectResult.APPLIED:
+                run.applied.add(event.step)
+            case EffectRecorded() if not event.result.landed and event.result is not EffectResult.CONFLICT:
+                verb = "was not confirmed" if event.result is EffectResult.UNKNOWN else "was not accepted"
+                return [self._error(run, event.step, verb, event.detail)]
+            case StepFailed() if event.refusal.code != "needed-step-failed":
+                return [self._error(run, event.step, "failed", event.refusal.sentence)]
+            case StepDone():
+                run.ended.add(event.step)
+                return [self._step_done(run, event)]
+            case RunClosed():
+                untold = [_replica_changes(run, group) for group in run.scales.values()]
+                return [*untold, _run_end(run.plan, event)]
+        return []
+
+    def _error(self, run: _RunSoFar, step: StepId, verb: str, error: str) -> str:
+        name = step_name_by_id(run.plan, step)
+        news = self._errors.news(name, "" if error in self._explained else error)
+        return "" if news is None else f"{name} {verb}{news}"
+
+    def _step_done(self, run: _RunSoFar, event: StepDone) -> str:
+        match step := run.plan.by_id.get(event.step):
+            case ScaleStep():
+                group = run.scales[step.application, step.phase]
+                return (
+                    _replica_changes(run, group)
+                    if all(one.id in run.ended for one in reversed(group))
+                    else ""
+                )
+            case WaitReadyStep() if step.share == 100 and event.note:
+                return f"replicas of {step.application}: {event.note}"
+            case ChangeRecordsStep():
+                changes = list(filter(None, map(self._record_change, run.records.get(step.id, ()))))
+                return f"{join_abbreviated(changes, 2)}{_verified(event.verification)}" if changes else ""
+            case DatabaseStep() | RestartStep():
+                return f"{step_name(step)} is done"
+        return ""
+
+    def _record_change(self, change: RecordChange) -> str:
+        name, before, after = change.after.name.rstrip("."), change.before, change.after
+        old, new = set(before.answered if before else ()), set(after.answered)
+        moves = [
+            f"{verb} {self._clusters(values)}"
+            for verb, values in (("stops sending clients to", old - new), ("sends clients to", new - old))
+            if values
+        ]
+        if not moves and before and before.weights != after.weights:
+            weights = zip(after.values, after.weights, strict=False)
+            moves = ["has the weights " + ", ".join(f"{w:g} for {self._clusters([at])}" for at, w in weights)]
+        return f"{name} {' and '.join(moves)}" if moves else ""
+
+    def _clusters(self, addresses: Iterable[str]) -> str:
+        return join_abbreviated(sorted({self._cluster_at.get(one, one) for one in addresses}), 3)
+
+
+def _scale_groups(plan: Plan) -> dict[tuple[str, str], list[ScaleStep]]:
+    """The scale steps, by application and phase."""
+    groups: dict[tuple[str, str], list[ScaleStep]] = {}
+    for one in plan.steps:
+        if isinstance(one, ScaleStep):
+            groups.setdefault((one.application, one.phase), []).append(one)
+    return groups
+
+
+def _replica_changes(run: _RunSoFar, group: list[ScaleStep]) -> str:
+    """One sentence for the applied steps of a group, which then count as told."""
+    made = [one for one in group if one.id in run.applied]
+    run.applied -= {one.id for one in made}
+    parts = []
+    for scaled in ScaleField:
+        noun = "replica" if scaled is ScaleField.REPLICAS else "minimum replica"
+        for sign, verb in ((1, "added"), (-1, "removed")):
+            if some := [one for one in made if one.field is scaled and sign * (one.after - one.before) > 0]:
+                count = counted(sum(abs(one.after - one.before) for one in some), noun)
+                parts.append(
+                    f"{count} {verb} in {join_abbreviated(sorted({one.cluster for one in some}), 3)}"
+                )
+    return f"{made[0].application}: {'; '.join(parts)}" if parts else ""
+
+
+def _verified(verification: Verification | None) -> str:
+    if verification is None:
+        return ""
+    servers = [one for one in verification.servers if one.server != PROXIED] or verification.servers
+    if len(servers) == 1 and servers[0].server.endswith(" API"):
+        return f", says the {servers[0].server}"
+    return f" at {sum(one.matches for one in servers)} of {len(servers)} name servers"
+
+
+def _run_event(plan: Plan, event: object) -> str:
+    match event:
+        case RunOpened():
+            verb = "starts" if event.approved else "asks for approval of"
+            overrides = f", overriding {', '.join(plan.overrides)}" if plan.overrides else ""
+            said, reason = f"{event.actor} {verb} {run_name(plan)}{overrides}", event.reason
+        case RunApproved():
+            said, reason = f"{event.actor} approves {run_name(plan)}", event.reason
+        case RunWidened():
+            said, reason = f"{run_name(plan)} is extended", event.reason
+        case RunHalted():
+            said, reason = f"{run_name(plan)} is halted", event.refusal.sentence
+        case RunResumed():
+            said, reason = f"{event.actor} resumes {run_name(plan)}", ""
+        case AbortRequested() if plan.run_kind is not RunKind.PREPARATION:
+            said, reason = f"{event.actor} aborts {run_name(plan)}", event.reason
+        case _:
+            return ""
+    return f"{said}: {reason}" if reason else said
+
+
+def _run_end(plan: Plan, event: RunClosed) -> str:
+    """Errors and the reason for an abort were told when they happened."""
+    if event.state is RunState.DONE:
+        return f"{run_name(plan)} ends: {event.sentence}"
+    words = {RunState.PARTIAL: "ends incomplete", RunState.FAILED: "fails", RunState.ABORTED: "has stopped"}
+    return f"{run_name(plan)} {words.get(event.state, f'is {event.state}')}"
