@@ -179,13 +179,25 @@ def fleet_rows(status: Status) -> tuple[list[ClusterLine], list[RegionRow]]:
 
 
 def _region_row(name: str, clusters: Sequence[ClusterRow], *, more: bool) -> RegionRow:
-    known = all(one["replicas_ready"] is not None for one in clusters)
+    known = not any(map(replicas_unknown, clusters))
     ready, wanted = (
         sum(one["replicas_ready"] or 0 for one in clusters),
         sum(one["replicas_wanted"] or 0 for one in clusters),
     )
     count = counted(len(clusters), "more cluster" if more else "cluster")
     return RegionRow(name=name, clusters=count, ready=f"{ready} / {wanted}" if known else None)
+
+
+def replicas_unknown(cluster: ClusterRow) -> bool:
+    return cluster["replicas_ready"] is None or (cluster["serves"] and not cluster["inventory_fresh"])
+
+
+def uncounted(status: Status) -> set[str]:
+    """The applications that have a cluster whose replicas are unknown."""
+    old = {one["name"] for one in status["clusters"] if one["serves"] and replicas_unknown(one)}
+    return {
+        row["name"] for row in status["applications"] if any(one["cluster"] in old for one in row["clusters"])
+    }
 
 
 def _tone(cluster: ClusterRow) -> str:
@@ -234,15 +246,18 @@ class RegionLossForecast:
 
 def prospects(status: Status) -> list[RegionLossForecast]:
     """The predicted result of losing each region, worst first."""
-    found = map(_loss_forecast, (status.get("outlook") or {}).get("regions", ()))
+    outlook = status.get("outlook") or {}
+    found = (_loss_forecast(row, outlook.get("unseen", ())) for row in outlook.get("regions", ()))
     return sorted(found, key=lambda one: ("down", "ask", "up").index(one.icon))
 
 
-def _loss_forecast(row: Details) -> RegionLossForecast:
+def _loss_forecast(row: Details, unseen: Sequence[str]) -> RegionLossForecast:
+    """The planner places no replica in an `unseen` cluster, so a shortage may be none."""
     region, missing = row["domains"][0].removeprefix("region/"), row["unplaced"] + row["waiting"]
     name = next(iter(row.get("names", ())), "")
-    if row["survives"] is None:
-        doubt = f"no recent inventory of {join_abbreviated(row['unseen'], 2)}" if row["unseen"] else name
+    old = sorted({*row["unseen"], *(unseen if row["unplaced"] else ())})
+    if row["survives"] is None or (row["unplaced"] and old):
+        doubt = f"no recent inventory of {join_abbreviated(old, 2)}" if old else name
         return RegionLossForecast(region=region, icon="ask", sentence=f"unknown: {doubt}")
     if not missing and (waits := [one for one in row.get("databases", ()) if not one["automatic"]]):
         return RegionLossForecast(

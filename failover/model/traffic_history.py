@@ -34,6 +34,9 @@ class SharePoint(NamedTuple):
 class MarkKind(StrEnum):
     VERDICT = "verdict"
     CHANGE = "change"
+    """A cluster has left or entered the DNS records."""
+    RUN = "run"
+    PAGE = "page"
 
 
 class TrafficMark(NamedTuple):
@@ -68,8 +71,12 @@ class TrafficHistory:
         self, at: float, points: Mapping[SharePlace, SharePoint], failing_since: Mapping[SharePlace, float]
     ) -> "TrafficHistory":
         """Adds the shares at one moment; other places become unknown. A new failure is dated from its first failed request."""
-        changed = {place: (point,) for place, point in points.items() if place not in self.series}
-        longer, unknown = dict[SharePlace, ShareSeries](changed), SharePoint(at)
+        unknown = SharePoint(at)
+        longer: dict[SharePlace, ShareSeries] = {
+            place: (point,)
+            for place, point in points.items()
+            if place not in self.series and point != unknown
+        }
         for place, series in self.series.items():
             last, point = series[-1], points.get(place, unknown)
             if _alike(last, point):

@@ -50,6 +50,21 @@ DRILL_GAUGES = {
     ),
 }
 """The drill gauges: the metric name, help text and labels for each key of a `FIGURES` event."""
+SHARE_GAUGES = {
+    "traffic": (
+        "application_cluster_traffic_ratio",
+        "The cluster's share of the application's traffic, by request rates or by DNS records; absent while unknown",
+        "application",
+        "cluster",
+        "source",
+    ),
+    "failing": (
+        "application_cluster_failing_ratio",
+        "The share of the application's requests to this cluster that fail; absent while unknown",
+        "application",
+        "cluster",
+    ),
+}
 
 
 def _labels(what: str, name: str) -> list[str]:
@@ -124,7 +139,7 @@ class StateGauges:
                 "database",
                 "member",
             ),
-            **{key: gauge(*words) for key, words in DRILL_GAUGES.items()},
+            **{key: gauge(*words) for key, words in (DRILL_GAUGES | SHARE_GAUGES).items()},
         }
         self._severities: dict[tuple[str, str], str] = {}
         self._figures: dict[str, str] = {}
@@ -150,6 +165,8 @@ class StateGauges:
             elif what in self._labelled and key not in figures:
                 self._labelled[what].remove(*_labels(what, name))
         for key, value in figures.items():
+            if self._figures.get(key) == value:
+                continue
             what, _, name = key.partition(":")
             if what == "verdict":
                 self._verdict.labels(name, value).set(1)

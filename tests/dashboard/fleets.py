@@ -3,18 +3,44 @@
 import asyncio
 import json
 from copy import deepcopy
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
 from typing import Any
 
 from failover.controller.clock import SystemClock
-from failover.lab.virtual import run_virtual
+from failover.controller.pace import Pace
+from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.codec import to_plain
-from failover.model.policy import Mode
+from failover.model.policy import Mode, Policy
+from failover.model.records import RecordSet
 from failover.store.processes import boot_id
 from failover.store.writer import open_store
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
+from tests.support.fake_fleet import FakeFleet
+
+
+class WatchedFleet(FakeFleet):
+    """Builds and stores its status as often as a real controller."""
+
+    def __init__(self, policy: Policy) -> None:
+        super().__init__(policy, VirtualClock(), seed=1)
+        self._pace = replace(
+            self._pace, status_every_s=Pace().status_every_s, save_every_s=Pace().save_every_s
+        )
+
+    async def serve(self) -> None:
+        addresses = tuple(sorted(entry.ipv4[0] for entry in self.policy.fleet.clusters))
+        for application in self.policy.applications:
+            for world in self.clusters.values():
+                world.add(application.workloads[0].ref, 6)
+            for one in application.dns:
+                records = RecordSet(name=one.name, record_type=one.record_type, ttl=one.ttl, values=addresses)
+                self.zones[one.zone].set_records(records)
+        self.boot()
+        self.start_vantages()
+        await self.clock.sleep(30)
 
 
 @cache

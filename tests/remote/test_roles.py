@@ -30,6 +30,7 @@ from tests.remote.laptops import Laptop, ask, connection_to, token_in
 from tests.support.shop import Shop
 
 VIEWER = {
+    "traffic",
     *("hello", "status", "standing", "journal", "plan", "survivability", "leave", "probe", "check-live"),
     *("zone-status", "zone-verify", "zone-discover", "policy-get", "policy-history", "policy-stakes"),
     *("policy-suggest", "app-history"),

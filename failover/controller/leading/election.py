@@ -114,6 +114,7 @@ class Election:
         await self.persistence.load_identities()
         if (status := await self.persistence.stored_status()) is not None:
             self.service.continue_from(status)
+        await self.persistence.load_traffic(status)
         await self.in_force.load_releases()
         if not reviewed:
             self.compare_with_fences(context.journal.epoch)

@@ -28,6 +28,7 @@ from failover.controller.state.services import Services
 from failover.controller.state.steady_clock import SLEW, JumpFreeWallClock
 from failover.controller.state.store_space import StoreSpace
 from failover.controller.state.traffic import TrafficWatch
+from failover.controller.state.traffic_recorder import TrafficRecorder
 from failover.controller.state.versions import NEVER, LiveDigests, OtherVersions, other_versions, unpromoted
 from failover.execution.guards.admission import is_automatic
 from failover.execution.guards.guard_context import NO_READINESS, GuardContext, ReadinessSnapshot
@@ -127,6 +128,7 @@ class Context:
     journal_changed: asyncio.Event = field(default_factory=asyncio.Event)
     databases: DatabaseWatch = field(init=False)
     traffic: TrafficWatch = field(init=False)
+    shares: TrafficRecorder = field(default_factory=TrafficRecorder)
     address_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while a run that suspends or restores addresses opens, so that no order is given twice."""
     _append_lock: asyncio.Lock = field(default_factory=asyncio.Lock)

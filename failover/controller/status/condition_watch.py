@@ -4,11 +4,12 @@ A *condition* is one finding, such as "region `us-east-1` is down". An event is 
 severity or ends, and the event says whether to page. The fleet's metric values (`figures`) are emitted when they change.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from failover.controller.state.context import Context
 from failover.controller.status.unserved import has_never_answered
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
+from failover.model.traffic_history import SharePlace, SharePoint
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
 from failover.status.database_rows import DatabaseRow
@@ -76,6 +77,8 @@ class ConditionWatch:
         began, self._seen = context.now(), self._change_fingerprint()
         status, acting = self._status(), context.leadership.acting(began)
         found = conditions_of(status, began.wall.timestamp())
+        if acting:
+            context.shares.observe(status, context.policy, began)
         self._observe(status, found)
         before, self.conditions = (
             self.conditions,
@@ -136,6 +139,7 @@ class ConditionWatch:
                 for one in (status.get("databases", ()) if acting else ())
                 for figure in _database_metrics(one)
             ),
+            *(_share_metrics(self._context.shares.points) if acting else ()),
             *(_drill_metrics(status["drills"]) if acting and "drills" in status else ()),
         )
         if figures != self._figures:
@@ -152,6 +156,14 @@ def _service_metrics(application: ApplicationRow) -> Iterator[tuple[str, str]]:
         yield f"cluster_service:{name}/{one['cluster']}/{service_of(one)}", "1"
         if row := one.get("suspension"):
             yield f"suspension:{name}/{one['cluster']}/{row['state']}", "1"
+
+
+def _share_metrics(points: Mapping[SharePlace, SharePoint]) -> Iterator[tuple[str, str]]:
+    for (name, cluster), one in points.items():
+        if one.traffic is not None:
+            yield f"traffic:{name}/{cluster}/{'requests' if one.counted else 'dns'}", str(one.traffic)
+        if one.failing is not None:
+            yield f"failing:{name}/{cluster}", str(one.failing)
 
 
 def _drill_metrics(drills: Drills) -> Iterator[tuple[str, str]]:

@@ -9,6 +9,7 @@ import asyncio
 import hashlib
 import json
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
@@ -24,6 +25,7 @@ from failover.model.errors import Conflict, StoreError
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.inventory import ClusterInventory
 from failover.model.time import Now
+from failover.model.traffic_history import TRAFFIC_KEY, traffic_history_from
 from failover.status.document import Status
 from failover.store.schema import HEALTH_KEY
 from failover.supervision import cancel_and_wait, start_task
@@ -99,6 +101,13 @@ class StatePersistence:
         text = await self._read(STATUS_KEY)
         status: Status | None = json.loads(text) if text else None
         return status
+
+    async def load_traffic(self, status: Status | None) -> None:
+        """Continues the traffic history of the last leader, who stored `status`."""
+        document = None
+        with suppress(ValueError):
+            document = json.loads(await self._read(TRAFFIC_KEY) or "null")
+        self._context.shares.continue_from(traffic_history_from(document), status)
 
     async def load_demand(self) -> None:
         """Load the demand that the last leader knew. A standby's own count is wrong: it does not follow the journal, so it
@@ -201,6 +210,7 @@ class StatePersistence:
                 await self._write(DEMAND_KEY, canonical_json(context.demand.dump()))
                 await self._save_inventories(now)
                 await self._save_ledger()
+                await self._save_traffic(now)
                 self._took_s["rest"] = context.now().mono - now.mono
             elif context.demand.usual.has_new_workloads:
                 await self._write(DEMAND_KEY, canonical_json(context.demand.dump()))
@@ -279,6 +289,17 @@ class StatePersistence:
             finally:
                 if self._written.get(key) != _digest(text):
                     ledger.changed.add(cluster)  # it is tried again
+
+    async def _save_traffic(self, now: Now) -> None:
+        if (due := self._context.shares.due(now)) is None:
+            return
+        key, history = due
+        if key != TRAFFIC_KEY:
+            await self._read(key)  # another leader may have used the slot
+        text = json.dumps(history.to_document(), separators=(",", ":"))
+        await self._write(key, text)
+        if self._written.get(key) == _digest(text):
+            self._context.shares.note_stored(key, history, now)
 
     async def _write_status(self) -> None:
         document: dict[str, Any] = dict(self._status())
