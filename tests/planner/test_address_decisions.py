@@ -203,3 +203,17 @@ def test_a_failure_after_anothers_recovery_is_not_taken_for_overload(failing_s: 
     returned = NOW.wall - timedelta(seconds=20)
     back = suspended(DEAD, 100, percent=100, reason=AddressReason.RECOVERED, changed_at=returned)
     assert decided(fleet(back, fails(1, failing_s), ready=SHORT), "south") == expected
+
+
+@pytest.mark.parametrize(
+    ("ready", "south", "expected"),
+    [
+        (3, DEAD_OUT, "not-ready"),
+        (4, DEAD_OUT, "recovered 100"),
+        (3, suspended(DEAD, 500), "recovered 100"),
+    ],
+)
+def test_a_return_counts_the_clients_of_addresses_that_stay_suspended(
+    ready: int, south: Fields, expected: str
+) -> None:
+    assert decided(fleet(suspended(DEAD, 500), south, ready=(ready, 3, 12))) == expected

@@ -25,9 +25,33 @@ def decide_return(
 ) -> AddressOrder | SuspensionWait:
     if _is_needed(situation, place, standing):
         return return_order(standing, AddressReason.NEEDED, "clients fail in the other clusters")
+    found = _decide_when_proven(situation, place, standing)
+    if isinstance(found, AddressOrder) and _would_be_swamped(situation, place, found.percent):
+        return SuspensionWait(
+            cause=SuspensionWaitCause.NOT_READY,
+            sentence="it has too few replicas for its share while other clusters are out of DNS",
+        )
+    return found
+
+
+def _would_be_swamped(situation: AddressSituation, place: AddressPlace, percent: int) -> bool:
+    """Whether the place would also inherit too many clients of the addresses that stay suspended. Those that are due return too."""
+    absent = sum(
+        one.usual_clients
+        for one in situation.places
+        if one is not place and not one.clients and one.suspension and one.suspension.active
+        if isinstance(_decide_when_proven(situation, one, one.suspension), SuspensionWait)
+    )
+    return round(_load(situation, place, percent) * MIN_READY_SHARE + absent, 6) > 1
+
+
+def _decide_when_proven(
+    situation: AddressSituation, place: AddressPlace, standing: Suspension
+) -> AddressOrder | SuspensionWait:
     if (passing := place.health.passing_since_mono) is None or place.failing:
         return SuspensionWait(cause=SuspensionWaitCause.STILL_FAILING, sentence="its checks do not pass yet")
-    percent = next(one for one in RETURN_STAGES if one > standing.percent) if standing.has_weights else 100
+    later = (one for one in RETURN_STAGES if one > standing.percent)
+    percent = min(later, default=100) if standing.has_weights else 100
     if place.other_version or _load(situation, place, percent) * MIN_READY_SHARE > 1:
         return SuspensionWait(
             cause=SuspensionWaitCause.NOT_READY,
