@@ -426,6 +426,7 @@ class Controller:
             notifiers=self.notifications.rows(),
             outlook=self._outlook.row(),
         )
+        found["incidents"] = self.conditions.incidents.rows()
         if self.policy.databases:
             found["databases"] = database_rows(self.context)
         add_metrics(found, self.context.traffic)

@@ -126,13 +126,15 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
         context, status, pace.conditions_every_s, notifications.observe, lambda: election.knows_leader()
     )
     persistence = StatePersistence(
-        context, status if alone else conditions.fresh_status, alone=alone, pace=pace
+        context, status if alone else conditions.fresh_status, conditions.incidents, alone=alone, pace=pace
     )
     election: Election = Election(
         context, inbox, peers, reader, standby, in_force, persistence, notifications, service
     )
     store_moved, backups = asyncio.Event(), BackupWatch(context, host.backup_folders)
-    detaching = DetachCommand(context, inbox, peers, reader, notifications, host.make_store, store_moved)
+    detaching = DetachCommand(
+        context, inbox, peers, reader, notifications, conditions.incidents, host.make_store, store_moved
+    )
     drills = _drill_commands(context, host, inbox, status, lambda *it: controller.commands.execute(*it))
     verbs = {
         **drills.verbs,

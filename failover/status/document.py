@@ -292,7 +292,7 @@ class Pending(TypedDict):
 
 
 class FailureRow(TypedDict):
-    """Why clients of an application fail in a cluster, or behind a proxy (`cluster` is ""). `lasting`: for a minute or longer.
+    """Why clients of an application fail in a cluster, or behind a proxy (`cluster` is ""). `lasting`: for a minute, here or elsewhere.
 
     `cause`: `verdict`, `no-replica`, `check`, `traffic`, `too-few-replicas` or `old-answers`. `pages`: as `clients-fail`.
     """
@@ -330,6 +330,8 @@ class ApplicationRow(TypedDict):
     service: NotRequired[str]
     service_reason: NotRequired[str]
     failures: NotRequired[list[FailureRow]]
+    failing_since: NotRequired[str | None]
+    """The start of its clock, which outlives a change of cluster, cause or leader, and a short pause."""
     fails_everywhere: NotRequired[bool]
     awaits_evidence: NotRequired[bool]
     checks_passed: NotRequired[list[list[str]]]

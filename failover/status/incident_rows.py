@@ -12,6 +12,14 @@ class IncidentCauseRow(TypedDict):
     until: str | None
 
 
+class HurtApplicationRow(TypedDict):
+    """The first and the last failure of one application's clients. `until` is None while they fail."""
+
+    application: str
+    since: str
+    until: str | None
+
+
 class IncidentRow(TypedDict):
     """One incident. Its `id` never changes, but its times shift when the wall clock jumps."""
 
@@ -31,10 +39,14 @@ class IncidentRow(TypedDict):
     """Clients that were not moved fail now, and have failed for long enough to page."""
     quiet_since: str | None
     """Since when clients are served and no cause remains."""
+    calm_s: float
+    """How long it must stay quiet to end."""
     relapses: int
     """How often the trouble has come back. Each relapse lengthens the wait for the end."""
     causes: list[IncidentCauseRow]
     applications: list[str]
+    clients: list[HurtApplicationRow]
+    """The first hundred applications whose clients were hurt."""
     regions: list[str]
     """The regions whose clients were hurt."""
     runs: list[str]

@@ -84,11 +84,12 @@ def _is_only_suspended(outage: OutagePlace) -> bool:
 
 
 def _is_overdue(status: Status, outage: OutagePlace) -> bool:
-    """Whether clients still go to a dead cluster, after it or a series of outages has lasted much longer than a confirmation."""
-    series = status.get("outage_series_since") or status["at"]
+    """Whether clients still go to a dead cluster, and their application's clock or the confirmation is overdue."""
+    failures = (one for row in status["applications"] for one in row.get("failures", ()))
+    lasting = {one["cluster"] for one in failures if one["lasting"] and not one.get("pages")}
     return bool(outage.published and not outage.application) and any(
-        seconds_of(status["at"]) - min(seconds_of(since), seconds_of(series))
-        >= one.get("confirm_s", 0.0) + OVERDUE_S
+        one["name"] in lasting
+        or seconds_of(status["at"]) - seconds_of(since) >= one.get("confirm_s", 0.0) + OVERDUE_S
         or seconds_of(one["since"]) - seconds_of(since) >= OVERDUE_S  # it has paged as `not-judged`
         or failed_before_takeover(status, one)
         for one in status["clusters"]

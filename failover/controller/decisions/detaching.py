@@ -16,6 +16,7 @@ from failover.controller.notifications.stored_outbox import OUTBOX_KEY
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
+from failover.controller.status.incident_log import INCIDENTS_KEY, IncidentLog
 from failover.controller.storage.journal_reader import JournalReader
 from failover.model import api
 from failover.model.errors import Refused, UsageError
@@ -37,9 +38,11 @@ class DetachCommand:
         peers: Peers,
         reader: JournalReader,
         notifications: Dispatcher,
+        incidents: IncidentLog,
         make_store: MakeStore | None,
         ends: asyncio.Event,
     ) -> None:
+        self._incidents = incidents
         self._context, self._inbox, self._peers = context, inbox, peers
         self._reader, self._make_store = reader, make_store
         self._answer: api.Data | None = None
@@ -82,6 +85,7 @@ class DetachCommand:
         try:
             documents = {
                 OPERATOR_STATE_KEY: people.to_json(),
+                INCIDENTS_KEY: self._incidents.dump(),
                 OUTBOX_KEY: await self._notifications.outbox_text(),
             }
             await asyncio.to_thread(self._make_store, epoch, documents)

@@ -112,6 +112,7 @@ class Election:
         await self.persistence.load_demand()
         context.note_demand(context.policy)
         await self.persistence.load_identities()
+        await self.persistence.load_incidents()
         if (status := await self.persistence.stored_status()) is not None:
             self.service.continue_from(status)
         await self.persistence.load_traffic(status)

@@ -1,4 +1,4 @@
-"""Gathers the evidence for each application's `ServiceHealth`, and keeps the onsets. `health/service/` makes the decisions."""
+"""Gathers the evidence for each application's `ServiceHealth`, and keeps its onsets and its clock. `health/service/` makes the decisions."""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
@@ -9,6 +9,7 @@ from failover.controller.state.checks import Checks
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.traffic import TrafficWatch
 from failover.execution.journal.run_history import RunHistory
+from failover.health.service.clock import FailureClock, advanced, resumed, timed
 from failover.health.service.evidence import PlaceEvidence, outage_of
 from failover.health.service.merge import Onsets, assess_application, assess_place
 from failover.health.service.onset import Onset
@@ -42,6 +43,7 @@ class Services:
     def __init__(self, collectors: Collectors) -> None:
         self._from = collectors
         self._onsets: dict[ApplicationName, Onsets] = {}
+        self.clocks: dict[ApplicationName, FailureClock] = {}
         self._published: Mapping[ApplicationName, Collection[ClusterName]] = {}
         self._alike_mono: dict[ApplicationName, float] = {}
         self._adaptive_in: tuple[Policy | None, frozenset[ApplicationName]] = (None, frozenset())
@@ -90,24 +92,44 @@ class Services:
         published: Mapping[ApplicationName, Collection[ClusterName]],
         empty: Collection[ApplicationPlace],
         shortages: Mapping[ApplicationPlace, tuple[int, int]],
+        cached: Collection[ApplicationPlace],
     ) -> dict[ApplicationName, ApplicationHealth]:
-        """Takes the latest comparison of DNS and replicas, updates the onsets, and returns all values."""
+        """Takes the latest comparison of DNS and replicas, updates onsets and clocks, and returns the values for the status.
+
+        `cached`: the places to which DNS caches may still lead. Only these values count them, since no run can move those clients.
+        """
         applications, now = self._from.policy.applications, self._from.now().mono
         self._published = {one.name: published[one.name] for one in applications if one.dns}
         self._empty, self._shortages = empty, shortages
-        found = {one.name: self._assess(one, now) for one in applications}
+        found = {one.name: self._assess(one, now, cached) for one in applications}
         self._onsets = {name: onsets for name, (_, onsets) in found.items() if onsets}
         self._alike_mono |= {name: now for name, (health, _) in found.items() if health.everywhere}
-        return {name: health for name, (health, _) in found.items()}
+        self.clocks = {
+            name: clock
+            for name, (health, onsets) in found.items()
+            if (clock := advanced(self.clocks.get(name), health, onsets, now))
+        }
+        return {name: timed(health, self.clocks.get(name), now) for name, (health, _) in found.items()}
+
+    def due(self) -> list[ApplicationName]:
+        """The applications whose clock has reached the time for a page."""
+        return [name for name, one in self.clocks.items() if one.due_at <= self._from.now().mono]
+
+    def resume(self, application: ApplicationName, since: float, due_at: float, *, rang: bool) -> None:
+        """Takes over a clock from the last leader."""
+        own, now = self.clocks.get(application), self._from.now().mono
+        self.clocks[application] = resumed(own, since, due_at, now, rang=rang)
 
     def inherit(self, application: ApplicationName, cluster: ClusterName, onset: Onset) -> None:
         """Takes over an onset from the last leader."""
         self._onsets[application] = {**self._onsets.get(application, {}), cluster: onset}
 
-    def _assess(self, application: Application, now: float) -> tuple[ApplicationHealth, Onsets]:
+    def _assess(
+        self, application: Application, now: float, cached: Collection[ApplicationPlace] = ()
+    ) -> tuple[ApplicationHealth, Onsets]:
         onsets = self._onsets.get(application.name, {})
         return assess_application(
-            self._evidence(application.name, application.clusters),
+            self._evidence(application.name, application.clusters, cached=cached),
             onsets,
             now,
             unchecked=self._from.checks.duty(application.name).unchecked,
@@ -128,7 +150,11 @@ class Services:
         )
 
     def _evidence(
-        self, name: ApplicationName, clusters: Iterable[ClusterName], own: CheckFinding | None = None
+        self,
+        name: ApplicationName,
+        clusters: Iterable[ClusterName],
+        own: CheckFinding | None = None,
+        cached: Collection[ApplicationPlace] = (),
     ) -> dict[ClusterName, PlaceEvidence]:
         """The evidence for these clusters, and for any other at which requests through DNS fail."""
         checks, judgement = self._from.checks, self._from.judgement
@@ -148,6 +174,7 @@ class Services:
                 verdict=judgement.of(Subject(cluster=cluster, application=name)),
                 through_dns=through_dns.get(cluster),
                 traffic=self._from.traffic.finding(name, cluster),
+                cached=(name, cluster) in cached,
                 own=own,
                 empty=(name, cluster) in self._empty,
                 shortage=self._shortages.get((name, cluster)),

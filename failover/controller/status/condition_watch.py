@@ -7,6 +7,7 @@ severity or ends, and the event says whether to page. The fleet's metric values 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from failover.controller.state.context import Context
+from failover.controller.status.incident_log import IncidentLog
 from failover.controller.status.unserved import has_never_answered
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 from failover.model.traffic_history import SharePlace, SharePoint
@@ -42,6 +43,7 @@ class ConditionWatch:
         observe: Callable[[Status, Sequence[Condition]], None],
         knows_leader: Callable[[], bool],
     ) -> None:
+        self.incidents = IncidentLog(context)
         self._knows_leader = knows_leader
         self._context, self._status, self._every_s, self._observe = context, status, every_s, observe
         self.conditions: dict[tuple[str, str], Condition] = {}
@@ -68,7 +70,7 @@ class ConditionWatch:
             [(run.id, run.state) for run in context.open_runs()],
             [one.undone_at for one in context.journal.suspensions.values() if one.undone_at],
             (context.doubt, context.journal_trouble, context.disk_full, context.notices.added),
-            (context.checks.changes, sorted(context.observed.zone_errors)),
+            (context.checks.changes, context.services.due(), sorted(context.observed.zone_errors)),
         )
 
     def fresh_status(self) -> Status:
@@ -77,6 +79,7 @@ class ConditionWatch:
         began, self._seen = context.now(), self._change_fingerprint()
         status, acting = self._status(), context.leadership.acting(began)
         found = conditions_of(status, began.wall.timestamp())
+        self.incidents.advance(status, found)
         if acting:
             context.shares.observe(status, context.policy, began)
         self._observe(status, found)

@@ -19,7 +19,7 @@ from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted
 from failover.controller.status.not_returned import not_returned
 from failover.controller.status.placement import placement_of, survives_row
 from failover.controller.status.prepared import preparation_rows, starting_standbys, without_prepared
-from failover.controller.status.published import published_clusters, used_again
+from failover.controller.status.published import cached_places, published_clusters, used_again
 from failover.controller.status.records import record_row
 from failover.controller.status.run_rows import recent_runs, run_row
 from failover.controller.status.service import ServiceRows
@@ -97,7 +97,8 @@ def build_status(
     published = published_clusters(policy, history.written, observed.zones)
     in_use = used_again(history, published)
     moves = _moves(context, history.away - in_use, now)
-    values = context.services.advance(published, comparison.empty_places(), comparison.shortages())
+    cached = cached_places(policy, runs, now.wall)
+    values = context.services.advance(published, comparison.empty_places(), comparison.shortages(), cached)
     failing = {name for name, one in values.items() if one.fails_for(ServiceReader.PLAN)}
     status: rows.Status = {
         "schema": STATUS_SCHEMA,
@@ -117,7 +118,6 @@ def build_status(
         "notices": context.notices.recent(now),
         "recommendations": [_recommendation(plan) for plan in recommendations],
         "clusters": _cluster_rows(context, moves, published, unserved_since, now),
-        "outage_series_since": unserved.series_since(judgement, now),
         "applications": _application_rows(
             context, comparison, desired, differences, moves, published, pending, now
         ),

@@ -1,17 +1,23 @@
 """Determines, for `status`, the `published` clusters of each application: those to which its DNS names point."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from datetime import datetime, timedelta
 
 from failover.execution.journal.run_history import RunHistory
 from failover.execution.runs.displaced import DISPLACING_RUN_KINDS
+from failover.execution.runs.resolver_checks import cached_removals
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ApplicationName, ClusterName, ZoneName
+from failover.model.journal import Run
 from failover.model.plan import clusters_relied_on
 from failover.model.policy import Application, Policy
 from failover.model.records import RecordSet, RecordType, ZoneState
 from failover.model.snapshot import Displacement
 from failover.planner.fleet_view import published_values
 from failover.planner.presence import Presence
+
+CACHED_MAX = timedelta(days=1)
+"""Common resolvers keep no answer longer, whatever its TTL."""
 
 
 def published_clusters(
@@ -47,6 +53,30 @@ def _published(
                 item for item in name.clusters if given.intersection(values.get((name.record_type, item), ()))
             )
     return frozenset(found)
+
+
+def cached_places(
+    policy: Policy, runs: Iterable[Run], now: datetime
+) -> frozenset[tuple[ApplicationName, ClusterName]]:
+    """The clusters that a run has taken out of an application's DNS names less than the old TTL ago."""
+    oldest, removed = now - CACHED_MAX, set[tuple[str, str, str]]()
+    for step, _ in cached_removals((run for run in runs if (run.closed_at or now) >= oldest), now):
+        for change in step.changes:
+            gone = set(change.before.answered if change.before else ()) - set(change.after.answered)
+            removed.update(
+                (*change.after.key, canonical_value(change.after.record_type, one)) for one in gone
+            )
+    if not removed:
+        return frozenset()
+    values = published_values(policy.fleet.clusters)
+    return frozenset(
+        (application.name, cluster)
+        for application in policy.applications
+        for name in application.dns
+        for cluster in name.clusters
+        for value in values.get((name.record_type, cluster), ())
+        if (absolute_name(name.name), name.record_type.value, value) in removed
+    )
 
 
 def used_again(

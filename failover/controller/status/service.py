@@ -4,6 +4,7 @@ from collections.abc import Mapping
 
 from failover.controller.state.context import Context
 from failover.controller.status.start_time import StableStartTime
+from failover.health.checks.series import PAGE_AFTER_S
 from failover.health.service.onset import inherited
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.service import ApplicationHealth, FailureCause, ServiceHealth, ServiceState
@@ -35,28 +36,30 @@ class ServiceRows:
         self._starts: dict[float | None, StableStartTime] = {}
 
     def continue_from(self, stored: Status) -> None:
-        """Takes over the start of each failure, so that a new leader does not begin the wait for its page anew."""
+        """Takes over the start of each failure. A release that stored no incidents hands over its clocks this way too."""
         now = self._context.now()
         seen_at = now.mono - abs(now.wall.timestamp() - seconds_of(stored.get("at")))
         for row in stored.get("applications", ()):
-            for one in row.get("failures", ()):
+            name, services = ApplicationName(row["name"]), self._context.services
+            for one in sorted(row.get("failures", ()), key=lambda one: -seconds_of(one["since"])):
                 since = now.mono - max(0.0, now.wall.timestamp() - seconds_of(one["since"]))
                 shortage = one["cause"] == FailureCause.TOO_FEW_REPLICAS
-                if onset := inherited(
-                    since, seen_at, now.mono, shortage=shortage, pages=one.get("pages", False)
-                ):
-                    self._context.services.inherit(
-                        ApplicationName(row["name"]), ClusterName(one["cluster"]), onset
-                    )
+                moved = one["cause"] == FailureCause.OLD_ANSWERS
+                if onset := inherited(since, seen_at, now.mono, shortage=shortage, moved=moved):
+                    services.inherit(name, ClusterName(one["cluster"]), onset)
+                    if "incidents" not in stored and not moved:
+                        services.resume(name, since, since + PAGE_AFTER_S, rang=one["lasting"])
 
     def add_to(self, status: Status, values: Mapping[ApplicationName, ApplicationHealth]) -> None:
-        now = self._context.now()
+        now, clocks = self._context.now(), self._context.services.clocks
+        onsets = (one.since_mono for health in values.values() for one in health.places.values())
         self._starts = {
             mono: self._starts.get(mono) or StableStartTime(Now(wall=now.wall_of(mono), mono=mono))
-            for health in values.values()
-            for one in health.places.values()
-            if (mono := one.since_mono) is not None
+            for mono in (*onsets, *(one.since for one in clocks.values()))
+            if mono is not None
         }
+        series = [one.since for one in clocks.values() if len(one.outages) > 1]
+        status["outage_series_since"] = self._starts[min(series)].text(now) if series else None
         for row in status["applications"]:
             health = values[name := ApplicationName(row["name"])]
             for place in row["clusters"]:
@@ -64,6 +67,7 @@ class ServiceRows:
             row["service"], row["service_reason"] = health.state.value, health.sentence
             row["failures"] = [self._failure_row(one, health.places[one], now) for one in health.failing]
             row["fails_everywhere"], row["awaits_evidence"] = health.everywhere, health.awaits_evidence
+            row["failing_since"] = self._starts[clocks[name].since].text(now) if name in clocks else None
             row["checks_passed"] = self._context.checks.passes_of(name)
 
     def _fill_place(self, place: PlaceRow, value: ServiceHealth, now: Now) -> None:

@@ -14,8 +14,6 @@ RECENT_S = 10.0
 """A successful probe ends a confirmed loss even if it came up to this many seconds before the loss was last seen."""
 AGREEING_S = 10.0
 """When a cluster answers again after an unconfirmed outage, the other vantages get this long to see it too."""
-SERIES_GAP_S = 20.0
-"""Outages whose verdicts are less far apart form a series. A verdict takes about this long, so clients fail in between too."""
 
 
 def is_reached(verdict: Verdict, timing: Timing, now: Now) -> bool:
@@ -51,19 +49,6 @@ class Unserved:
         """When each cluster was last seen with a confirmed loss, in monotonic seconds."""
         self._down_at: dict[ClusterName, float] = {}
         """The same for any outage, confirmed or not."""
-        self._series: dict[ClusterName, float] = {}
-        """The clusters of the current series of unconfirmed outages, and when each was last seen in one."""
-        self._series_start: StableStartTime | None = None
-
-    def series_since(self, judgement: Judgement, now: Now) -> str | None:
-        """Returns since when one cluster after another has failed, each too briefly for a confirmation; None if they have not."""
-        if all(now.mono - at >= SERIES_GAP_S for at in self._series.values()):
-            self._series, self._series_start = {}, None
-        for one in judgement.verdicts:
-            if one.subject.application is None and one.kind.no_longer_serves and not one.lost:
-                self._series[one.subject.cluster] = now.mono
-                self._series_start = self._series_start or StableStartTime(now)
-        return self._series_start.text(now) if self._series_start and len(self._series) > 1 else None
 
     def since(self, judgement: Judgement, now: Now) -> dict[ClusterName, str]:
         """Returns since when each cluster has not been seen to serve.

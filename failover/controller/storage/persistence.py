@@ -1,7 +1,7 @@
 """Saves the controller's state that is not in the journal, and loads it after a restart or a change of leader.
 
 That state is the clusters' health, inventories (nodes and workloads) and identities (UIDs), the demand (replicas that clients
-need), the databases' last answers and the status document. Each cluster's *ledger*, the list of objects that `failover` manages
+need), the databases' last answers, the incidents and the status document. Each cluster's *ledger*, the list of objects that `failover` manages
 there, is saved too.
 """
 
@@ -19,6 +19,7 @@ from failover.controller.pace import Pace
 from failover.controller.state.context import Context
 from failover.controller.state.databases import DATABASES_KEY
 from failover.controller.status.document import STATUS_KEY
+from failover.controller.status.incident_log import INCIDENTS_KEY, IncidentLog
 from failover.health import DurableHealth, durable, restore
 from failover.model.codec import canonical_json, from_newer
 from failover.model.errors import Conflict, StoreError
@@ -59,10 +60,23 @@ class StatePersistence:
     its age. `pace` gives the intervals between saves.
     """
 
-    def __init__(self, context: Context, status: Callable[[], Status], *, alone: bool, pace: Pace) -> None:
+    def __init__(
+        self,
+        context: Context,
+        status: Callable[[], Status],
+        incidents: IncidentLog,
+        *,
+        alone: bool,
+        pace: Pace,
+    ) -> None:
         self._context = context
         self._store = context.ports.store
         self._status = status
+        self._incidents = incidents
+        self._outline: tuple[object, ...] = ()
+        self._incidents_owed = False
+        self._own_incidents = ""
+        """The incidents as this process last stored them."""
         self._alone = alone
         self._pace = pace
         self._versions: dict[str, int] = {}
@@ -87,6 +101,7 @@ class StatePersistence:
             context.health = restore(previous, context.now(), boot_id=context.ports.identity.boot_id)
         await self.load_demand()
         await self.load_identities()
+        await self.load_incidents()
         await self._load_inventories()
         if kept := await self._read(DATABASES_KEY):
             context.databases.restore(kept, context.now())
@@ -124,6 +139,21 @@ class StatePersistence:
         if identities is not None:
             self._context.observed.identities.update(json.loads(identities))
 
+    async def load_incidents(self) -> None:
+        """Takes over the last leader's incidents and clocks. If that was this process, its memory is newer."""
+        if (text := await self._read(INCIDENTS_KEY)) and text != self._own_incidents:
+            self._incidents.restore(text, with_clocks=True)
+
+    async def _follow_incidents(self) -> None:
+        """A standby that has to page without the store must know the leader's incidents."""
+        shared = self._context.ports.shared_store
+        if shared is None or shared.trouble:
+            return
+        with suppress(StoreError):  # following the journal reports the same error
+            found = await self._store.get(INCIDENTS_KEY)
+            if found and found[1] != self._own_incidents and self._context.leadership.epoch is None:
+                self._incidents.restore(found[1], with_clocks=False)
+
     async def _read(self, key: str) -> str | None:
         found = await self._store.get(key)
         if found is None:
@@ -154,7 +184,12 @@ class StatePersistence:
         self._only_urgent = only_urgent
         if self._saving is not None and not self._saving.done():
             return
-        if self._context.leadership.acting(now) and self._anything_due(now):
+        if not self._context.leadership.acting(now):
+            if self._context.ports.shared_store and self._claim_if_due(
+                "follow", now, self._pace.status_every_s
+            ):
+                self._saving = start_task(self._follow_incidents, self._context.report_defect)
+        elif self._anything_due(now):
             self._saving = start_task(partial(self._save, now), self._context.report_defect)
 
     def _anything_due(self, now: Now) -> bool:
@@ -163,6 +198,7 @@ class StatePersistence:
             self._is_due("status", now, pace.status_every_s)
             or self._is_due("rest", now, pace.save_every_s)
             or self._hold_downs(now) != self._held
+            or self._incidents.outline != self._outline
             or context.demand.usual.has_new_workloads
             or context.doubt != context.operator_state.doubt
             or context.observed.identities != self._identities
@@ -201,6 +237,8 @@ class StatePersistence:
                 await self._write_users()
                 await self._write_status()
                 self._took_s["status"] = context.now().mono - now.mono
+            if self._incidents.outline != self._outline:
+                await self._write_incidents()
             if self._hold_downs(now) != self._held:
                 await self._write_health(now)
             await context.save_required_review()
@@ -211,6 +249,8 @@ class StatePersistence:
                 await self._save_inventories(now)
                 await self._save_ledger()
                 await self._save_traffic(now)
+                if self._incidents_owed or (self._incidents.is_active and not self._alone):
+                    await self._write_incidents()
                 self._took_s["rest"] = context.now().mono - now.mono
             elif context.demand.usual.has_new_workloads:
                 await self._write(DEMAND_KEY, canonical_json(context.demand.dump()))
@@ -242,6 +282,14 @@ class StatePersistence:
         if identities and identities != self._identities:
             await self._write(IDENTITIES_KEY, canonical_json(identities))
             self._identities = identities
+
+    async def _write_incidents(self) -> None:
+        """A failed write is repeated with the next periodic save, so that a broken store is not asked at every tick."""
+        self._outline, text = self._incidents.outline, self._incidents.dump()
+        self._incidents_owed = True
+        await self._write(INCIDENTS_KEY, text)
+        if self._written.get(INCIDENTS_KEY) == _digest(text):
+            self._own_incidents, self._incidents_owed = text, False
 
     async def _write_users(self) -> None:
         """Saves the policy's users for the dashboard, which reads only the store."""

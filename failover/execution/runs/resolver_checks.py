@@ -69,13 +69,18 @@ def due_resolver_queries(
 
 def old_answers_until(runs: Iterable[Run], zone: ZoneName, now: datetime) -> datetime | None:
     """Until when resolvers may still give clients addresses that a run has taken out of this zone; None if no longer."""
-    ends = (
-        run.steps[step.id].since + timedelta(seconds=_old_ttl_s(step))
-        for run in runs
-        for _, step in _sent_record_steps(run)
-        if step.zone == zone and run.steps[step.id].state is not StepState.INTENDED and _removes(step)
-    )
-    return max((end for end in ends if end > now), default=None)
+    return max((end for step, end in cached_removals(runs, now) if step.zone == zone), default=None)
+
+
+def cached_removals(runs: Iterable[Run], now: datetime) -> Iterator[tuple[ChangeRecordsStep, datetime]]:
+    """The steps that have removed addresses which resolvers may still hold, each with the end of the old TTL."""
+    for run in runs:
+        for _, step in _sent_record_steps(run):
+            progress = run.steps[step.id]
+            if progress.state is not StepState.INTENDED and _removes(step):
+                end = progress.since + timedelta(seconds=_old_ttl_s(step))
+                if end > now:
+                    yield step, end
 
 
 def _removes(step: ChangeRecordsStep) -> bool:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from failover.health.service.suspension import SuspensionRule
 from failover.model.checks import CheckFinding
 from failover.model.service import FailureCause, FailureEvidence, ServiceState, Strength
-from failover.model.verdict import IntermittentFailure, Verdict
+from failover.model.verdict import IntermittentFailure, Verdict, Vote
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,6 +22,8 @@ class PlaceEvidence:
     traffic: CheckFinding | None = None
     through_dns: CheckFinding | None = None
     """Failed requests that resolvers have sent here, even if the zone no longer names the cluster."""
+    cached: bool = False
+    """The cluster has left a DNS record less than its TTL ago."""
     own: CheckFinding | None = None
     """A request that the controller has just sent."""
     empty: bool = False
@@ -44,6 +46,7 @@ def outage_of(verdict: Verdict | None) -> FailureEvidence | None:
         sentence=f"vantages agree that the {'application' if verdict.subject.application else 'cluster'} is down",
         share=1.0,
         since_mono=verdict.first_failure_mono,
+        recent=not any(one.vote is Vote.DOWN and one.successes for one in verdict.data.votes),
         dead=True,
         observations=verdict.evidence,
     )

@@ -3,7 +3,7 @@
 Any failure outweighs any pass: if Prometheus counts failed checkouts in `west`, `shop` fails there although its probe passes.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from failover.health.service.evidence import PlaceEvidence, failed_requests, failures_in
@@ -11,9 +11,11 @@ from failover.health.service.onset import Onset, continued, faded
 from failover.model.ids import ClusterName
 from failover.model.service import (
     NEEDS,
+    REQUEST_CAUSES,
     VERDICT_CAUSES,
     ApplicationHealth,
     FailureCause,
+    FailureEvidence,
     ServiceHealth,
     ServiceReader,
     ServiceState,
@@ -31,13 +33,8 @@ def assess_place(
     failures, expected = tuple(failures_in(seen)), seen.expected or seen.empty
     shown = [one for one in failures if expected and NEEDS[ServiceReader.STATUS].met_by(one)]
     has_clients = seen.has_clients or seen.empty
-    if seen.through_dns is not None and not (shown and has_clients):
-        cached = failed_requests(
-            seen.through_dns, Strength.MEASURED, passes_now=_passed_mono(seen, now) == now
-        )
-        lost = any(one.cause in VERDICT_CAUSES for one in failures)
-        shown = [replace(cached, cause=FailureCause.OLD_ANSWERS) if lost else cached]
-        failures, has_clients = (*shown, *failures), True
+    if not (shown and has_clients) and (late := _failure_through_dns(seen, failures, shown, now)):
+        shown, failures, has_clients = [late], (late, *failures), True
     passing = (
         one for one in (seen.own, seen.check, seen.traffic) if one and one.state is ServiceState.SERVING
     )
@@ -57,10 +54,7 @@ def assess_place(
     )
     if not shown:
         return value, None
-    shortages = (one.shortage_from for one in onsets.values() if one.shortage_from is not None)
-    onset = continued(
-        onsets.get(cluster), shown, now, has_clients=has_clients, shortage_from=min(shortages, default=now)
-    )
+    onset = continued(onsets.get(cluster), shown, now, has_clients=has_clients)
     return replace(
         value,
         state=ServiceState.FAILING,
@@ -70,9 +64,21 @@ def assess_place(
         share=max((one.share for one in shown if one.share is not None), default=None),
         outlier=any(one.outlier for one in shown),
         since_mono=onset.since,
-        lasting=onset.lasting,
-        pages=onset.pages and has_clients,
     ), onset
+
+
+def _failure_through_dns(
+    seen: PlaceEvidence, failures: Sequence[FailureEvidence], shown: Sequence[FailureEvidence], now: float
+) -> FailureEvidence | None:
+    """How the clients fail that resolvers send here. Within the TTL some do, even if the vantages' resolvers have moved on."""
+    lost = [one for one in failures if one.cause in VERDICT_CAUSES]
+    cached = seen.cached and not seen.has_clients
+    if cached and (known := lost or [one for one in shown if one.cause in REQUEST_CAUSES]):
+        return replace(known[0], cause=FailureCause.OLD_ANSWERS, strength=Strength.MEASURED)
+    if seen.through_dns is None:
+        return None
+    found = failed_requests(seen.through_dns, Strength.MEASURED, passes_now=_passed_mono(seen, now) == now)
+    return replace(found, cause=FailureCause.OLD_ANSWERS) if lost or cached else found
 
 
 def _passed_mono(seen: PlaceEvidence, now: float) -> float | None:
@@ -119,8 +125,7 @@ def assess_application(
         places=places,
         failing=tuple(failing),
         everywhere=everywhere,
-        awaits_evidence=any(one.pages and now < one.possible_at for one in unseen.values())
-        or any(_failed_until_data_ended(evidence[name]) for name in used),
+        awaits_evidence=any(_failed_until_data_ended(evidence[name]) for name in used),
     ), after | unseen
 
 
