@@ -121,8 +121,8 @@ def move(
                 _replan_after_grant(place, request),
                 "the permissions remain granted, and nothing was deployed",
             )
-        # Accepted data loss refers to one plan's recovery point.
-        plans_left = PLANS_MAX - 1 if yes and not request.accept_loss else 0
+        # Data loss is planned again only if the controller can hold the new plan to the first one's.
+        plans_left = PLANS_MAX - 1 if yes and (not request.accept_loss or answer.get("accepted_loss")) else 0
         shows_last_only = yes and render.is_machine_format(output)  # a program expects one document
         try:
             while True:
@@ -147,6 +147,8 @@ def move(
 def start_plan(place: Place, request: api.Planning, answer: Row, *, may_replan: bool) -> Row | None:
     """Start the plan in `answer`. Returns None if it is out of date and the caller `may_replan`. Raises Stop."""
     confirmed = api.Starting(**vars(request), hash=answer["hash"], last_run=answer.get("last_run", ""))
+    if accepted := answer.get("accepted_loss"):
+        confirmed = api.Starting(**vars(confirmed), accepted_loss=accepted)
     try:
         return command(place, api.START, confirmed)
     except Stop as stop:
@@ -159,7 +161,7 @@ def start_plan(place: Place, request: api.Planning, answer: Row, *, may_replan: 
 
 
 def _plan_again(place: Place, request: api.Planning, stale: Row) -> Row:
-    """Raises Stop if a deploy would now roll out another version, as after somebody else's rollback."""
+    """A promotion keeps the loss that was accepted first. Raises Stop if a deploy would now roll out another version."""
     answer = command(place, api.PLAN, request, keeps_turn=True)
     require_supported_options(request, answer)
     versions = {one["application"]: one.get("release") for one in stale["plan"]["applications"]}
@@ -168,7 +170,11 @@ def _plan_again(place: Place, request: api.Planning, stale: Row) -> Row:
         if now and (was := versions.get(name)) and now != was:
             sentence = f"nothing was deployed, because the version for {name} has changed from {was} to {now} meanwhile"
             raise Stop(exit_codes.REFUSED, sentence)
-    return answer
+    if not request.accept_loss:
+        return answer
+    if "accepted_loss" not in answer:
+        raise Stop(exit_codes.REFUSED, f"{NOTHING_CHANGED}: an older controller leads now; review a new plan")
+    return {**answer, "accepted_loss": stale["accepted_loss"]}
 
 
 def end_without_run(answer: Row, kind: str, *, dry_run: bool) -> int | None:

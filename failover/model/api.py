@@ -110,10 +110,14 @@ class Planning(WithSecrets):
 
 
 class Starting(Planning):
-    """`hash`: the hash of the plan that was shown; any other plan is refused. `last_run`: the value returned with that plan."""
+    """`hash`: the hash of the plan that was shown; any other plan is refused. `last_run`: the value returned with that plan.
+
+    `accepted_loss`: the value returned with the promotion that was confirmed. A plan that may lose more is refused.
+    """
 
     hash: str
     last_run: str | None = None
+    accepted_loss: Sequence[Data] = ()
 
 
 class Applying(WithSecrets):

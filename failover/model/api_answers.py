@@ -72,6 +72,7 @@ class Planned(TypedDict, total=False):
     override_command: str
     also_overridden: list[str]
     last_run: str
+    accepted_loss: NotRequired[list[Data]]
     missing_rights: list[Data]
 
 

@@ -18,6 +18,7 @@ from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.policy import WorkloadRef
 from failover.model.resources import NOTHING, ONE_POD, Resources, first_fit, minus, replicas_that_fit, total
 from failover.model.scheduling import ANYWHERE, Scheduling
+from failover.model.text import join_abbreviated
 
 __all__ = [
     "Autoscaler",
@@ -358,3 +359,12 @@ class PermissionProblem:
     sentence: str
     warning: bool = False
     snippet: str = later("")
+
+
+def describe_unknown_capacity(clusters: tuple[ClusterName, ...]) -> str:
+    """A clause to append to a shortage that these clusters might end; "" without any."""
+    if not clusters:
+        return ""
+    return (
+        f"; {join_abbreviated(clusters, 3)} could not be read recently, so the free capacity there is unknown"
+    )

@@ -213,6 +213,8 @@ class ApplicationPlan:
     """Set if this part of the plan is for a database."""
     addresses: tuple[AddressChange, ...] = later(())
     """Set if this part only suspends or restores addresses."""
+    unknown_capacity: tuple[ClusterName, ...] = later(())
+    """If replicas find no place: the clusters that may have room for them, but have no recent inventory."""
 
     def zoned_records(self) -> tuple[tuple[ZoneName | None, RecordChange], ...]:
         """Each change with its zone; None in plans of older versions."""

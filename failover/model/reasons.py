@@ -17,6 +17,8 @@ SUGGEST_COMMAND = "failover policy suggest"
 FAILING_CHECK = "failing-check"
 """The code of the refusal that keeps clients away from a cluster where the application fails its check."""
 
+SHORTAGES = ("no-target", "capacity-floor")
+"""The codes of the refusals for too little capacity."""
 SOURCE_UNREACHABLE = "source-unreachable"
 WORKLOAD_MISSING = "workload-missing"
 """Refusal code: a workload in the policy exists in no cluster. This does not block other workloads."""

@@ -48,6 +48,7 @@ from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.eligibility import target_refusal, target_refusals
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.plan_capacity import usable_capacity
+from failover.planner.placement.unknown_capacity import with_unknown_capacity
 from failover.planner.rebalance import plan_rebalance
 from failover.planner.records.address_plans import address_plan, restored_by_person
 from failover.planner.records.record_changes import clusters_behind
@@ -486,7 +487,7 @@ def _assemble(
     if request.run_kind.removes_objects:
         named = frozenset(step.cluster for step in steps if isinstance(step, ObjectStep))
     verdicts = tuple((cluster, fleet.kind(cluster)) for cluster in sorted(named))
-    applications = tuple(part.plan for part in parts)
+    applications = tuple(with_unknown_capacity(fleet, part.plan) for part in parts)
     return Plan(
         run_kind=request.run_kind,
         domain=request.domain,

@@ -21,9 +21,34 @@ from failover.model import api
         ({"kind": "sync"}, False, "stale-plan", 1, 1, exit_codes.REFUSED),
         ({"kind": "sync"}, True, "busy", 1, 1, exit_codes.REFUSED),
         ({"kind": "switch", "accept_loss": True}, True, "stale-plan", 1, 1, exit_codes.REFUSED),
+        (
+            {"kind": "switch", "accept_loss": True, "cluster": "south-1"},
+            True,
+            "stale-plan",
+            2,
+            3,
+            exit_codes.DONE,
+        ),
+        (
+            {"kind": "switch", "accept_loss": True, "cluster": "south-1"},
+            True,
+            "more-loss",
+            1,
+            1,
+            exit_codes.REFUSED,
+        ),
         ({"kind": "deploy", "previous": True}, True, "stale-plan", 1, 1, exit_codes.REFUSED),
     ],
-    ids=["settles", "never settles", "reviewed", "another rule", "data loss", "another version"],
+    ids=[
+        "settles",
+        "never settles",
+        "reviewed",
+        "another rule",
+        "data loss at an older controller",
+        "the same loss",
+        "more loss",
+        "another version",
+    ],
 )
 def test_which_plans_are_made_again(
     *,
@@ -42,7 +67,9 @@ def test_which_plans_are_made_again(
     def controller(_place: Place, route: Any, request: Any, **_: Any) -> dict[str, Any]:
         if route is api.PLAN:
             plan = {"applications": [{"application": "shop", "release": f"v{len(tried)}"}]}
-            return {"plan": plan, "hash": str(len(tried)), "refusals": [], "empty": False}
+            loss = {"accepted_loss": [{"plan": len(tried)}]} if request.cluster else {}
+            return {**loss, "plan": plan, "hash": str(len(tried)), "refusals": [], "empty": False}
+        assert vars(request).get("accepted_loss") == ([{"plan": 0}] if request.cluster else None)
         tried.append(request.hash)
         if len(tried) <= refusals:
             raise Stop(exit_codes.REFUSED, rules=(rule,))

@@ -189,7 +189,7 @@ class Remote:
             line = self._connect_to_best(acting=acting)
             if not line.hello["acting"] and (self._hello is None or self._hello["acting"]):
                 leader = (
-                    f"the leader {line.hello['leader']} does not answer"
+                    f"it answered before the leader {line.hello['leader']}"
                     if line.hello["leader"] not in ("", line.hello["controller"])
                     else "no controller is the leader"
                 )

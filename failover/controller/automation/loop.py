@@ -42,6 +42,7 @@ from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.step_gate import is_superseded
 from failover.model.errors import Refused, StoreError
 from failover.model.ids import Subject
+from failover.model.inventory import describe_unknown_capacity
 from failover.model.journal import AbortRequested, Entry, Run, RunState, RunWidened, StepState
 from failover.model.plan import Plan, RunKind, releases_stuck
 from failover.model.policy import Mode
@@ -401,7 +402,7 @@ def _waiting_for_capacity(plan: Plan) -> Iterator[Refusal]:
                 refuse(
                     "no-target",
                     f"{part.unplaced} of {part.lost} lost replicas of {part.application} cannot be placed yet; they are placed as "
-                    "soon as there is capacity",
+                    f"soon as there is capacity{describe_unknown_capacity(part.unknown_capacity)}",
                 ),
                 application=part.application,
             )

@@ -11,7 +11,10 @@ from failover.controller.state.context import Context
 from failover.controller.status.run_rows import outcome_row
 from failover.execution.runs.outcome import outcome_of
 from failover.model import api
-from failover.model.errors import Refused
+from failover.model.accepted_loss import database_moves, require_no_further_loss
+from failover.model.codec import DecodeError, from_plain, to_plain
+from failover.model.database_steps import DatabaseMove
+from failover.model.errors import Refused, UsageError
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 
@@ -50,3 +53,19 @@ def expected_outcome(plan: Plan, refusals: tuple[Refusal, ...], request: api.Sai
     refused = replace(plan, refusals=of_run) if of_run else plan
     strict = isinstance(request, api.Planning) and request.strict
     return {"expected_outcome": outcome_row(outcome_of(refused, strict=strict))}
+
+
+def loss_to_accept(plan: Plan, request: api.Planning) -> api.Data:
+    """What the client of a promotion sends back with `start`."""
+    promotes = request.accept_loss and request.kind == RunKind.SWITCH
+    return {"accepted_loss": to_plain(database_moves(plan))} if promotes else {}
+
+
+def require_accepted_loss(plan: Plan, request: api.Starting) -> None:
+    """Raises Refused if a promotion may lose more than the one that was confirmed."""
+    try:
+        accepted = [from_plain(DatabaseMove, one) for one in request.accepted_loss]
+    except DecodeError as error:
+        raise UsageError(f"accepted_loss is not the value that came with a plan: {error}") from None
+    if accepted:
+        require_no_further_loss(accepted, plan)

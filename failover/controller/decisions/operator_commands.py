@@ -15,7 +15,13 @@ from contextlib import AsyncExitStack
 from dataclasses import replace
 from typing import Any
 
-from failover.controller.decisions.checked_plan import CheckedPlan, expected_outcome, store_space_refusals
+from failover.controller.decisions.checked_plan import (
+    CheckedPlan,
+    expected_outcome,
+    loss_to_accept,
+    require_accepted_loss,
+    store_space_refusals,
+)
 from failover.controller.decisions.conflicting_runs import (
     describe_intervening_run,
     with_last_run,
@@ -146,6 +152,7 @@ class Commands:
             self._shown_drains.append(found.plan)
         return {
             **shown,
+            **loss_to_accept(found.plan, request),
             "notes": [*shown["notes"], *found.rights.warnings],
             "differs": differs(found.plan, unread={one.cluster for one in found.rights.lacking}),
             "override_command": found.command,
@@ -175,6 +182,7 @@ class Commands:
         A plan that supersedes another run is instead remade after that run stops, to account for the run's last changes.
         """
         found = await self._prepare(request, caller)
+        require_accepted_loss(found.plan, request)
         taken = (
             ()
             if found.refusals
@@ -189,6 +197,7 @@ class Commands:
                 found = await self._prepare(request, caller, taken)
                 require_own_applications(caller.user, found.plan)
                 found.require_allowed()
+                require_accepted_loss(found.plan, request)
                 return await self._open(found.plan, found.asked, request, caller, taken)
         plan = self._with_shown_verdicts(found.plan, request.hash)
         if request.hash and plan.hash != request.hash:

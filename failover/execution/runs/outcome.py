@@ -15,12 +15,14 @@ from failover.execution.runs.interrupted_deploys import UNREACHABLE_CODES
 from failover.execution.runs.next_command import command_line, connection_options, override_options
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.model.ids import StepId
+from failover.model.inventory import describe_unknown_capacity
 from failover.model.journal import Run, RunState, StepState
 from failover.model.objects import ObjectSyncStatus
 from failover.model.plan import ApplicationPlan, ObjectRow, Plan, RunKind
 from failover.model.reasons import (
     FAILING_CHECK,
     KEEPS_WRITER,
+    SHORTAGES,
     STARTS_EMPTY,
     SUGGEST_COMMAND,
     WORKLOAD_MISSING,
@@ -270,7 +272,9 @@ def _move_shortfalls(part: ApplicationPlan) -> Iterator[Shortfall]:
             yield _refusal_shortfall(refusal, part, "is held back")
     if part.unplaced:
         sentence = f"{part.application}: {part.unplaced} of {counted(part.lost, 'replica')} cannot be placed in any cluster"
-        yield _shortfall(part.application, UNPLACED, sentence)
+        yield _shortfall(
+            part.application, UNPLACED, sentence + describe_unknown_capacity(part.unknown_capacity)
+        )
 
 
 def _deploy_shortfalls(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
@@ -385,6 +389,13 @@ def _database_command(plan: Plan, first: Shortfall) -> str | None:
     return None
 
 
+def _remedy(plan: Plan, first: Shortfall) -> str:
+    for part in plan.applications if first.code in (UNPLACED, *SHORTAGES) else ():
+        if part.application == first.application and part.unknown_capacity:
+            return f"wait until the API server of {join_abbreviated(part.unknown_capacity, 3)} can be read"
+    return REMEDIES.get(first.code, "" if first.code == "aborted" else "remove the cause")
+
+
 def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tuple[str, str]:
     """The remedy for the first shortfall, and the command that makes the remaining changes once the causes are fixed."""
     if run is not None and not run.state.final:
@@ -392,7 +403,7 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     if run is not None and run.actor == AUTOMATION and plan.run_kind.about_addresses:
         return "", ""  # automation decides again, on newer evidence
     first = missing[0]
-    remedy = REMEDIES.get(first.code, "" if first.code == "aborted" else "remove the cause")
+    remedy = _remedy(plan, first)
     if first.code == KEEPS_WRITER:  # only a drain that stops replicas would move it, and none was asked for
         return "", ""
     if first.code == WORKLOAD_MISSING:

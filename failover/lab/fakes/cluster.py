@@ -78,6 +78,8 @@ class InMemoryCluster:
         began = self._world.clock.now().mono
         await self._reach()
         world = self._world
+        if world.faults.slow_lists_s:
+            await world.clock.sleep(world.faults.slow_lists_s)
         report = world.node_report()
         return ClusterInventory(
             cluster=self.name,
@@ -330,7 +332,7 @@ class InMemoryCluster:
 
     async def _reach(self) -> None:
         """Wait for the request's latency, then raise the error of any injected connection fault."""
-        await self._world.clock.sleep(self._latency_s)
+        await self._world.clock.sleep(self._latency_s + self._world.faults.slow_s)
         faults = self._world.faults
         if faults.down:
             raise Unavailable("connection refused", target=self.name)

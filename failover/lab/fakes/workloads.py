@@ -62,6 +62,7 @@ class ClusterFaults:
     """Faults of the cluster.
 
     * `down`: the API server refuses connections.
+    * `slow_s`: every request takes this much longer. `slow_lists_s`: only an inventory does.
     * `revoked`: the API server rejects failover's credentials.
     * `throttle`: this many requests get a 429.
     * `lose_answers`: this many writes are applied but not answered.
@@ -77,6 +78,8 @@ class ClusterFaults:
     conflicts: int = 0
     never_ready: bool = False
     no_node: bool = False
+    slow_s: float = 0.0
+    slow_lists_s: float = 0.0
 
 
 class WorkloadHost(Protocol):

@@ -6,7 +6,7 @@ cluster where an application fails its check cannot serve that application.
 
 A loss counts as survived only if automation can repair it alone. A lost single writer (a workload that must never run twice)
 waits for a person, and a loss that too few vantages would see starts no run. A cluster without a recent inventory may run more
-than is known, so its loss never counts as survived.
+than is known, so its loss never counts as survived. It may also have room, so a shortage that it could end is unknown.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -28,6 +28,7 @@ from failover.planner.placement.adapter import kept_replicas
 from failover.planner.placement.eligibility import last_resorts, target_refusals
 from failover.planner.placement.engine import problem as joint
 from failover.planner.placement.plan_capacity import usable_capacity
+from failover.planner.placement.unknown_capacity import unread_targets
 from failover.planner.records.record_changes import clusters_behind
 from failover.planner.together.loss_simulation import SimulatedLoss, simulate_losses
 from failover.planner.what_if.after_a_loss import (
@@ -63,8 +64,9 @@ class LossOutcome:
 
     `lost`, `replaced`, `waiting`, `unplaced` and `shed` count replicas. `waiting`: single writers that fit elsewhere but that
     only a person moves. `tightest`: the resource with the least headroom afterwards, which is `headroom_percent`. `short`:
-    workloads that end with fewer replicas. `waits`: applications that wait for a person. `unseen`: lost clusters without a
-    recent inventory, which may run more than is counted. `broken`: applications that miss their `survives` objective;
+    workloads that end with fewer replicas. `waits`: applications that wait for a person. `unseen`: clusters without a
+    recent inventory: lost ones may run more than is counted, and others may have room for replicas that count as neither
+    replaced nor unplaced. `broken`: applications that miss their `survives` objective;
     `unshown`: those that cannot be checked because of `unseen`. `witnessed`: enough vantages would see this loss.
     """
 
@@ -369,13 +371,18 @@ def _outcome(
     """Converts one simulated loss into an outcome, and finds the `survives` objectives that it breaks."""
     found = surveyed.survival
     sites = frozenset(ClusterName(site) for site in found.domain.sites)
+    waits = _apps_with_lost_writer(fleet, sites, cases)
+    unread = unread_targets(fleet, fleet.entries.keys() - sites if found.victims else ())
+    victims = (cases[key].application for key, _ in found.victims)
+    undecided = {one.name for one in victims if _may_be_harmed(fleet, one, unread, unread)} - waits
     short = tuple(
         ReplicaShortfall(
             application=cases[key].application.name, workload=cases[key].workload.ref, missing=missing
         )
         for key, missing in found.victims
+        if cases[key].application.name not in undecided
     )
-    waits = _apps_with_lost_writer(fleet, sites, cases)
+    certain = sum(one.missing for one in short) if undecided else found.unplaced + found.shed
     waiting = _count_waiting_replicas(found, waits, cases)
     unseen = _without_recent_inventory(fleet, sites)
     regions = {entry.region for entry in fleet.policy.fleet.clusters if entry.name in sites}
@@ -388,19 +395,20 @@ def _outcome(
         domains=domains,
         lost=found.lost,
         replaced=found.replaced - waiting,
-        unplaced=found.unplaced,
-        shed=found.shed,
+        unplaced=min(found.unplaced, certain),
+        shed=min(found.shed, max(0, certain - found.unplaced)),
         tightest=found.tightest,
         headroom_percent=round(100 * found.headroom, 1),
         waiting=waiting,
         short=short,
         waits=tuple(one.name for one in fleet.policy.applications if one.name in waits),
-        unseen=unseen,
+        unseen=_without_recent_inventory(fleet, sites | unread) if undecided else unseen,
         broken=tuple(one.name for one in promised if one.name in harmed),
         unshown=tuple(
             one.name
             for one in promised
-            if one.name not in harmed and _may_be_harmed(fleet, one, sites, frozenset(unseen))
+            if one.name not in harmed
+            and (one.name in undecided or _may_be_harmed(fleet, one, sites, frozenset(unseen)))
         ),
         witnessed=witnessed,
         capacity_lost=surveyed.capacity_lost,
