@@ -5,7 +5,7 @@ to the outside (`Ports`) and in the process's settings (`Host`). `verbs` are the
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
@@ -57,11 +57,15 @@ from failover.model.observation import Observation
 from failover.model.policy import Policy
 from failover.model.records import ServerAnswer
 from failover.model.verdict import Judgement, WarmUp
+from failover.status.condition import Condition
 from failover.status.document import Status
 
 
 async def _same_targets(_: Policy) -> bool:
     return False
+
+
+StatusWatcher = Callable[[Context, Status, Sequence[Condition]], None]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -94,6 +98,7 @@ class Host:
     """Replaces a drill's live validation, if set."""
     on_observation: Callable[[Observation], None] = lambda observation: None
     """Gets each observation of the controller's own vantage, and those of the other controllers, maybe repeatedly."""
+    status_watchers: Sequence[StatusWatcher] = ()
 
 
 def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
@@ -117,13 +122,18 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     def status() -> Status:
         return controller.status()
 
+    def evaluated(built: Status, found: Sequence[Condition]) -> None:
+        notifications.observe(built, found)
+        for watch in host.status_watchers:
+            watch(context, built, found)
+
     vantage = OwnVantage(context, observed, meters=pace.meters_its_loop, chosen=host.vantage)
     in_force: ActivePolicy = ActivePolicy(context, host.source, vantage, host.open_targets)
     _connect(context, in_force, alone=alone)
     context.own_vantage = lambda: vantage.name
     standby, notifications = Standby(context, reader, peers), Dispatcher(context, ports.sender, pace.tick_s)
     conditions = ConditionWatch(
-        context, status, pace.conditions_every_s, notifications.observe, lambda: election.knows_leader()
+        context, status, pace.conditions_every_s, evaluated, lambda: election.knows_leader()
     )
     persistence = StatePersistence(
         context, status if alone else conditions.fresh_status, conditions.incidents, alone=alone, pace=pace

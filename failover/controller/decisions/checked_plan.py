@@ -1,22 +1,31 @@
 """Holds what is known about a plan before it starts: the safety rules that refuse it, and its expected outcome.
 
-`operator_commands.py` makes the plan and runs the checks, for commands such as `failover drain east`.
+`operator_commands.py` reads the fleet and makes the plan, for commands such as `failover drain east`.
 """
 
 from dataclasses import dataclass, replace
 
+from failover.controller.decisions.conflicting_runs import with_last_run, with_runs_under_way
+from failover.controller.decisions.deploying import with_last_deploy
 from failover.controller.decisions.missing_permissions import DeployPermissions
+from failover.controller.decisions.override_hints import PlanAndRefusals
 from failover.controller.decisions.single_probe import ProbeWithResult
+from failover.controller.drills.readiness import drill_conflict_refusals
 from failover.controller.state.context import Context
 from failover.controller.status.run_rows import outcome_row
+from failover.execution.guards.admission import check_applications, check_run, with_overridden
+from failover.execution.guards.guard_context import GuardContext
 from failover.execution.runs.outcome import outcome_of
 from failover.model import api
 from failover.model.accepted_loss import database_moves, require_no_further_loss
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.database_steps import DatabaseMove
 from failover.model.errors import Refused, UsageError
+from failover.model.journal import Run
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
+from failover.model.snapshot import Snapshot
+from failover.planner import check_assumptions
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,6 +48,37 @@ class CheckedPlan:
         """Raise Refused if any rule refuses the plan."""
         if self.refusals:
             raise Refused(self.refusals, command=self.command, also_overridden=self.also_overridden)
+
+
+def check_plan(
+    context: Context,
+    plan: Plan,
+    snapshot: Snapshot,
+    situation: GuardContext,
+    actor: str,
+    *,
+    read_only: bool = False,
+) -> PlanAndRefusals:
+    """Asks the guards about a new plan. Reads and changes nothing."""
+    plan = with_runs_under_way(plan, context) if read_only else plan
+    plan = check_applications(plan, situation, actor=actor, busy=() if read_only else snapshot.busy)
+    left_out = [part.left_out for part in plan.applications if part.left_out is not None]
+    # A what-if asks what would happen, not whether it may start.
+    guards = () if plan.hypothetical else check_run(plan, situation, actor=actor)
+    plan = with_last_deploy(with_overridden(plan, situation, actor=actor), context, actor)
+    refusals = [*plan.refusals, *guards, *drill_conflict_refusals(context, plan, actor)]
+    refusals += () if read_only else store_space_refusals(context, plan)
+    if left_out and len(left_out) == len(plan.applications):
+        refusals += left_out
+    return plan, tuple(refusals)
+
+
+def approval_refusals(context: Context, run: Run) -> tuple[Refusal, ...]:
+    """The rules that keep a waiting run from being approved. A pause stops automation, and never a person (I23)."""
+    if stale := check_assumptions(run.plan, context.snapshot(), context.policy):
+        return (with_last_run(stale, context, run.plan),)
+    found = check_run(run.plan, context.guard_context(), actor=run.actor)
+    return tuple(one for one in found if one.code not in ("busy", "paused"))
 
 
 def store_space_refusals(context: Context, plan: Plan) -> tuple[Refusal, ...]:

@@ -17,6 +17,8 @@ from typing import Any
 
 from failover.controller.decisions.checked_plan import (
     CheckedPlan,
+    approval_refusals,
+    check_plan,
     expected_outcome,
     loss_to_accept,
     require_accepted_loss,
@@ -26,7 +28,6 @@ from failover.controller.decisions.conflicting_runs import (
     describe_intervening_run,
     with_last_run,
     with_orphaned_runs,
-    with_runs_under_way,
 )
 from failover.controller.decisions.deploying import (
     LiveObjectCache,
@@ -35,7 +36,6 @@ from failover.controller.decisions.deploying import (
     retries_failed_version,
     save_release,
     snapshot_for_request,
-    with_last_deploy,
 )
 from failover.controller.decisions.hold_commands import find_domain
 from failover.controller.decisions.leaving import leave
@@ -65,7 +65,6 @@ from failover.controller.decisions.superseding import (
     with_superseding_notes,
 )
 from failover.controller.decisions.verbs import Verbs, verb
-from failover.controller.drills.readiness import drill_conflict_refusals
 from failover.controller.runs.runner import Runner
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
@@ -345,17 +344,8 @@ class Commands:
         snapshot, situation = view_after_superseding(taken, context, wanted, judgement)
         snapshot = snapshot_for_request(snapshot, context, wanted, objects)
         plan = await context.ports.compute.run(make_plan, snapshot, context.policy, wanted)
-        plan = with_runs_under_way(plan, context) if read_only else plan
-        plan = check_applications(plan, situation, actor=actor, busy=() if read_only else snapshot.busy)
-        left_out = [part.left_out for part in plan.applications if part.left_out is not None]
-        # A what-if asks what would happen, not whether it may start.
-        guards = () if plan.hypothetical else check_run(plan, situation, actor=actor)
-        plan = with_last_deploy(with_overridden(plan, situation, actor=actor), context, actor)
-        refusals = [*plan.refusals, *guards, *drill_conflict_refusals(context, plan, actor)]
-        refusals += () if read_only else store_space_refusals(context, plan)
-        if left_out and len(left_out) == len(plan.applications):
-            refusals += left_out
-        return with_superseding_notes(plan, (*taken, *taken_over_by(plan, context, wanted))), tuple(refusals)
+        plan, refusals = check_plan(context, plan, snapshot, situation, actor, read_only=read_only)
+        return with_superseding_notes(plan, (*taken, *taken_over_by(plan, context, wanted))), refusals
 
     async def _refresh(self) -> None:
         """Read clusters and zones now. A source that does not answer keeps its last inventory."""
@@ -465,15 +455,7 @@ class Commands:
                 [refuse("stale-plan", "the run's plan has changed since it was shown; review it again")]
             )
         await self._refresh()
-        stale = check_assumptions(run.plan, context.snapshot(), context.policy)
-        if stale is not None:
-            raise Refused([with_last_run(stale, context, run.plan)])
-        refusals = [
-            item
-            for item in check_run(run.plan, context.guard_context(), actor=run.actor)
-            if item.code not in ("busy", "paused")  # a pause stops automation, and never a person (I23)
-        ]
-        if refusals:
+        if refusals := approval_refusals(context, run):
             raise Refused(refusals)
         approved = RunApproved(actor=caller.actor, reason=request.reason)
         return await self._journal_run_command(run, caller, [approved], state="running")

@@ -5,16 +5,17 @@ it).
 """
 
 from collections.abc import Callable
-from itertools import pairwise
 from typing import Any
 
 from failover.controller.state.context import Context
-from failover.lab.simulation.databases.people import clone_by_hand, reclone_broken_standbys, request_of
+from failover.lab.simulation.databases.people import clone_by_hand, reclone_broken_standbys
+from failover.lab.simulation.offered_commands import request_of_command
 from failover.lab.simulation.oracles.routing_records import drift_from_owner
 from failover.lab.simulation.simulated_operators import TRY_EVERY_S, end_of_run
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.time import EPOCH_START
 from failover.status.conditions import conditions_of
+from failover.status.outages import MOVES_AWAY
 
 COMMANDS_MAX = 10
 SUGGESTED_OVERRIDES = ("conflict", "not-ours")
@@ -61,7 +62,7 @@ def _suggested_commands(world: SimulatedWorld) -> tuple[list[tuple[str, dict[str
     """Return the suggested commands that change something, each with its request, and whether the controller is busy.
 
     Busy means that a run is open, or that zones or clusters have yet to be read again. A broken database member without a
-    suggested command is cloned at once.
+    suggested command is cloned at once. Moves away from a cluster are left out, since no cluster still fails.
     """
     process = world.acting
     if process is None or process.controller is None:
@@ -69,14 +70,14 @@ def _suggested_commands(world: SimulatedWorld) -> tuple[list[tuple[str, dict[str
     conditions = conditions_of(process.controller.status(), world.clock.now().wall.timestamp())
     reclone_broken_standbys(world, conditions)
     commands = dict.fromkeys(command for one in conditions for command in one.commands)
-    requests = ((command, _request(command.split()[1:])) for command in commands)
+    requests = ((command, request_of_command(command)) for command in commands)
     context = process.controller.context
     busy = (
         bool(context.open_runs())
         or not context.observed.zones_since_changes()
         or _has_stale_inventory(context)
     )
-    return [(command, one) for command, one in requests if one], busy
+    return [(command, one) for command, one in requests if one and one.get("kind") not in MOVES_AWAY], busy
 
 
 def _has_stale_inventory(context: Context) -> bool:
@@ -85,40 +86,6 @@ def _has_stale_inventory(context: Context) -> bool:
         now.wall_of(seen.taken_mono) for name, seen in inventories.items() if context.observed.reads(name)
     )
     return min(readings, default=now.wall) < max(context.history.changed_at.values(), default=EPOCH_START)
-
-
-def _request(words: list[str]) -> dict[str, Any]:
-    """Translate a command line into a request. Empty for read-only commands, and for moves away from a cluster, since no cluster
-    still fails.
-    """
-    options = [name for word, name in pairwise(words) if word == "--override"] + ["not-ours"] * (
-        "--adopt" in words
-    )
-    start = {"verb": "start", "reason": "status says so", "overrides": options}
-    match words:
-        case ["failback", domain, *_]:
-            return start | {"kind": "failback", "domain": domain}
-        case ["sync" | "deploy" as kind, application, *_]:
-            return start | {"kind": kind, "applications": [application]}
-        case ["rebalance", "--application", application]:
-            return start | {"kind": "rebalance", "applications": [application]}
-        case ["prune", application, "--cluster", cluster]:
-            return start | {"kind": "prune", "applications": [application], "cluster": cluster}
-        case ["dns", "adopt", zone]:
-            return start | {"kind": "adoption", "domain": zone}
-        case ["dns", "repair", zone]:
-            return start | {"kind": "repair", "domain": zone}
-        case ["approve" | "resume-run" | "abort" as verb, run]:
-            return {"verb": verb, "run": run, "reason": "status says so"}
-        case ["ack", target, "--identity"]:
-            return {"verb": "ack", "target": target, "identity": True}
-        case ["database", *_] if request := request_of(words):
-            return start | request
-        case ["uncordon", target]:
-            return {"verb": "uncordon", "target": target}
-        case ["resume"]:
-            return {"verb": "resume"}
-    return {}
 
 
 def _names_rule(answer: str, code: str) -> bool:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from failover.controller.app import Controller
-from failover.controller.assembly import Host, assemble
+from failover.controller.assembly import Host, StatusWatcher, assemble
 from failover.controller.clock import InlineCompute
 from failover.controller.pace import Pace
 from failover.controller.ports import ApiAddress, Identity, Ports
@@ -82,6 +82,7 @@ class SimulatedWorld(TrueState):
         self._probed: dict[str, tuple[float, Outcome]] = {}
         """By observation of an installed controller: when its probe ended, and the true outcome."""
         self._notes: dict[str, str] = {}
+        self.status_watchers: list[StatusWatcher] = []
 
     # -- vantages ------------------------------------------------------------------------------------------------------
 
@@ -234,6 +235,7 @@ class SimulatedWorld(TrueState):
             pace=self._pace,
             vantage=vantage if self.homes else "",
             on_observation=self._observation_callback(process, prober),
+            status_watchers=self.status_watchers,
         )
         if self.to_push is not None:
             process.task = start_task(

@@ -22,6 +22,7 @@ from .failing_checks import NoClientsToFailingClusters
 from .freeze_and_warm_up import FREEZE_AND_WARM_UP
 from .intermittent import INTERMITTENT
 from .objects import OBJECTS
+from .offers import OffersWork
 from .pages import PagesArrive
 from .people import PEOPLE
 from .planned import PLANNED
@@ -53,6 +54,7 @@ ORACLES: tuple[type[Oracle], ...] = (
     *BASELINE_ORACLES,
     PagesArrive,
     *TRUE_PAGES,
+    OffersWork,
     TimetableIsKept,
     DrillsEndAtHome,
 )
@@ -68,6 +70,7 @@ DATABASE_ORACLES: tuple[type[Oracle], ...] = (
     DatabasesWaitAsBefore,
     PagesArrive,
     PagesAreTrue,
+    OffersWork,
     DrillsEndAtHome,
 )
 """The oracles for simulations with a database. The other oracles assume that every cluster may have replicas and traffic."""

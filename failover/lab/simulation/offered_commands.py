@@ -1,0 +1,87 @@
+"""Translates the command lines that `status` and pages offer into requests, and tries them without touching the fleet."""
+
+import shlex
+from itertools import pairwise, takewhile
+from typing import Any
+
+from failover.controller.decisions.checked_plan import approval_refusals, check_plan
+from failover.controller.decisions.deploying import snapshot_for_request
+from failover.controller.decisions.plan_requests import plan_request
+from failover.controller.decisions.superseding import view_after_superseding
+from failover.controller.decisions.verbs import read_message
+from failover.controller.state.context import Context
+from failover.lab.simulation.databases.people import request_of
+from failover.lab.simulation.world import PERSON
+from failover.model import api
+from failover.model.errors import Refused, UsageError
+from failover.model.ids import RunId
+from failover.model.journal import RunState
+from failover.planner import plan as make_plan
+
+STATES_NEEDED = {
+    "approve": (RunState.AWAITING_APPROVAL,),
+    "resume-run": (RunState.HALTED,),
+    "abort": tuple(one for one in RunState if not one.final),
+}
+
+
+def request_of_command(command: str) -> dict[str, Any]:
+    """The message that a command line sends to the leader. Empty for a command that only reads, or that is not simulated."""
+    words = shlex.split(command)[1:]
+
+    def values(option: str) -> list[str]:
+        return [value for word, value in pairwise(words) if word == option]
+
+    overrides = values("--override") + ["not-ours"] * ("--adopt" in words)
+    start: dict[str, Any] = {"verb": "start", "reason": "status says so", "overrides": overrides}
+    only = {"applications": names} if (names := values("--application")) else {}
+    match words:
+        case ["failback" | "drain" | "evacuate" as verb, domain, *_]:
+            kept = {"keep_running": True} if "--keep-running" in words else {}
+            return (
+                start | {"kind": "evacuation" if verb == "evacuate" else verb, "domain": domain} | only | kept
+            )
+        case ["sync" | "deploy" as kind, *rest]:
+            return start | {"kind": kind, "applications": list(takewhile(lambda one: one[0] != "-", rest))}
+        case ["rebalance", *_]:
+            return start | {"kind": "rebalance"} | only
+        case ["prune", application, "--cluster", cluster]:
+            return start | {"kind": "prune", "applications": [application], "cluster": cluster}
+        case ["dns", "adopt", zone]:
+            return start | {"kind": "adoption", "domain": zone}
+        case ["dns", "repair", zone]:
+            return start | {"kind": "repair", "domain": zone}
+        case ["approve" | "resume-run" | "abort" as verb, run]:
+            return {"verb": verb, "run": run, "reason": "status says so"}
+        case ["ack", target, "--identity"]:
+            return {"verb": "ack", "target": target, "identity": True}
+        case ["database", *_] if request := request_of(words):
+            return start | request
+        case ["uncordon", target]:
+            return {"verb": "uncordon", "target": target}
+        case ["resume"]:
+            return {"verb": "resume"}
+    return {}
+
+
+def dry_run(context: Context, message: dict[str, Any]) -> list[str]:
+    """Why the leader would refuse this message; empty if it would accept it.
+
+    Asks the real planner and guards. Unlike `--dry-run`, it uses the leader's last readings: new ones would change the simulation.
+    """
+    try:
+        route, request, _ = read_message(message)
+        if isinstance(request, api.Planning):
+            wanted = plan_request(context, request, PERSON)
+            snapshot, situation = view_after_superseding((), context, wanted, context.judgement)
+            snapshot = snapshot_for_request(snapshot, context, wanted, snapshot.objects)
+            plan = make_plan(snapshot, context.policy, wanted)
+            return [str(one) for one in check_plan(context, plan, snapshot, situation, PERSON)[1]]
+    except (UsageError, Refused) as error:
+        return [str(error)]
+    if not isinstance(request, api.OnRun):
+        return []
+    run = context.runs.get(RunId(request.run))
+    if run is None or run.state not in STATES_NEEDED[route.name]:
+        return [f"the run is {run.state if run else 'unknown'}"]
+    return [str(one) for one in approval_refusals(context, run)] if route is api.APPROVE else []
