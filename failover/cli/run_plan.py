@@ -103,6 +103,8 @@ def move(
         # A command that waits for its person's answer holds up no other.
         answer = command(place, api.PLAN, request, read_only=dry_run, keeps_turn=yes)
         require_supported_options(request, answer)
+        if (why := answer.get("not_permitted")) and not dry_run:
+            raise Stop(exit_codes.REFUSED, f"refused, {NOTHING_CHANGED}: {one_line(why)}")
         if grant_by and answer.get("missing_rights"):
             from failover.cli.membership.grant import make_grants, plan_grants, show_grants
 

@@ -71,6 +71,7 @@ class Planned(TypedDict, total=False):
     expected_outcome: Data
     override_command: str
     also_overridden: list[str]
+    not_permitted: str
     last_run: str
     accepted_loss: NotRequired[list[Data]]
     missing_rights: list[Data]

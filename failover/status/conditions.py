@@ -21,6 +21,7 @@ from failover.status.of_endpoints import (
     waits_for_resolvers,
 )
 from failover.status.of_metrics import unknown_metrics_conditions
+from failover.status.of_moves import failback_conditions
 from failover.status.of_space import store_space_conditions
 from failover.status.of_suspensions import suspension_conditions
 from failover.status.of_unlisted import unlisted_workload_conditions
@@ -62,7 +63,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_fleet.alert_conditions(status, found),
         *of_applications.replica_conditions(status),
         *of_outages.recommendation_conditions(status),
-        *of_outages.failback_conditions(status, now),
+        *failback_conditions(status, now),
         *of_fleet.zone_conditions(status),
         *of_applications.survival_and_job_conditions(status, found),
         *unknown_metrics_conditions(status),

@@ -379,6 +379,8 @@ class MoveRow(TypedDict):
     used_again: NotRequired[bool]
     keep_running: NotRequired[list[str]]
     had_failed: NotRequired[bool]
+    maybe_in_dns: NotRequired[list[str]]
+    """The applications of a steering whose records have not been read back without these clusters."""
 
 
 class VantageRow(TypedDict):

@@ -7,7 +7,13 @@ from failover.model.suspension_waits import SuspensionWaitCause
 from failover.model.text import join_abbreviated
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
 from failover.status.document import ApplicationRow, FailureRow, PlaceRow, Status
-from failover.status.outages import MOVES_AWAY, UNFINISHED_STATES, automation_hold, move_command
+from failover.status.outages import (
+    MOVES_AWAY,
+    UNFINISHED_STATES,
+    automation_hold,
+    drain_may_hurt,
+    move_command,
+)
 from failover.status.suspension_rows import (
     SuspensionState,
 )
@@ -55,7 +61,7 @@ def failing_client_conditions(status: Status) -> Iterator[Condition]:
             name,
             sentence=f"Clients of {name} fail. {causes}",
             since=min(one["since"] for one in failures),
-            commands=(*_move_commands(application), f"failover explain {name}"),
+            commands=(*_move_commands(status, application), f"failover explain {name}"),
             severity=DEFAULT if pages else Severity.WARN,
             rank=DEFAULT if pages else Rank.FAILING,
             where=f" in {clusters}" if clusters else "",
@@ -106,7 +112,7 @@ def _describe_standby(place: PlaceRow) -> str:
     return f"the checks have not shown that {cluster} does better"
 
 
-def _move_commands(application: ApplicationRow) -> list[str]:
+def _move_commands(status: Status, application: ApplicationRow) -> list[str]:
     """The command that empties an outlier or a dead endpoint, if the other clusters serve and automation has no sign that a move would hurt."""
     places = [one for one in application["clusters"] if one.get("published")]
     failing = [one for one in places if "failure" in one]
@@ -116,6 +122,8 @@ def _move_commands(application: ApplicationRow) -> list[str]:
         return []
     row = failing[0].get("suspension")
     if row is not None and row["waits_for"] != SuspensionWaitCause.REFUSED:
+        return []
+    if drain_may_hurt(status, application, failing[0]["cluster"]):
         return []
     return [move_command(failing[0]["cluster"], application["name"])]
 

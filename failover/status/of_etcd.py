@@ -6,8 +6,9 @@ from failover.model.store_member import LEFT_BEHIND
 from failover.model.text import capitalised, short_duration
 from failover.status.condition import DEFAULT, Condition, Rank
 from failover.status.controller_rows import EtcdMemberRow
-from failover.status.document import Status
+from failover.status.document import ClusterRow, Status
 from failover.status.of_space import QUOTA_REMEDY, quota_of
+from failover.status.outages import reachable
 
 RUNBOOK = "runbooks/store-without-quorum.md"
 
@@ -79,6 +80,8 @@ def _etcd_member_condition(status: Status, member: EtcdMemberRow, sentence: str)
                 f"witness. Then run `failover install --replace {name}` with the kubeconfig contexts of "
                 "the new witness and the two remaining clusters."
             )
+        elif runs and not member["voters"] and _is_hard_to_reach(cluster):
+            sentence += f". Other requests to cluster {name} fail too, so check its network first."
         elif runs and not member["voters"]:  # a member that answers tells its voters
             sentence += (
                 f". The controller in cluster {name} is running, so check the etcd pod. If the etcd "
@@ -86,6 +89,12 @@ def _etcd_member_condition(status: Status, member: EtcdMemberRow, sentence: str)
                 f"{name}`. That command deletes failover's volumes in {name}."
             )
     return Condition.of("store-member", member["address"], sentence=sentence, rank=rank, summary=summary)
+
+
+def _is_hard_to_reach(cluster: ClusterRow) -> bool:
+    votes = (vote for signal in cluster["signals"] for vote in signal["votes"])
+    unwell = reachable(cluster) and cluster["verdict"] != "HEALTHY"
+    return unwell or bool(cluster["inventory_error"]) or any(one.get("failures") for one in votes)
 
 
 def _can_lose_another(members: Sequence[EtcdMemberRow]) -> bool:

@@ -1,8 +1,8 @@
-"""Derives the conditions (findings) that `failover status` reports about outages and failbacks.
+"""Derives the conditions (findings) that `failover status` reports about outages.
 
 For example, when `east` is lost, one condition reports the loss and what is being done. Another gives the command to run if
-automation only recommends the move, or if a safety rule blocks it (a "refusal"). Once `east` serves again, a third suggests the
-failback. The parameter `found` lists the current outages.
+automation only recommends the move, or if a safety rule blocks it (a "refusal").
+The parameter `found` lists the current outages.
 """
 
 from collections.abc import Iterator
@@ -10,12 +10,10 @@ from dataclasses import replace
 
 from failover.model.text import capitalised, join_abbreviated
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
-from failover.status.document import MoveRow, RefusalRow, Status
-from failover.status.failback_readiness import SERVING, failback_blockers, failback_wait_reason
+from failover.status.document import RefusalRow, Status
 from failover.status.of_automation import progress_of
 from failover.status.of_endpoints import missing_hosts_note
 from failover.status.outages import (
-    MOVED,
     NO_RUN_YET,
     UNFINISHED_STATES,
     OutagePlace,
@@ -24,14 +22,16 @@ from failover.status.outages import (
     failed_before_takeover,
     move_command,
     refusals_of,
+    standing_refusals,
     waits_for_dns_zone,
+    waits_for_own_run,
 )
 from failover.status.shared_failures import shared_failure_condition, shared_failures
 from failover.status.suspension_texts import (
     suspension_text,
     suspensions_in,
 )
-from failover.status.times import ago, is_current, seconds_of
+from failover.status.times import is_current, seconds_of
 
 OVERRIDES = ("regions-at-once", "capacity-floor")
 """Guards that also apply to manual commands, and that an operator may reasonably override in a disaster."""
@@ -39,6 +39,7 @@ EXPLAINED_REFUSALS = frozenset({"busy", "mode", "no-writer"})
 """Refusals that other conditions explain."""
 OVERDUE_S = 30.0
 """A confirmation this late pages, because disagreeing or flapping vantages can delay it indefinitely."""
+NO_DRAIN = "A drain may not help: the other clusters fail too, or already carry a lost cluster's clients."
 COMMANDS = {"evacuation": "evacuate", "drain": "drain", "failback": "failback"}
 
 
@@ -54,6 +55,8 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
         if outage.cause and not outage.idle:
             doing = f"Its probe fails: {outage.cause}. {doing}".strip()
         state = f"{outage.verdict} and {describe_outage_end(outage, now)}" if outage.over else outage.verdict
+        if outage.idle and outage.run is None:
+            state, doing = "not in use", ""
         if outage.starting:
             state, doing = "starting, and has no clients yet", ""
         # A controller that restarts judges anew; the run that is open tells that the loss is older.
@@ -66,7 +69,9 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
             since=None
             if outage.application
             else min(filter(None, (since[outage.clusters[0]], *opened)), default=None),
-            commands=() if outage.over or outage.run is not None else (_response_command(outage),),
+            commands=()
+            if outage.over or outage.idle or outage.run is not None
+            else (_response_command(outage),),
             rank=Rank.NONE if outage.idle else Rank.MOVED if outage.over else DEFAULT,
             doing=doing,
             place=outage.name,
@@ -103,9 +108,18 @@ def _subject(outage: OutagePlace) -> str:
 
 def _response_command(outage: OutagePlace) -> str:
     """Returns the command that responds to an outage: `evacuate`, or `drain --application` if only one application fails."""
+    if outage.drain_may_hurt:
+        return f"failover explain {outage.application}"
     if outage.application:
         return move_command(outage.clusters[0], outage.application)
     return f"failover evacuate {outage.domain}"
+
+
+def _by_hand(status: Status, outage: OutagePlace) -> str:
+    """The sentence that offers to move the traffic now, or says why not."""
+    if outage.drain_may_hurt:
+        return NO_DRAIN
+    return f"To move traffic now, run `{_response_command(outage)}`."
 
 
 def describe_response(status: Status, outage: OutagePlace) -> str:
@@ -121,7 +135,7 @@ def _describe_adaptive(status: Status, outage: OutagePlace) -> str:
     prepared = _pre_scaling_clause(status, outage)
     if outage.suspended and not outage.published:
         return f"A failover follows if the outage lasts{prepared}."
-    by_hand = f"To move traffic now, run `{_response_command(outage)}`."
+    by_hand = _by_hand(status, outage)
     for one in suspensions_in(status):
         if one.cluster in outage.clusters and one.application in (outage.application, *outage.published):
             return f"{suspension_text(one).rstrip('.')}{prepared}. {by_hand}"
@@ -142,13 +156,13 @@ def _describe_failover(status: Status, outage: OutagePlace) -> str:
         }[run["state"]]
     if held := automation_hold(status):
         only_warm_up = not (status["doubt"] or status["freeze"] or status["pause"])
-        by_hand = f" To move traffic now, run `{_response_command(outage)}`." if only_warm_up else ""
+        by_hand = f" {_by_hand(status, outage)}" if only_warm_up else ""
         return f"Automation {held}, so no traffic or replicas are moved.{by_hand}"
     adaptive = _describe_adaptive(status, outage)
     if not outage.confirmed:
         return adaptive or (
             f"Nothing is moved until the outage is confirmed{_pre_scaling_clause(status, outage)}. "
-            f"To move traffic now, run `{_response_command(outage)}`."
+            f"{_by_hand(status, outage)}"
         )
     if any(item["domain"] == outage.domain for item in status["recommendations"]):
         return "Automation only recommends a move; you must start it yourself."
@@ -169,7 +183,9 @@ def _describe_failover(status: Status, outage: OutagePlace) -> str:
         )
     if run is not None and not (adaptive and run["state"] == "done"):
         return f"The {run['run_kind']} ended as {run['state']}; not everything was moved."
-    return adaptive or f"{NO_RUN_YET} To move traffic now, run `{_response_command(outage)}`."
+    if not adaptive and waits_for_own_run(status, outage):
+        return "Automation moves the traffic after the run that it has under way."
+    return adaptive or f"{NO_RUN_YET} {_by_hand(status, outage)}"
 
 
 def _last_run_error(status: Status, outage: OutagePlace) -> str:
@@ -213,16 +229,18 @@ def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Con
             told += refusals
             if not outage.starting:
                 yield from _not_moved_conditions(status, outage, refusals, held=held)
-    others = [item for item in status["refusals"] if item not in told]
+    others = [item for item in standing_refusals(status) if item not in told]
     if (reasons := _format_refusals(status, others)) and any(
         item["code"] != "zone-unreadable" for item in others
     ):
         codes = {item["code"] for item in others}
         waits = codes == {"busy"}  # automation tries again once that run has ended
+        acts = any(run["actor"] == "automation" and run["state"] == "running" for run in status["runs"])
+        what = "waits" if waits else "holds back a further change" if acts else "did not act"
         yield Condition.of(
             "refused",
             severity=Severity.INFO if waits else Severity.WARN if codes <= EXPLAINED_REFUSALS else DEFAULT,
-            sentence=f"Automation did not act: {'; '.join(reasons)}",
+            sentence=f"Automation {what}: {'; '.join(reasons)}",
             commands=tuple(f"failover uncordon {target}" for target in _blocking_cordons(status, others)),
             shown=Shown.NOTE if waits else DEFAULT,
         )
@@ -257,6 +275,8 @@ def _not_moved_conditions(
                 "workloads that must never run in two clusters at once):"
             )
         summary = f"Automation does not move {outage.name}"
+        if outage.drain_may_hurt:
+            sentence, named = f"{summary}{': ' + '; '.join(reasons) if reasons else ''}. {NO_DRAIN}", ""
         yield replace(
             base, sentence=sentence, summary=summary, commands=(f"{_response_command(outage)}{named}",)
         )
@@ -311,171 +331,4 @@ def recommendation_conditions(status: Status) -> Iterator[Condition]:
             sentence=f"Automation recommends the {item['run_kind']} of {item['domain']} for "
             f"{', '.join(item['applications'])}. To start it:",
             commands=(f"failover {verb} {item['domain']}",),
-        )
-
-
-def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
-    """Yields a condition for each domain that awaits failback and whose clusters serve, with the failback command."""
-    returning = {
-        run["domain"]
-        for run in status["runs"]
-        if run["run_kind"] == "failback" and run["state"] in UNFINISHED_STATES
-    }
-    serving = {one["name"] for one in status["clusters"] if one["serves"]}
-    seen = {one["name"] for one in status["clusters"] if one["verdict"] in SERVING or one.get("reached")}
-    back = dict(_recovered_domains(status))
-    for move in status.get("moves", ()):
-        domain, name = move["domain"], move["domain"].replace("/", " ")
-        if domain in returning or not serving.issuperset(move["clusters"]):
-            continue
-        summary, stops = _describe_move(status, move, now)
-        waits, _ = failback_wait_reason(status, domain, now, may_ack=False)
-        failback = f"{waits}{', ' if waits else ''}`failover failback {domain}`"
-        if move.get("used_again"):
-            yield Condition.of(
-                "drained" if move["run_kind"] == "drain" else "returned",
-                domain,
-                sentence=f"{summary}, but already receives traffic again; {failback} completes the failback",
-                since=move["since"],
-                commands=(f"failover failback {domain}",),
-                shown=Shown.NOTE,
-                rank=Rank.NONE,
-                summary="",
-            )
-            continue
-        planned = move["run_kind"] == "drain" and domain not in back
-        if not planned and (failing := [one for one in failback_blockers(status, domain) if one.fails]):
-            back.pop(domain, None)
-            places = join_abbreviated(
-                (f"application {one.application} fails its health check in {one.cluster}" for one in failing),
-                3,
-            )
-            yield Condition.of(
-                "moved",
-                domain,
-                sentence=f"{summary}, and {places}. Repair each failing application before you move traffic back to {name}.",
-                since=move["since"],
-                commands=(f"failover failback {domain}",),
-                shown=Shown.TASK,
-                move=summary,
-            )
-            continue
-        if not planned and not seen.issuperset(move["clusters"]):
-            back.pop(domain, None)
-            yield Condition.of(
-                "moved",
-                domain,
-                sentence=f"{summary}; too few vantages have confirmed that {name} can serve clients again",
-                since=move["since"],
-                move=summary,
-            )
-            continue
-        serves = "serves again" if _has_recovered(status, domain) else "is healthy"
-        yield Condition.of(
-            "drained" if planned else "returned",
-            domain,
-            sentence=f"{summary}; {failback} brings {', '.join(move['applications'])} back{stops}"
-            if planned
-            else f"{back.pop(domain, f'{summary}, and {serves}')}.{_early_return_note(status, move)} To move traffic back to {name}:",
-            since=move["since"],
-            commands=(f"failover failback {domain}",),
-            move=summary,
-        )
-    for domain, sentence in back.items():
-        if domain not in returning:
-            yield _recovered_condition(domain, sentence)
-
-
-def _early_return_note(status: Status, move: MoveRow) -> str:
-    """Says that the failback may need no command, after an automatic move of adaptive applications."""
-    actors = [
-        one["actor"]
-        for one in status["runs"]
-        if (one["run_kind"], one["domain"]) == (move["run_kind"], move["domain"])
-    ]
-    names = [
-        one["name"]
-        for one in status["applications"]
-        if one.get("adaptive") and one["name"] in move["applications"]
-    ]
-    if not names or actors[-1:] != ["automation"] or automation_hold(status):
-        return ""
-    return f" If the outage was brief, or clients fail elsewhere, automation may fail {join_abbreviated(names, 3)} back by itself."
-
-
-def _describe_move(status: Status, move: MoveRow, now: float) -> tuple[str, str]:
-    """Returns a summary of the move, and a clause on how to stop the replicas that it left running ("" if there are none)."""
-    domain, name = move["domain"], move["domain"].replace("/", " ")
-    summary = f"{name} was {MOVED[move['run_kind']]} {ago(move['since'], now)} ago"
-    summary += _undrained_clause(status, move)
-    stops = ""
-    if kept := move.get("keep_running"):
-        summary = (
-            f"{name} was drained of its traffic {ago(move['since'], now)} ago, and keeps "
-            f"running the replicas of {join_abbreviated(kept)}"
-        )
-        stops = f", and `failover drain {domain}` stops the replicas that still run in {name}"
-    return summary, stops
-
-
-def _recovered_condition(domain: str, sentence: str) -> Condition:
-    """Returns the condition that suggests a failback to the domain. `sentence` describes its recovery."""
-    sentence, commands = (
-        f"{sentence}. To move traffic back to {domain.replace('/', ' ')}:",
-        (f"failover failback {domain}",),
-    )
-    return Condition.of("returned", domain, sentence=sentence, commands=commands, summary="", rank=Rank.NONE)
-
-
-def _undrained_clause(status: Status, move: MoveRow) -> str:
-    """Returns a clause such as `, except for blog` for applications that a drain left out and that DNS still sends there."""
-    staying = [
-        one["name"]
-        for one in status["applications"]
-        if one["name"] not in move["applications"]
-        and any(place["cluster"] in move["clusters"] and place.get("published") for place in one["clusters"])
-    ]
-    return f", except for {join_abbreviated(staying, 3)}" if staying and move["run_kind"] == "drain" else ""
-
-
-def _has_recovered(status: Status, domain: str) -> bool:
-    """Whether a domain may be called "back": it had failed, and no moved application fails there now."""
-    had_failed = all(
-        one.get("had_failed", True) for one in status.get("moves", ()) if one["domain"] == domain
-    )
-    return had_failed and not any(one.fails for one in failback_blockers(status, domain))
-
-
-def _recovered_domains(status: Status) -> Iterator[tuple[str, str]]:
-    """Yields (domain, sentence) for recovered clusters that get no traffic yet, or whose replicas also have replacements
-    elsewhere.
-    """
-    rows = [
-        (cluster["name"], item) for cluster in status["clusters"] for item in cluster.get("not_returned", ())
-    ]
-    for domain in dict.fromkeys(item["domain"] for _, item in rows):
-        clusters = ", ".join(name for name, item in rows if item["domain"] == domain)
-        applications = ", ".join(
-            sorted({one for _, item in rows if item["domain"] == domain for one in item["applications"]})
-        )
-        recovered = f"{clusters} can serve again, but DNS does not yet send the traffic of {applications} back to {clusters}"
-        yield (
-            domain,
-            recovered
-            if _has_recovered(status, domain)
-            else f"DNS sends no clients of {applications} to {clusters}",
-        )
-    twice = [(cluster["name"], one) for cluster in status["clusters"] for one in cluster["duplicates"]]
-    for domain in dict.fromkeys(one["domain"] for _, one in twice):
-        names = list(dict.fromkeys(name for name, one in twice if one["domain"] == domain))
-        replicas = sum(one["replicas"] for _, one in twice if one["domain"] == domain)
-        singular, plural = (
-            ("is back and runs", "are back and run")
-            if _has_recovered(status, domain)
-            else ("still runs", "still run")
-        )
-        verbs = singular if len(names) == 1 else plural
-        yield (
-            domain,
-            f"{', '.join(names)} {verbs} {replicas} replicas whose replacements also run in other clusters",
         )

@@ -52,6 +52,7 @@ class OutagePlace:
     """A deploy or pre-scaling has just started the application there, and the verdict dates from before. Implies `idle`."""
     suspended: tuple[str, ...] = ()
     """The applications whose addresses there are suspended."""
+    drain_may_hurt: bool = False
 
 
 def automation_hold(status: Status) -> str:
@@ -64,6 +65,30 @@ def automation_hold(status: Status) -> str:
 def move_command(cluster: str, *applications: str) -> str:
     """The command that moves clients out of a cluster in which these applications fail; without any, all its clients."""
     return f"failover drain cluster/{cluster}" + "".join(f" --application {name}" for name in applications)
+
+
+def drain_may_hurt(status: Status, application: ApplicationRow, cluster: str) -> bool:
+    """Whether the application fails wherever its clients could go, or `cluster` may be an overloaded survivor of a loss."""
+    name, others = application["name"], [one for one in application["clusters"] if one["cluster"] != cluster]
+    in_use = [one for one in others if one.get("published") or one.get("ready")]
+    if application.get("fails_everywhere") or any(
+        (one["application"], one["code"]) == (name, "overloaded") for one in status.get("refusals", ())
+    ):
+        return True
+    if len(in_use) == len(others) and not any(one.get("serves", True) for one in others):
+        return True
+    left = {
+        one for move in status.get("moves", ()) if name in move["applications"] for one in move["clusters"]
+    }
+    gone = [
+        one for one in others if not one.get("published") and (one["cluster"] in left or is_suspended(one))
+    ]
+    if not gone:
+        return False
+    # Replicas that are missing since the loss explain the failures, and a drain would take more away.
+    ready = sum(one["ready"] or 0 for one in application["clusters"] if one.get("published"))
+    desired = application.get("intended")
+    return ready < (desired["replicas"] if desired else application["wanted"])
 
 
 def domains_of(cluster: ClusterRow) -> list[str]:
@@ -183,6 +208,7 @@ def _application_outages(status: Status, lost: set[str]) -> Iterator[OutagePlace
                     or (not one.get("published") and _is_failure_expected(status, item["name"], one, run)),
                     unused=_is_unused(status, item, one, run),
                     suspended=(item["name"],) if is_suspended(one) else (),
+                    drain_may_hurt=drain_may_hurt(status, item, one["cluster"]),
                 )
 
 
@@ -231,14 +257,28 @@ def _is_steered_away(status: Status, application: str, place: PlaceRow) -> bool:
     )
 
 
+def standing_refusals(status: Status) -> list[RefusalRow]:
+    """Automation's refusals, except that it waits for a run that has ended, or that it is carrying out itself."""
+    passing = {
+        run["id"]
+        for run in status["runs"]
+        if run["state"] not in UNFINISHED_STATES or (run["actor"], run["state"]) == ("automation", "running")
+    }
+    return [one for one in status["refusals"] if one["code"] != "busy" or passing.isdisjoint(one["evidence"])]
+
+
 def refusals_of(status: Status, outage: OutagePlace) -> list[RefusalRow]:
-    """Returns automation's refusals that concern the outage's region. Includes those of an older status, which name no region."""
+    return _in_region_of(status, outage, standing_refusals(status))
+
+
+def waits_for_own_run(status: Status, outage: OutagePlace) -> bool:
+    return _in_region_of(status, outage, status["refusals"]) != refusals_of(status, outage)
+
+
+def _in_region_of(status: Status, outage: OutagePlace, refusals: Sequence[RefusalRow]) -> list[RefusalRow]:
+    """Returns the refusals that concern the outage's region. Includes those of an older status, which name no region."""
     regions = {item["region"] for item in status["clusters"] if item["name"] in outage.clusters}
-    return [
-        item
-        for item in status["refusals"]
-        if "about" not in item or item["about"].partition("/")[0] in regions
-    ]
+    return [item for item in refusals if "about" not in item or item["about"].partition("/")[0] in regions]
 
 
 def waits_for_dns_zone(status: Status, outage: OutagePlace) -> bool:

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from failover.status.document import Status
-from failover.status.outages import NOT_SERVING, UNFINISHED_STATES, domains_of
+from failover.status.outages import NOT_SERVING, UNFINISHED_STATES, domains_of, drain_may_hurt
 from failover.status.suspension_rows import BACKGROUND_RUN_KINDS
 from failover.status.suspension_texts import (
     suspensions_in,
@@ -62,6 +62,7 @@ def badly_served(status: Status) -> Iterator[BadlyServed]:
         item["name"]: {row["cluster"] for row in item["clusters"] if row.get("published")} & serving
         for item in status["applications"]
     }
+    rows = {item["name"]: item for item in status["applications"]}
     for cluster in status["clusters"]:
         name = cluster["name"]
         here = [application for application, clusters in given.items() if name in clusters]
@@ -70,6 +71,7 @@ def badly_served(status: Status) -> Iterator[BadlyServed]:
             for application in here
             if (application, name) in slow
             and any((application, other) not in unwell for other in given[application])
+            and not drain_may_hurt(status, rows[application], name)
         )
         if found and moving.isdisjoint(domains_of(cluster)):
             yield BadlyServed(cluster=name, applications=found, all_there=len(found) == len(here))

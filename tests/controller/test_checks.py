@@ -373,13 +373,13 @@ def test_a_failback_whose_replicas_are_still_starting_pages_nobody() -> None:
     play(story, paged_policy(data_probe=DataProbe()))
 
 
-def test_the_headline_names_the_applications_that_a_drain_has_left() -> None:
+def test_the_headline_names_the_applications_that_a_drain_has_moved() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         assert fleet.controller is not None
         await fleet.carry_out("drain", "north", applications=["shop"])
         status = fleet.controller.status()
         _, sentence = headline_of(status, conditions_of(status, fleet.clock.now().wall.timestamp()))
-        assert sentence.endswith("ago, except for blog.")
+        assert "shop was drained from region north" in sentence
 
     play(story, with_others(paged_policy(), ["blog.example.test."]))
 

@@ -129,7 +129,7 @@ class Fleet:
             others = [
                 one
                 for one in status["conditions"]
-                if not (with_standbys and "nothing to move" in one["sentence"])
+                if not (with_standbys and (one["code"], one["severity"]) == ("loss", "info"))
             ]
             healthy = all(cluster["verdict"] == "HEALTHY" for cluster in status["clusters"])
             return healthy and not status["warm_up"] and not others

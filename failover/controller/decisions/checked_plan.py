@@ -43,6 +43,8 @@ class CheckedPlan:
     command: str
     also_overridden: tuple[str, ...]
     rights: DeployPermissions
+    not_permitted: str
+    """Why the user could not start this refused plan even with overrides."""
 
     def require_allowed(self) -> None:
         """Raise Refused if any rule refuses the plan."""

@@ -48,7 +48,11 @@ from failover.controller.decisions.override_hints import (
     notes_on_overrides,
     override_command,
 )
-from failover.controller.decisions.permissions import require_no_adoption, require_own_applications
+from failover.controller.decisions.permissions import (
+    require_no_adoption,
+    require_own_applications,
+    why_not_permitted,
+)
 from failover.controller.decisions.plan_requests import plan_request
 from failover.controller.decisions.removing import (
     deletion_needs_saving,
@@ -149,6 +153,10 @@ class Commands:
         shown = self._plan_response(found.plan, refusals, request)
         if found.plan.run_kind is RunKind.DRAIN:
             self._shown_drains.append(found.plan)
+        if found.not_permitted:
+            shown["not_permitted"] = found.not_permitted
+            shown["notes"].append(found.not_permitted)
+            shown["expected_outcome"]["next_command"] = ""
         return {
             **shown,
             **loss_to_accept(found.plan, request),
@@ -311,6 +319,10 @@ class Commands:
                 read_only=request.looks and not starts,
             )
 
+        def forbids(plan: Plan) -> str:
+            superseded = taken_over_by(plan, self._context, replace(wanted, overrides=plan.overrides))
+            return why_not_permitted(self._context, caller.user, request, plan, superseded)
+
         plan, refusals = await plan_with(wanted.overrides)
         hint = OverrideHint()
         if permissions.refusal is not None:
@@ -318,7 +330,7 @@ class Commands:
         elif caller.unled and (orphaned := with_orphaned_runs((plan, refusals), self._context)):
             plan, refusals = orphaned
         elif not plan.hypothetical:
-            hint = await find_overrides((plan, refusals), wanted.overrides, plan_with)
+            hint = await find_overrides((plan, refusals), wanted.overrides, plan_with, forbids)
         command = override_command(wanted.run_kind, request, hint.rules) if hint.rules else ""
         return CheckedPlan(
             plan=plan,
@@ -327,6 +339,7 @@ class Commands:
             command=command,
             also_overridden=hint.reasons,
             rights=permissions,
+            not_permitted=hint.not_permitted,
         )
 
     async def _check(

@@ -27,14 +27,21 @@ class OverrideHint:
 
     rules: tuple[str, ...] = ()
     reasons: tuple[str, ...] = ()
+    not_permitted: str = ""
 
 
 async def find_overrides(
     planned: PlanAndRefusals,
     overrides: Iterable[str],
     plan_with: Callable[[tuple[str, ...]], Awaitable[PlanAndRefusals]],
+    forbids: Callable[[Plan], str],
 ) -> OverrideHint:
-    """Plans again with more overrides until nothing is refused. Empty if nothing is refused, or if overrides do not help."""
+    """Plans again with more overrides until nothing is refused. Empty if nothing is refused, or if overrides do not help.
+
+    `forbids` says why the user may not start a plan. No override gives a permission, so such a plan gets no hint.
+    """
+    if refused(*planned) and (why := forbids(planned[0])):
+        return OverrideHint(not_permitted=why)
     before = tuple(overrides)
     named = dict.fromkeys(before)
     shown = (*planned[1], *(part.left_out for part in planned[0].applications if part.left_out is not None))
@@ -46,7 +53,7 @@ async def find_overrides(
         met += found
         named.update(dict.fromkeys(code for one in found for code in one.to_override))
         planned = await plan_with(tuple(named))
-    if not met or planned[1]:
+    if not met or planned[1] or forbids(planned[0]):
         return OverrideHint()
     added = [code for code in named if code not in before]
     return OverrideHint(rules=tuple(named), reasons=tuple(_reasons(added, met, shown)))

@@ -94,6 +94,22 @@ def authorize_request(
     return replace(request, applications=own)
 
 
+def why_not_permitted(
+    context: Context, user: User | None, request: api.Planning, plan: Plan, superseded: Iterable[Run]
+) -> str:
+    """Why the user may not start a plan, which everybody may read; "" if the user may."""
+    if user is None:
+        return ""
+    try:
+        require_route(user, api.START)
+        authorize_request(context, user, api.START, request)
+        require_own_applications(user, plan, superseded)
+        require_no_adoption(user, plan, context.policy)
+    except NotPermitted as error:
+        return str(error)
+    return ""
+
+
 def require_own_applications(user: User | None, plan: Plan | None, runs: Iterable[Run] = ()) -> None:
     """Raises NotPermitted if a limited user's plan takes replicas from other applications or stops their runs."""
     if user is not None and user.applications:

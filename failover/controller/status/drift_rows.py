@@ -9,13 +9,14 @@ from dataclasses import replace
 
 from failover.controller.state.context import Context
 from failover.controller.state.stopped import stops_or_starts
+from failover.controller.status.published import published_clusters
 from failover.controller.status.start_time import StableStartTime
 from failover.execution.runs.fold import may_have_applied
 from failover.model.codec import to_plain
 from failover.model.deletion import runs_pods
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.journal import Run
+from failover.model.journal import Run, RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.service import ApplicationPlace
@@ -214,7 +215,22 @@ def move_rows(
         }
         if running := [name for name in move["applications"] if name in kept]:
             move["keep_running"] = running
+        if move["run_kind"] == RunKind.STEERING and (names := _maybe_in_dns(context, move, last)):
+            move["maybe_in_dns"] = names
     return list(found.values())
+
+
+def _maybe_in_dns(
+    context: Context, move: document.MoveRow, last: Mapping[tuple[ClusterName, ApplicationName], Run | None]
+) -> list[str]:
+    """A run that is done has read its changes back. After any other, only the zone can tell."""
+    unproven = [
+        (cluster, name)
+        for (cluster, name), run in last.items()
+        if cluster in move["clusters"] and run is not None and run.state is not RunState.DONE
+    ]
+    read = published_clusters(context.policy, (), context.observed.zones) if unproven else {}
+    return sorted({name for cluster, name in unproven if cluster in read.get(name, ())})
 
 
 def _leaves_running(run: Run, cluster: ClusterName, application: ApplicationName) -> bool:

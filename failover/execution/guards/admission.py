@@ -239,11 +239,12 @@ def _application_refusals(
         return
     if name in busy:
         run = busy[name]
-        sentence = (
-            f"run {run} is under way for this application. Use `--override busy` to replace that "
-            f"run, `failover resume-run {run}` if it is halted, `failover approve {run}` if it waits "
-            f"for approval, or `failover abort {run}` to end it"
-        )
+        sentence = f"run {run} is under way for this application"
+        if not automatic:
+            sentence += (
+                f". Use `--override busy` to replace that run, `failover resume-run {run}` if it is halted, "
+                f"`failover approve {run}` if it waits for approval, or `failover abort {run}` to end it"
+            )
         yield refuse("busy", sentence, run, application=name)
     if application is None or plan.run_kind.removes_objects:
         return  # what a person has ordered to go needs no mode, capacity or floor; a database's mode is the planner's

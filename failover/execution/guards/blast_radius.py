@@ -136,8 +136,8 @@ def overload_refusals(plan: Plan, situation: GuardContext) -> dict[ApplicationNa
     return {
         application: refuse(
             "overloaded",
-            f"{', '.join(plan.sources)} stays in DNS, because it may be overloaded rather than lost: it took "
-            f"over traffic from {', '.join(lost)}, and its control plane is not known to be down",
+            f"{', '.join(plan.sources)} may be overloaded rather than lost: it took over traffic from "
+            f"{', '.join(lost)}, and that traffic could overload the next region too",
             *lost,
             application=application,
         )
