@@ -18,6 +18,7 @@ from failover.controller.decisions.check_commands import CheckCommands
 from failover.controller.decisions.detaching import DetachCommand, MakeStore
 from failover.controller.decisions.hold_commands import HoldCommands
 from failover.controller.decisions.name_commands import NameCommands
+from failover.controller.decisions.offer_checks import OfferChecks
 from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.policy_commands import PolicyCommands
 from failover.controller.decisions.remote_commands import RemoteCommands
@@ -133,7 +134,12 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     context.own_vantage = lambda: vantage.name
     standby, notifications = Standby(context, reader, peers), Dispatcher(context, ports.sender, pace.tick_s)
     conditions = ConditionWatch(
-        context, status, pace.conditions_every_s, evaluated, lambda: election.knows_leader()
+        context,
+        status,
+        pace.conditions_every_s,
+        evaluated,
+        lambda: election.knows_leader(),
+        OfferChecks(context).refused,
     )
     persistence = StatePersistence(
         context, status if alone else conditions.fresh_status, conditions.incidents, alone=alone, pace=pace

@@ -499,6 +499,8 @@ class Status(TypedDict):
     alerts: list[AlertRow]
     notices: NotRequired[list[Notice]]
     refusals: list[RefusalRow]
+    refused_commands: NotRequired[dict[str, str]]
+    """The conditions' commands that the leader has tried and would refuse, each with the reason."""
     recommendations: list[Recommendation]
     clusters: list[ClusterRow]
     outage_series_since: NotRequired[str | None]

@@ -21,6 +21,7 @@ from failover.status.suspension_texts import (
     SuspendedPlace,
     suspension_text,
 )
+from failover.status.times import seconds_of
 
 REPORTED_ELSEWHERE = ("verdict", "no-replica")
 """Causes that the conditions `loss`, `dead-address` and `no-replicas` already report. An unconfirmed verdict ends no page."""
@@ -29,6 +30,8 @@ ENDS_BY_ITSELF = "old-answers"
 TTL.
 """
 FAILURES_NAMED = 3
+OTHERS_SEEN_S = 15.0
+"""A fault that is everywhere shows in one cluster first, so no drain is offered for this long."""
 
 
 def failing_client_conditions(status: Status) -> Iterator[Condition]:
@@ -123,7 +126,8 @@ def _move_commands(status: Status, application: ApplicationRow) -> list[str]:
     row = failing[0].get("suspension")
     if row is not None and row["waits_for"] != SuspensionWaitCause.REFUSED:
         return []
-    if drain_may_hurt(status, application, failing[0]["cluster"]):
+    age_s = seconds_of(status["at"]) - seconds_of(failing[0]["failure"]["since"])
+    if age_s < OTHERS_SEEN_S or drain_may_hurt(status, application, failing[0]["cluster"]):
         return []
     return [move_command(failing[0]["cluster"], application["name"])]
 

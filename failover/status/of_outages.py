@@ -51,14 +51,17 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
     shared = shared_failures(status, found)
     yield from (shared_failure_condition(status, *item) for item in shared.items())
     for outage in (one for one in found if one.application not in shared and not _is_only_suspended(one)):
-        doing = "" if outage.over else describe_response(status, outage)
+        doing = details = ""
+        if not (outage.over or outage.starting or (outage.idle and outage.run is None)):
+            doing = describe_response(status, outage, "")
+            details = describe_response(status, outage, _by_hand(status, outage))
         if outage.cause and not outage.idle:
-            doing = f"Its probe fails: {outage.cause}. {doing}".strip()
+            details = f"Its probe fails: {outage.cause}. {details}"
         state = f"{outage.verdict} and {describe_outage_end(outage, now)}" if outage.over else outage.verdict
         if outage.idle and outage.run is None:
-            state, doing = "not in use", ""
+            state = "not in use"
         if outage.starting:
-            state, doing = "starting, and has no clients yet", ""
+            state = "starting, and has no clients yet"
         # A controller that restarts judges anew; the run that is open tells that the loss is older.
         opened = [outage.run["opened_at"]] if outage.run and outage.run["state"] in UNFINISHED_STATES else []
         pages = (outage.confirmed or _is_overdue(status, outage)) and not outage.unused
@@ -78,7 +81,7 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
             state=state,
         )
         yield replace(
-            loss, sentence=f"{loss.summary}. {doing}".strip() + missing_hosts_note(status, outage.clusters)
+            loss, sentence=f"{loss.summary}. {details}".strip() + missing_hosts_note(status, outage.clusters)
         )
 
 
@@ -119,23 +122,25 @@ def _by_hand(status: Status, outage: OutagePlace) -> str:
     """The sentence that offers to move the traffic now, or says why not."""
     if outage.drain_may_hurt:
         return NO_DRAIN
-    return f"To move traffic now, run `{_response_command(outage)}`."
+    command = _response_command(outage)
+    if command in status.get("refused_commands", ()):
+        return f"A safety rule refuses a move by hand; `{command} --dry-run` says why."
+    return f"To move traffic now, run `{command}`."
 
 
-def describe_response(status: Status, outage: OutagePlace) -> str:
-    """Describes the current response to an outage."""
+def describe_response(status: Status, outage: OutagePlace, by_hand: str) -> str:
+    """Describes the current response to an outage. `by_hand` is added where a person could be faster."""
     suspended = (
         f"It is suspended from DNS for {join_abbreviated(outage.suspended, 3)}. " if outage.suspended else ""
     )
-    return suspended + _describe_failover(status, outage)
+    return suspended + _describe_failover(status, outage, by_hand).strip()
 
 
-def _describe_adaptive(status: Status, outage: OutagePlace) -> str:
+def _describe_adaptive(status: Status, outage: OutagePlace, by_hand: str) -> str:
     """The next step if automation handles addresses there, and no run has begun; otherwise ""."""
     prepared = _pre_scaling_clause(status, outage)
     if outage.suspended and not outage.published:
         return f"A failover follows if the outage lasts{prepared}."
-    by_hand = _by_hand(status, outage)
     for one in suspensions_in(status):
         if one.cluster in outage.clusters and one.application in (outage.application, *outage.published):
             return f"{suspension_text(one).rstrip('.')}{prepared}. {by_hand}"
@@ -144,7 +149,7 @@ def _describe_adaptive(status: Status, outage: OutagePlace) -> str:
     return ""
 
 
-def _describe_failover(status: Status, outage: OutagePlace) -> str:
+def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str:
     run = outage.run
     if "copy" in status["leader"] and status["leader"]["copy"]["trouble"]:
         return "No traffic or replicas can be moved while the state store is unavailable."
@@ -156,13 +161,11 @@ def _describe_failover(status: Status, outage: OutagePlace) -> str:
         }[run["state"]]
     if held := automation_hold(status):
         only_warm_up = not (status["doubt"] or status["freeze"] or status["pause"])
-        by_hand = f" {_by_hand(status, outage)}" if only_warm_up else ""
-        return f"Automation {held}, so no traffic or replicas are moved.{by_hand}"
-    adaptive = _describe_adaptive(status, outage)
+        return f"Automation {held}, so no traffic or replicas are moved. {by_hand if only_warm_up else ''}"
+    adaptive = _describe_adaptive(status, outage, by_hand)
     if not outage.confirmed:
         return adaptive or (
-            f"Nothing is moved until the outage is confirmed{_pre_scaling_clause(status, outage)}. "
-            f"{_by_hand(status, outage)}"
+            f"Nothing is moved until the outage is confirmed{_pre_scaling_clause(status, outage)}. {by_hand}"
         )
     if any(item["domain"] == outage.domain for item in status["recommendations"]):
         return "Automation only recommends a move; you must start it yourself."
@@ -185,7 +188,7 @@ def _describe_failover(status: Status, outage: OutagePlace) -> str:
         return f"The {run['run_kind']} ended as {run['state']}; not everything was moved."
     if not adaptive and waits_for_own_run(status, outage):
         return "Automation moves the traffic after the run that it has under way."
-    return adaptive or f"{NO_RUN_YET} {_by_hand(status, outage)}"
+    return adaptive or f"{NO_RUN_YET} {by_hand}"
 
 
 def _last_run_error(status: Status, outage: OutagePlace) -> str:
@@ -264,7 +267,7 @@ def _not_moved_conditions(
         named = "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)
         named += " --override cordoned" if _blocking_cordons(status, refusals) else ""
         sentence = f"Automation does not move {outage.name}{': ' + '; '.join(reasons) if reasons else ''}. To move it yourself:"
-        if failure := _last_run_error(status, outage):
+        if (failure := _last_run_error(status, outage)) and not (outage.run and outage.run.get("refused_by")):
             sentence = (
                 f"{capitalised(failure)}. {sentence.removesuffix('To move it yourself:')}Fix the "
                 "cause of the failure, then start the move yourself:"

@@ -139,6 +139,8 @@ def _with_prerequisites(status: Status, command: str, now: float, user: User | N
         waits, acks = failback_wait_reason(
             status, rest[0], now, may_ack=not _unmet_permission(status, user, "ack", (), set())
         )
+    if not waits and (why := status.get("refused_commands", {}).get(command)):
+        waits = f"once its refusal ends or is overridden ({why})"
     unless = ", and ".join(filter(None, (waits, _unmet_permission(status, user, verb, rest, applications))))
     return [*((one, "") for one in acks if not unless), (command, unless)]
 

@@ -53,6 +53,11 @@ def test_a_member_that_is_down_beside_its_controller_may_have_lost_its_volume() 
     assert re.search(r"If .*lost its volume.*`failover install --replace west-1`", member.sentence)
 
 
+def test_a_member_behind_a_bad_network_is_not_to_be_replaced() -> None:
+    _, member = told(without_member(controller="stands by", api_error="timed out"))
+    assert ("network" in member.sentence, "--replace" in member.sentence) == (True, False)
+
+
 @pytest.mark.parametrize("region_lost", [False, True])
 def test_the_screen_says_once_why_a_member_does_not_serve_and_only_json_has_grpcs_text(
     region_lost: bool, capsys: pytest.CaptureFixture[str]

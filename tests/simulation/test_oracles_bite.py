@@ -33,6 +33,7 @@ CAUGHT = (
     ("gray-is-dead", "I4", 7),
     ("gray-is-dead", "I1", 7),
     ("gray-is-dead", "I3", 1),
+    ("offers-untried", "I64", 101),
     ("hasty-with-flapping", "I4", 1),
     ("control-plane-is-enough", "I4", 2),
     ("control-plane-is-enough", "I3", 2),

@@ -104,6 +104,9 @@ def why_not_permitted(
         require_route(user, api.START)
         authorize_request(context, user, api.START, request)
         require_own_applications(user, plan, superseded)
+        if user.applications and plan.run_kind.about_database:  # a refused plan names no application
+            uses = ((one.name, use.database) for one in context.policy.applications for use in one.databases)
+            _require_among(user, (name for name, database in uses if database == plan.domain.name))
         require_no_adoption(user, plan, context.policy)
     except NotPermitted as error:
         return str(error)

@@ -32,7 +32,7 @@ class ConditionWatch:
     """Evaluates the conditions.
 
     `status`: builds the status. `every_s`: the longest time between two evaluations. `observe`: receives each result.
-    `knows_leader`: whether this controller leads, or knows of a leader.
+    `knows_leader`: whether this controller leads, or knows of a leader. `try_offers`: finds the refused commands.
     """
 
     def __init__(
@@ -42,8 +42,10 @@ class ConditionWatch:
         every_s: float,
         observe: Callable[[Status, Sequence[Condition]], None],
         knows_leader: Callable[[], bool],
+        try_offers: Callable[[Status, Sequence[Condition]], dict[str, str]],
     ) -> None:
         self.incidents = IncidentLog(context)
+        self._try_offers = try_offers
         self._knows_leader = knows_leader
         self._context, self._status, self._every_s, self._observe = context, status, every_s, observe
         self.conditions: dict[tuple[str, str], Condition] = {}
@@ -82,6 +84,9 @@ class ConditionWatch:
         self.incidents.advance(status, found)
         if acting:
             context.shares.observe(status, context.policy, began)
+        if refused := self._try_offers(status, found):
+            status["refused_commands"] = refused
+            found = conditions_of(status, began.wall.timestamp())
         self._observe(status, found)
         before, self.conditions = (
             self.conditions,

@@ -1,21 +1,11 @@
 """Simulates a database's on-call operators, who run the commands that `status` suggests and clone database members when told to."""
 
 from collections.abc import Iterable
-from typing import Any
 
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.ids import ClusterName
 from failover.status.condition import Condition
 from failover.status.conditions import conditions_of
-
-
-def request_of(words: list[str]) -> dict[str, Any]:
-    """The request fields for a `failover database` command. Empty for a read-only command."""
-    match words:
-        case ["database", "switch" | "promote" | "rejoin" as verb, name, _, cluster, *_]:
-            kind = "rejoin" if verb == "rejoin" else "switch"
-            return {"kind": kind, "domain": name, "cluster": cluster, "accept_loss": verb != "switch"}
-    return {}
 
 
 def conditions_now(world: SimulatedWorld) -> tuple[Condition, ...]:

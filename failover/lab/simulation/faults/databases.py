@@ -9,9 +9,10 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
+from failover.controller.decisions.offered_commands import request_of_command
 from failover.lab.simulation import trace
 from failover.lab.simulation.controller_processes import SimProcess
-from failover.lab.simulation.databases.people import clone_by_hand, conditions_now, request_of
+from failover.lab.simulation.databases.people import clone_by_hand, conditions_now
 from failover.lab.simulation.databases.truth import SimDatabase
 from failover.lab.simulation.fault_layers import Undo
 from failover.lab.simulation.world import SimulatedWorld
@@ -326,10 +327,11 @@ def person_answers_pages(world: SimulatedWorld) -> Undo:
     async def answer() -> None:
         while True:
             await world.clock.sleep(every_s)
-            offered = (command.split()[1:] for one in conditions_now(world) for command in one.commands)
-            for words in [one for one in offered if request_of(one)][:1]:
-                request, overrides = request_of(words), words[-1:] * ("--override" in words)
-                said = await world.command("start", reason="paged", overrides=overrides, **request)
+            offered = (
+                request_of_command(command) for one in conditions_now(world) for command in one.commands
+            )
+            for request in [one for one in offered if one.get("kind") in ("switch", "rejoin")][:1]:
+                said = await world.command(**request | {"reason": "paged"})
                 if "By hand" in said.get("error", ""):
                     clone_by_hand(world, request["cluster"])
 

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator, Sequence
 
+from failover.controller.decisions.offered_commands import dry_run, request_of_command
 from failover.controller.state.context import Context
-from failover.lab.simulation.offered_commands import dry_run, request_of_command
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.notifier import MessageEvent
 from failover.status.condition import Condition

@@ -1,6 +1,5 @@
 """Translates the command lines that `status` and pages offer into requests, and tries them without touching the fleet."""
 
-import shlex
 from itertools import pairwise, takewhile
 from typing import Any
 
@@ -10,14 +9,13 @@ from failover.controller.decisions.plan_requests import plan_request
 from failover.controller.decisions.superseding import view_after_superseding
 from failover.controller.decisions.verbs import read_message
 from failover.controller.state.context import Context
-from failover.lab.simulation.databases.people import request_of
-from failover.lab.simulation.world import PERSON
 from failover.model import api
 from failover.model.errors import Refused, UsageError
 from failover.model.ids import RunId
 from failover.model.journal import RunState
 from failover.planner import plan as make_plan
 
+PERSON = "a person"
 STATES_NEEDED = {
     "approve": (RunState.AWAITING_APPROVAL,),
     "resume-run": (RunState.HALTED,),
@@ -26,8 +24,10 @@ STATES_NEEDED = {
 
 
 def request_of_command(command: str) -> dict[str, Any]:
-    """The message that a command line sends to the leader. Empty for a command that only reads, or that is not simulated."""
-    words = shlex.split(command)[1:]
+    """The message that a command line sends to the leader. Empty for a command that only reads, or that no guard judges."""
+    words = command.split()[1:]
+    if {"--dry-run", "--watch"}.intersection(words):
+        return {}
 
     def values(option: str) -> list[str]:
         return [value for word, value in pairwise(words) if word == option]
@@ -55,8 +55,9 @@ def request_of_command(command: str) -> dict[str, Any]:
             return {"verb": verb, "run": run, "reason": "status says so"}
         case ["ack", target, "--identity"]:
             return {"verb": "ack", "target": target, "identity": True}
-        case ["database", *_] if request := request_of(words):
-            return start | request
+        case ["database", "switch" | "promote" | "rejoin" as verb, name, _, cluster, *_]:
+            kind = "rejoin" if verb == "rejoin" else "switch"
+            return start | {"kind": kind, "domain": name, "cluster": cluster, "accept_loss": verb != "switch"}
         case ["uncordon", target]:
             return {"verb": "uncordon", "target": target}
         case ["resume"]:
@@ -67,7 +68,7 @@ def request_of_command(command: str) -> dict[str, Any]:
 def dry_run(context: Context, message: dict[str, Any]) -> list[str]:
     """Why the leader would refuse this message; empty if it would accept it.
 
-    Asks the real planner and guards. Unlike `--dry-run`, it uses the leader's last readings: new ones would change the simulation.
+    Asks the real planner and guards. Unlike `--dry-run`, it uses the leader's last readings: it sends no request.
     """
     try:
         route, request, _ = read_message(message)

@@ -1,0 +1,71 @@
+"""Has the leader try the commands that its status offers, so that no screen or page presents a refused one as runnable (I64)."""
+
+from collections.abc import Iterable
+
+from failover.controller.decisions.offered_commands import dry_run, request_of_command
+from failover.controller.state.context import Context
+from failover.model.plan import RunKind
+from failover.status.condition import Condition
+from failover.status.document import Status
+from failover.status.suggested_commands import suggest_commands
+from failover.status.times import seconds_of
+
+REUSED_S = 5.0
+"""How long a result is reused, unless the journal or the offers change."""
+BUDGET_S, REST_FACTOR, PLACES_MAX = 0.1, 10.0, 5000
+"""Plans are made on the controller's loop. These limit one turn, its share of the time, and workloads times clusters."""
+NEED_LIVE_OBJECTS = (RunKind.DEPLOY, RunKind.PRUNE)
+
+
+class OfferChecks:
+    """Remembers the result of each offered command. One that could not be tried stays on offer."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._results: dict[str, str] = {}
+        """Why each command is refused, or "". The oldest result comes first."""
+        self._basis: object = None
+        self._tried_at = self._rests_until = float("-inf")
+
+    def refused(self, status: Status, conditions: Iterable[Condition]) -> dict[str, str]:
+        """Returns the reason for each offered command that would be refused, unless the status already tells."""
+        context, now = self._context, self._context.now()
+        offers = {(one.code, command): None for one in conditions for command in one.commands}
+        if not offers or not context.leadership.acting(now) or not self._can_plan():
+            self._results, self._basis = {}, None
+            return {}
+        runnable = [
+            command
+            for command in dict.fromkeys(command for _, command in offers)
+            if (first := suggest_commands(status, [command], seconds_of(status["at"]))[0]).command == command
+            and not first.unless
+        ]
+        self._results = {command: why for command, why in self._results.items() if command in runnable}
+        basis = (offers, runnable, context.journal.head, context.people_version)
+        due = [command for command in runnable if command not in self._results]
+        if now.mono >= self._rests_until and (basis != self._basis or now.mono - self._tried_at >= REUSED_S):
+            due += self._results
+            self._basis, self._tried_at = basis, now.mono
+        for command in due:
+            self._results.pop(command, None)
+            self._results[command] = self._try(command)
+            spent_s = context.now().mono - now.mono
+            self._rests_until = now.mono + REST_FACTOR * spent_s
+            if spent_s >= BUDGET_S:
+                break
+        return {command: why for command, why in self._results.items() if why}
+
+    def _can_plan(self) -> bool:
+        """During a warm-up, a command decides by probes of its own."""
+        places = sum(len(one.workloads) * len(one.clusters) for one in self._context.policy.applications)
+        return self._context.judgement.warm_up is None and places <= PLACES_MAX
+
+    def _try(self, command: str) -> str:
+        message = request_of_command(command)
+        if not message or message.get("kind") in NEED_LIVE_OBJECTS:
+            return ""
+        try:
+            return next(iter(dry_run(self._context, message)), "")
+        except Exception as error:  # a defect of the planner must not stop the status and its pages
+            self._context.report_defect(error)
+            return ""
