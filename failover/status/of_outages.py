@@ -171,7 +171,8 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
         return "Automation only recommends a move; you must start it yourself."
     if waits_for_dns_zone(status, outage):
         return "The DNS records will be updated as soon as their zone can be read."
-    if any(item["code"] == "no-writer" for item in refusals_of(status, outage)):
+    beside = any(one["beside"] for one in status.get("databases", ()))
+    if beside and any(item["code"] == "no-writer" for item in refusals_of(status, outage)):
         return (
             "Applications that must run in their database's region (`beside`) keep "
             "their DNS records until the database has failed over."

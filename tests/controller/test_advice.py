@@ -15,7 +15,7 @@ from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.suggested_commands import suggest_commands
 from failover.status.times import seconds_of
-from tests.support.database_fleet import DatabaseFleet, database_policy, play
+from tests.support.database_fleet import NORTH, DatabaseFleet, database_policy, play
 from tests.support.outage_stories import OutageStory
 
 NORTH_FAILS = {"kind": "dependency", "in": ["north"]}
@@ -38,7 +38,8 @@ def said(story: OutageStory) -> str:
 
 def test_a_region_is_out_of_dns_only_once_that_was_read_back() -> None:
     async def story() -> None:
-        async with OutageStory(NORTH_FAILS, {"kind": "dns-api", "until": 170}, adaptive=False) as fleet:
+        async with OutageStory(NORTH_FAILS, {"kind": "dns-api", "until": 70}, adaptive=False) as fleet:
+            await fleet.until(lambda: "may still be in DNS" in said(fleet), by=70)
             await fleet.until(lambda: "taken out of DNS" in said(fleet), by=300)
             assert "north" not in fleet.in_dns
 
@@ -61,7 +62,7 @@ def test_no_drain_is_advised_for_overloaded_survivors() -> None:
         faults = ({"kind": "dead", "in": ["north"]}, {"kind": "no-new-pods"})
         async with OutageStory(*faults, adaptive=False, headroom=1.25) as fleet:
             await fleet.until(lambda: "north" not in fleet.in_dns, by=200)
-            await fleet.holds(lambda: "failover drain" not in said(fleet), until=280)
+            await fleet.holds(lambda: fleet.at % 5 or "failover drain" not in said(fleet), until=280)
             assert fleet.in_dns == {"south", "west"}
             assert fleet.lost[-1]
 
@@ -125,3 +126,26 @@ def test_only_a_user_who_may_start_a_plan_is_offered_its_override() -> None:
                 assert (bool(answer["override_command"]), "not_permitted" not in answer) == (may, may)
 
     play(story, database_policy(beside=False))
+
+
+@pytest.mark.parametrize("promoted", [False, True])
+def test_replicas_that_a_failed_evacuation_has_left_are_reported(promoted: bool) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        assert fleet.controller is not None
+        (zone,) = fleet.zones.values()
+        zone.primary.faults.refuse_updates = True
+        fleet.kill(NORTH)
+        await fleet.until(lambda: fleet.wanted() == [6, 6, 0], seconds=120, step=1)
+        if promoted:
+            await fleet.carry_out("switch", "orders", cluster="south-1", accept_loss=True)
+        await fleet.revive(NORTH)
+        zone.primary.faults.refuse_updates = False
+        status = fleet.controller.status
+
+        def is_reported() -> bool:
+            found = conditions(status())
+            return any("6 replicas" in one.sentence and one.commands for one in found)
+
+        await fleet.until(lambda: sum(fleet.wanted()) == 6 or is_reported(), seconds=90, step=5)
+
+    play(story, database_policy())

@@ -223,14 +223,19 @@ def move_rows(
 def _maybe_in_dns(
     context: Context, move: document.MoveRow, last: Mapping[tuple[ClusterName, ApplicationName], Run | None]
 ) -> list[str]:
-    """A run that is done has read its changes back. After any other, only the zone can tell."""
+    """A complete run has read its changes back. After any other, only the zone can tell."""
     unproven = [
         (cluster, name)
         for (cluster, name), run in last.items()
-        if cluster in move["clusters"] and run is not None and run.state is not RunState.DONE
+        if cluster in move["clusters"] and run is not None and not _is_complete(run, name)
     ]
     read = published_clusters(context.policy, (), context.observed.zones) if unproven else {}
     return sorted({name for cluster, name in unproven if cluster in read.get(name, ())})
+
+
+def _is_complete(run: Run, application: ApplicationName) -> bool:
+    parts = (one for one in run.plan.applications if one.application == application)
+    return run.state is RunState.DONE and not any(one.held_back for one in parts)
 
 
 def _leaves_running(run: Run, cluster: ClusterName, application: ApplicationName) -> bool:
