@@ -132,7 +132,7 @@ def gives_reason(world: SimulatedWorld) -> bool:
         one.shown is Shown.TASK or one.code in ("zone", "zone-unreadable", "name-server") for one in found
     )
     # While automation confirms a loss, warms up or decides, the headline has the command that moves traffic now.
-    return told or waits or any("To move traffic now" in one.doing for one in found)
+    return told or waits or any("To move traffic now" in one.sentence for one in found)
 
 
 def play_cases(numbers: Sequence[int], processes: int) -> Iterator[Case]:
