@@ -81,12 +81,12 @@ class ConditionWatch:
         began, self._seen = context.now(), self._change_fingerprint()
         status, acting = self._status(), context.leadership.acting(began)
         found = conditions_of(status, began.wall.timestamp())
-        self.incidents.advance(status, found)
-        if acting:
-            context.shares.observe(status, context.policy, began)
         if refused := self._try_offers(status, found):
             status["refused_commands"] = refused
             found = conditions_of(status, began.wall.timestamp())
+        self.incidents.advance(status, found)
+        if acting:
+            context.shares.observe(status, context.policy, began)
         self._observe(status, found)
         before, self.conditions = (
             self.conditions,
