@@ -7,15 +7,20 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 
 from failover.model.checks import FailureCause
+from failover.model.fitness import CLUSTER
+from failover.model.observation import Signal
+from failover.model.verdict import Vote
 from failover.status.condition import Condition, Rank, Severity
-from failover.status.document import ApplicationRow, Status
+from failover.status.document import ApplicationRow, ClusterRow, Status
 from failover.status.kind import CausePart, PersonNeeded
+from failover.status.of_controllers import name_of
 from failover.status.scopes import Scope
 
 ScopedCondition = tuple[Condition, Scope]
 GONE = ("DOWN", "ISOLATED")
 """Verdicts that no overload and no bad release explains, because the API server fails too."""
 OVERLOAD_CAUSES = (FailureCause.SLOW, FailureCause.TOO_FEW_REPLICAS)
+NETWORK_CAUSES = (FailureCause.NO_ANSWER, FailureCause.OLD_ANSWERS)
 STORE_KEY, VERDICTS_KEY = "controllers", "verdicts"
 
 
@@ -48,7 +53,7 @@ class FaultAttribution:
         self._parts: dict[CausePart, list[ScopedCondition]] = {part: [] for part in CausePart}
         for pair in scoped:
             self._parts[pair[0].kind.part].append(pair)
-        unwell = self._whole_clusters(CausePart.LOSS, CausePart.VERDICT)
+        unwell = self._whole_clusters(CausePart.LOSS, CausePart.VERDICT) | self._failing_before_verdict()
         self.overloaded = {
             name: key for name, one in self._applications.items() if (key := self._overloaded_by(one, unwell))
         }
@@ -56,10 +61,10 @@ class FaultAttribution:
         self.blocked = {
             name: self.home(one, scope)
             for one, scope in self._parts[CausePart.ZONE]
-            if one.code == "zone-unreadable"
+            if one.code in ("zone-unreadable", "zone-refuses")
             for name in scope.applications
         }
-        self._borrowed = {name: found for name in unwell if (found := self._fails_through(name))}
+        self._borrowed = {name: owner for name in unwell if (owner := self._fails_through(name))}
         self._failing_regions = {self._region_key(name) for name in unwell if name not in self._borrowed}
         self._failing_regions |= self._regions_failing_most_applications()
         self._regions = self._failing_regions | {
@@ -84,7 +89,7 @@ class FaultAttribution:
         part, subject = condition.kind.part, condition.subject
         own = "/".join(filter(None, condition.key))
         match part:
-            case CausePart.ALONE | CausePart.AFTERMATH:
+            case CausePart.ALONE | CausePart.AFTERMATH | CausePart.ACCESS:
                 return own
             case CausePart.STORE:
                 return STORE_KEY
@@ -129,6 +134,8 @@ class FaultAttribution:
                 return self._region_among(scope.clusters, self._regions)
             case CausePart.MEMBER:
                 return self._of_member(self.home(condition, scope).partition("/")[2])
+            case CausePart.ACCESS if condition.severity is not Severity.PAGE:
+                return self._of_access(condition.subject)
             case CausePart.UNSEEN:
                 return self._of_missing_verdict(condition, scope)
             case CausePart.DRIFT | CausePart.REPLICAS:
@@ -164,14 +171,31 @@ class FaultAttribution:
             key for key in (*regions, self._region_key(name), f"region/{name}") if key in self._regions
         )
 
+    def _of_access(self, controller: str) -> str:
+        """The fault of the controller's region, or of everything that it cannot use. "" stands for all controllers."""
+        known = {*self._regions, *self.blocked.values(), *self._without_writer.values()}
+        keys = [
+            self._region_key(lack["name"]) if lack["kind"] == CLUSTER else f"{lack['kind']}/{lack['name']}"
+            for one in self._status.get("controllers", ())
+            if controller in ("", name_of(one)) and one["state"] != "silent"
+            for lack in one.get("lacks", ())
+        ]
+        return _first(keys) if known.issuperset(keys) else self._of_member(controller)
+
     def _of_missing_verdict(self, condition: Condition, scope: Scope) -> str:
-        """A region that stays without a verdict for long enough to page may be lost itself, so no other region explains it."""
+        """A region that stays without a verdict for long enough to page may be lost itself, unless its few votes all say up."""
         here = self._region_among(scope.clusters, self._regions)
         here = here or _first(
             self._of_application(self._borrowed[name]) for name in scope.clusters if name in self._borrowed
         )
-        if here or (condition.severity is Severity.PAGE and scope.regions):
+        if here:
             return here
+        if condition.severity is Severity.PAGE and scope.regions:
+            return (
+                _first(sorted(self._failing_regions))
+                if all(_is_voted_up(self._clusters[name]) for name in scope.clusters)
+                else ""
+            )
         return _first((*sorted(self._failing_regions), *self._members))
 
     def _of_replicas(self, scope: Scope) -> str:
@@ -222,6 +246,18 @@ class FaultAttribution:
         pairs = (pair for part in parts for pair in self._parts[part])
         return {name for one, scope in pairs if "@" not in one.subject for name in scope.clusters}
 
+    def _failing_before_verdict(self) -> set[str]:
+        """Clusters whose own probe fails, and whose clients fail or were moved, while the votes give no verdict yet."""
+        unseen = self._whole_clusters(CausePart.UNSEEN)
+        return {
+            place["cluster"]
+            for one in self._applications.values()
+            for place in one["clusters"]
+            if "failure" in place or "suspension" in place
+            if ("failure" in place and place["failure"]["cause"] == FailureCause.CLUSTER_DOWN)
+            or (place["cluster"] in unseen and self._clusters[place["cluster"]].get("unserved_since"))
+        }
+
     def _remaining(self, application: ApplicationRow) -> set[str]:
         """The clusters that get the application's clients, and that are not gone."""
         published = (one["cluster"] for one in application["clusters"] if one.get("published"))
@@ -259,14 +295,36 @@ class FaultAttribution:
         )
 
     def _regions_failing_most_applications(self) -> set[str]:
-        """Regions with a cluster that passes its own probe, but fails most of its applications, which work elsewhere."""
-        failing, hosted = Counter[str](), Counter[str]()
+        """Regions with a cluster that passes its own probe, but fails most of its applications, which work elsewhere.
+
+        If a cluster has only one application, errors are the application's, and missing answers are the region's.
+        """
+        failing, hosted, silent = Counter[str](), Counter[str](), set[str]()
         for name, one in self._applications.items():
             if name not in self.everywhere and name not in self.overloaded:
                 suspended = {place["cluster"] for place in one["clusters"] if "suspension" in place}
                 failing.update(suspended.union(self.failing.get(name, ())))
                 hosted.update(suspended | self._remaining(one))
-        return {self._region_key(name) for name, count in failing.items() if count > max(1, hosted[name] / 2)}
+                silent.update(
+                    place["cluster"]
+                    for place in one["clusters"]
+                    if "failure" in place and place["failure"]["cause"] in NETWORK_CAUSES
+                )
+        return {
+            self._region_key(name)
+            for name, count in failing.items()
+            if count > hosted[name] / 2 and (count > 1 or name in silent)
+        }
+
+
+def _is_voted_up(cluster: ClusterRow) -> bool:
+    votes = {
+        vote["vote"]
+        for one in cluster["signals"]
+        if one["signal"] == Signal.DATA_PLANE
+        for vote in one["votes"]
+    }
+    return Vote.UP in votes and Vote.DOWN not in votes
 
 
 def _first(keys: Iterable[str]) -> str:

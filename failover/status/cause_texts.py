@@ -4,12 +4,13 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from failover.model.text import join_abbreviated, one_line
+from failover.model.text import capitalised, join_abbreviated, one_line, without_name
 from failover.status.condition import Condition, Rank, Severity
 from failover.status.document import ApplicationRow, Status
 from failover.status.kind import CausePart, PersonNeeded
 
 SUMMARY_MAX, NAMED = 200, 3
+REQUESTS_FAIL = (CausePart.LOSS, CausePart.VERDICT, CausePart.CLIENTS)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -18,6 +19,7 @@ class CauseFacts:
 
     `request`: the condition that asks a person to act. `everywhere`: its application fails in every cluster. `overloaded`: the
     applications that overload the remaining clusters. `zone`: the key of a DNS zone that keeps its clients from moving.
+    `drains`: the commands that empty those of its clusters that serve worse than the others.
     """
 
     key: str
@@ -29,6 +31,7 @@ class CauseFacts:
     everywhere: bool
     overloaded: tuple[str, ...]
     zone: str
+    drains: tuple[str, ...]
 
 
 class CauseAdvice(NamedTuple):
@@ -40,9 +43,18 @@ class CauseAdvice(NamedTuple):
 def summary_of(status: Status, facts: CauseFacts) -> str:
     """One line, such as `shop fails in every cluster: HTTP 500 for /`."""
     clauses = [_failure_summary(status, facts) or _brief(facts.lead)]
+    if facts.lead.kind.part < CausePart.DRIFT and facts.key.startswith("application/"):
+        clauses += [_brief(one) for one in facts.symptoms if one.code == "rollout-stopped"][:1]
     if facts.overloaded:
+        failures = (
+            one
+            for row in status["applications"]
+            if row["name"] in facts.overloaded
+            for one in row.get("failures", ())
+        )
+        how = next((f": {one['sentence']}" for one in failures if one["cluster"] not in facts.clusters), "")
         clauses.append(
-            f"the remaining clusters of {join_abbreviated(facts.overloaded, NAMED)} seem overloaded"
+            f"the remaining clusters of {join_abbreviated(facts.overloaded, NAMED)} seem overloaded{how}"
         )
     if facts.lead.kind.part is not CausePart.DATABASE:
         clauses += [
@@ -54,7 +66,11 @@ def summary_of(status: Status, facts: CauseFacts) -> str:
 
 
 def _brief(condition: Condition) -> str:
-    return condition.summary or condition.sentence.partition(". ")[0].rstrip(".:")
+    return condition.summary or _first_sentence(condition.sentence)
+
+
+def _first_sentence(text: str) -> str:
+    return text.partition(". ")[0].rstrip(".:")
 
 
 def _rows(status: Status, facts: CauseFacts) -> list[ApplicationRow]:
@@ -64,7 +80,7 @@ def _rows(status: Status, facts: CauseFacts) -> list[ApplicationRow]:
 def _failure_summary(status: Status, facts: CauseFacts) -> str:
     """Says whose requests fail where, and how; "" if the lead says it better."""
     lead = facts.lead
-    if lead.kind.part not in (CausePart.LOSS, CausePart.VERDICT, CausePart.CLIENTS):
+    if lead.kind.part not in REQUESTS_FAIL or (lead.code == "suspended" and not _still_fails(status, facts)):
         return ""
     evidence = {one["name"]: found for one in _rows(status, facts) if (found := _evidence(one, facts))}
     of_region = facts.key.startswith("region/")
@@ -79,6 +95,13 @@ def _failure_summary(status: Status, facts: CauseFacts) -> str:
     if of_region:
         return f"requests to {where} fail: {how}"
     return f"{facts.key.partition('/')[2]} fails{f' in {where}' if where else ''}: {how}"
+
+
+def _still_fails(status: Status, facts: CauseFacts) -> bool:
+    places = (
+        one for row in _rows(status, facts) for one in row["clusters"] if one["cluster"] in facts.clusters
+    )
+    return any("failure" in one or not one["serves"] for one in places)
 
 
 def _evidence(application: ApplicationRow, facts: CauseFacts) -> str:
@@ -96,23 +119,84 @@ def _evidence(application: ApplicationRow, facts: CauseFacts) -> str:
 
 
 def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
-    lead, request = facts.lead, facts.request
+    """A pending decision comes first. No move is offered where it cannot help."""
+    lead, request, name = facts.lead, facts.request, facts.key.partition("/")[2]
     if request is not None and request.kind.person is PersonNeeded.SEPARATELY:
-        return CauseAdvice(lead.doing, _command(request), request.kind.runbook)
+        command = request.commands[-1] if request.code == "approval" else _command(request)
+        return CauseAdvice(_describe_decision(status, request), command or _explain(facts), request.runbook)
+    if lead.kind.part is CausePart.ZONE:
+        return _zone_advice(status, facts)
     if facts.overloaded:
+        doing = "Add capacity or shed load: moving more clients would make it worse."
+        return CauseAdvice(doing, f"failover explain {facts.overloaded[0]}", "not-enough-room")
+    if facts.everywhere and lead.runbook != "differences":
+        doing = "No failover can help: check its last release and what it depends on."
+        return CauseAdvice(doing, f"failover explain {name}", "clients-fail")
+    if lead.kind.part in REQUESTS_FAIL:
+        return _failure_advice(status, facts)
+    if lead.code == "control-plane-down":
         return CauseAdvice(
-            "Add capacity or shed load: a drain would make it worse.",
-            f"failover explain {facts.overloaded[0]}",
-            "not-enough-room",
+            "Automation moves nothing while the cluster serves.", _explain(facts), lead.runbook
         )
-    if facts.everywhere:
+    return CauseAdvice(lead.doing, _command(request or lead, lead, *facts.symptoms), lead.runbook)
+
+
+def _describe_decision(status: Status, request: Condition) -> str:
+    """What the person must know before typing the command: for a promotion, which writes it may lose."""
+    if request.kind.part is CausePart.DATABASE:
+        return _first_sentence(request.sentence.removeprefix(f"{request.summary}. ")) + "."
+    if request.code == "approval":
+        return f"{capitalised(request.summary)}; `{request.commands[0]}` shows its plan."
+    halted = next((one["halted"] for one in status["runs"] if one["id"] == request.subject), None)
+    return f"{capitalised(request.summary)}{': ' + halted['sentence'] if halted else ''}."
+
+
+def _zone_advice(status: Status, facts: CauseFacts) -> CauseAdvice:
+    lead = facts.lead
+    zone = next((one for one in status["zones"] if one["name"] == lead.subject), None)
+    error = (
+        ""
+        if zone is None
+        else without_name(zone["error"], lead.subject)
+        or (zone["refusal"]["error"] if "refusal" in zone else "")
+    )
+    return CauseAdvice(
+        f"{capitalised(error.rstrip('.'))}." if error else "",
+        _command(lead) or ("failover validate --live" if error else "failover dns verify"),
+        "dns-refuses" if facts.zone else lead.runbook,
+    )
+
+
+def _failure_advice(status: Status, facts: CauseFacts) -> CauseAdvice:
+    lead, conditions = facts.lead, (facts.lead, *facts.symptoms)
+    runbook = (
+        "clients-fail" if "@" in lead.subject and lead.kind.part is not CausePart.CLIENTS else lead.runbook
+    )
+    if facts.zone:
         return CauseAdvice(
-            "No failover can help: check its last release and what it depends on.",
-            f"failover explain {facts.key.partition('/')[2]}",
-            "clients-fail",
+            f"Its clients cannot be moved until DNS {facts.zone.replace('/', ' ')} is repaired.", "", runbook
         )
-    paging = (one for one in facts.symptoms if one.severity is Severity.PAGE)
-    return CauseAdvice(lead.doing, _command(request or lead, lead, *paging), lead.kind.runbook)
+    suspensions = (one for one in conditions if one.runbook == "address-suspended")
+    doing = lead.doing or next(
+        (f"{one.summary if one.code == 'suspended' else capitalised(one.summary)}." for one in suspensions),
+        "",
+    )
+    if lead.rank is Rank.MOVED and "@" in lead.subject:
+        doing = "Its clients have been moved to other clusters."
+    elif lead.code == "suspended" and not _still_fails(status, facts):
+        doing = ""
+    if facts.request is not None and facts.request.severity is Severity.PAGE and facts.request.commands:
+        return CauseAdvice(doing, facts.request.commands[0], runbook)
+    if lead.code == "loss" and "@" not in lead.subject:
+        return CauseAdvice(doing, _command(lead), runbook)
+    drains = facts.drains if facts.key.startswith("region/") else ()
+    failing = (one for one in conditions if one.kind.part in REQUESTS_FAIL)
+    return CauseAdvice(doing, drains[0] if drains else _command(*failing) or _explain(facts), runbook)
+
+
+def _explain(facts: CauseFacts) -> str:
+    names = facts.clusters if facts.key.startswith("region/") else facts.applications
+    return f"failover explain {names[0]}" if names else ""
 
 
 def _command(*conditions: Condition) -> str:

@@ -4,7 +4,7 @@ A lost region is one cause. Its silent vantage, its etcd member and the missing 
 pages or warns is the lead or a symptom of exactly one cause; `attribution.py` decides of which.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from failover.status.attribution import FaultAttribution, ScopedCondition
@@ -13,6 +13,7 @@ from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.document import Status
 from failover.status.kind import CausePart, PersonNeeded
+from failover.status.outages import MOVES_AWAY
 from failover.status.scopes import Scopes
 from failover.status.times import seconds_of
 
@@ -61,10 +62,11 @@ def causes_of(status: Status, conditions: Sequence[Condition]) -> list[IncidentC
     scopes = Scopes(status)
     scoped = [(one, scopes.of(one)) for one in relevant]
     faults = FaultAttribution(status, scoped)
+    hints = {one.subject: one.commands for one in conditions if one.code == "badly-served"}
     groups: dict[str, list[ScopedCondition]] = {}
     for pair in scoped:
         groups.setdefault(faults.key_of(*pair), []).append(pair)
-    return sorted((_cause(status, faults, key, group) for key, group in groups.items()), key=_urgency)
+    return sorted((_cause(status, faults, key, group, hints) for key, group in groups.items()), key=_urgency)
 
 
 def _urgency(cause: IncidentCause) -> tuple[int, float]:
@@ -80,7 +82,11 @@ def _urgency(cause: IncidentCause) -> tuple[int, float]:
 
 
 def _cause(
-    status: Status, faults: FaultAttribution, key: str, group: Sequence[ScopedCondition]
+    status: Status,
+    faults: FaultAttribution,
+    key: str,
+    group: Sequence[ScopedCondition],
+    hints: Mapping[str, tuple[str, ...]],
 ) -> IncidentCause:
     own = [
         pair for pair in group if pair[0].kind.part < CausePart.DRIFT and faults.home(*pair) == key
@@ -92,16 +98,25 @@ def _cause(
     direct = [pair for pair in group if pair[0] is lead or pair[0].kind.part <= CausePart.API_SERVER]
     applications = _sorted(name for _, scope in direct for name in scope.applications)
     clusters = faults.clusters_of(key, direct)
+    zone = next(
+        (
+            faults.blocked[name]
+            for name in applications
+            if name in faults.blocked and name in faults.failing and name not in faults.everywhere
+        ),
+        "",
+    )
     facts = CauseFacts(
         key=key,
         lead=lead,
         symptoms=symptoms,
-        request=_request(lead, symptoms),
+        request=_request(lead, symptoms, retries=bool(zone) or _retries_after_refusal(status, applications)),
         applications=applications,
         clusters=clusters,
         everywhere=any(key == f"application/{name}" for name in faults.everywhere),
         overloaded=tuple(name for name, lost in faults.overloaded.items() if lost == key),
-        zone=next((faults.blocked[name] for name in applications if name in faults.blocked), ""),
+        zone=zone,
+        drains=tuple(one for name in clusters for one in hints.get(name, ())),
     )
     severity = min((one.severity for one, _ in group), key=SEVERITIES.index)
     advice = advice_for(status, facts)
@@ -124,12 +139,28 @@ def _cause(
     )
 
 
-def _request(lead: Condition, symptoms: Sequence[Condition]) -> Condition | None:
-    """The condition that asks a person for the most specific decision."""
+def _retries_after_refusal(status: Status, applications: Sequence[str]) -> bool:
+    """Whether automation only waits for its next attempt, after a zone has refused the last one."""
+    rules = {one["code"] for one in status["refusals"] if one["application"] in ("", *applications)}
+    runs = (
+        one
+        for one in reversed(status["runs"])
+        if one["run_kind"] in MOVES_AWAY and not set(applications).isdisjoint(one["applications"])
+    )
+    return rules <= {"retry-later", "no-writer"} and next(
+        (bool(one.get("refused_by")) and one["actor"] == "automation" for one in runs), False
+    )
+
+
+def _request(lead: Condition, symptoms: Sequence[Condition], *, retries: bool) -> Condition | None:
+    """The condition that asks a person for the most specific decision. `retries`: the move has failed only because of DNS."""
     asking = [
         one
         for one in (lead, *symptoms)
-        if one.kind.person in (PersonNeeded.ALWAYS, PersonNeeded.SEPARATELY)
+        if (
+            one.kind.person is PersonNeeded.SEPARATELY
+            or (one.kind.person is PersonNeeded.ALWAYS and not retries)
+        )
         and one.shown is not Shown.NOWHERE
         if one.severity is Severity.PAGE or one.kind.severity is Severity.WARN
     ]
@@ -162,10 +193,15 @@ def _decision(facts: CauseFacts) -> str:
 
 def _blocks_failover(facts: CauseFacts, faults: FaultAttribution) -> bool:
     if facts.lead.kind.part is CausePart.ZONE:
-        return facts.key == facts.zone and not faults.failing.keys().isdisjoint(facts.applications)
+        return facts.key == facts.zone
     if any(one.rank in (Rank.HELD, Rank.JOURNAL, Rank.PAUSED) for one in (facts.lead, *facts.symptoms)):
         return bool(faults.failing.keys() - faults.everywhere)
-    if facts.request is None or facts.everywhere or facts.overloaded:
+    if (
+        facts.request is None
+        or facts.everywhere
+        or facts.overloaded
+        or faults.failing.keys().isdisjoint(facts.applications)
+    ):
         return False
     return facts.request.shown is Shown.TASK and facts.request.kind.part in (
         CausePart.RESPONSE,

@@ -34,6 +34,8 @@ class Condition:
     rank: Rank = Rank.NONE
     summary: str = ""
     doing: str = ""
+    own_runbook: str = ""
+    """Replaces the runbook of its code."""
 
     @classmethod
     def of(
@@ -45,6 +47,7 @@ class Condition:
         since: str | None = None,
         commands: tuple[str, ...] = (),
         doing: str = "",
+        own_runbook: str = "",
         severity: Severity | None = DEFAULT,
         rank: Rank | None = DEFAULT,
         shown: Shown | None = DEFAULT,
@@ -71,6 +74,7 @@ class Condition:
             rank=kind.rank if rank is None else rank,
             summary=summary,
             doing=doing,
+            own_runbook=own_runbook,
         )
 
     @property
@@ -81,6 +85,10 @@ class Condition:
     def kind(self) -> ConditionKind:
         return kind_of(self.code)
 
+    @property
+    def runbook(self) -> str:
+        return self.own_runbook or self.kind.runbook
+
     def row(self) -> dict[str, Any]:
         """Returns the condition in its JSON form."""
         return {
@@ -90,5 +98,5 @@ class Condition:
             "since": self.since,
             "sentence": self.sentence,
             "commands": list(self.commands),
-            "runbook": f"runbooks/{self.kind.runbook}.md",
+            "runbook": f"runbooks/{self.runbook}.md",
         }

@@ -25,6 +25,7 @@ from failover.status.of_moves import failback_conditions
 from failover.status.of_space import store_space_conditions
 from failover.status.of_suspensions import suspension_conditions
 from failover.status.of_unlisted import unlisted_workload_conditions
+from failover.status.of_zone_refusals import zone_refusal_conditions
 from failover.status.outages import domains_of, outages
 
 SEVERITIES = tuple(Severity)
@@ -41,6 +42,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_etcd.etcd_conditions(status, now),
         *store_space_conditions(status),
         *of_outages.outage_conditions(status, found, now),
+        *zone_refusal_conditions(status),
         *database_conditions(status),
         *dead_address_conditions(status),
         *blocked_probe_conditions(status),
@@ -116,6 +118,8 @@ def _needs_no_page(status: Status, run_id: str, conditions: Collection[Condition
     run = next(one for one in status["runs"] if one["id"] == run_id)
     if run["actor"] != "automation" or run["run_kind"] not in ("evacuation", "steering"):
         return False
+    if run.get("refused_by"):  # the zone pages, and automation tries again
+        return True
     if any(one.code in ("not-moved", "refused") and one.severity is Severity.PAGE for one in conditions):
         return any(one["application"] in run["applications"] for one in status["refusals"])
     clusters = [one for one in status["clusters"] if run["domain"] in domains_of(one)]

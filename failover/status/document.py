@@ -404,6 +404,16 @@ class Server(TypedDict):
     differs_since: NotRequired[str | None]
 
 
+class ZoneRefusalRow(TypedDict):
+    """The zone has refused the latest change for these applications. `test_fails`: it also refuses a test update."""
+
+    since: str
+    last_at: str
+    error: str
+    applications: list[str]
+    test_fails: bool
+
+
 class ZoneRow(TypedDict):
     name: str
     readable: bool
@@ -416,6 +426,7 @@ class ZoneRow(TypedDict):
     credentials_expire: NotRequired[str | None]
     quotas: NotRequired[list[Details]]
     servers: list[Server]
+    refusal: NotRequired[ZoneRefusalRow]
     old_answers_until: NotRequired[str | None]
 
 
@@ -433,6 +444,8 @@ class RunRow(TypedDict):
     outcome: NotRequired[str]
     missing: NotRequired[str]
     next_command: NotRequired[str]
+    refused_by: NotRequired[list[str]]
+    """The DNS zones that refused its changes, if no other change has failed."""
     actor: str
     reason: str
     overrides: list[str]

@@ -68,6 +68,8 @@ class CausePart(IntEnum):
     """No controller can act."""
     MEMBER = auto()
     """A vantage, a controller or an etcd member. The three fail together, and with their region."""
+    ACCESS = auto()
+    """A controller cannot use a zone, cluster or database, which may have a fault of its own."""
     UNSEEN = auto()
     """A verdict is missing, usually because a vantage is."""
     DRIFT = auto()

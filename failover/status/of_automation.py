@@ -159,12 +159,20 @@ def run_conditions(status: Status, now: float) -> Iterator[Condition]:
                 "run-partial",
                 run["id"],
                 severity=DEFAULT if needs_a_person else WARN,
-                sentence=f"The {_title(run)} ended incomplete: {run.get('missing') or run['sentence']} (`failover report {run['id']}`)",
+                sentence=f"The {_title(run)} ended incomplete: {why_incomplete(run)} (`failover report {run['id']}`)",
                 since=run["closed_at"],
                 commands=(command,) if (command := run.get("next_command")) else (),
                 rank=Rank.DIFFERENCE if leads else DEFAULT,
+                own_runbook="dns-refuses" if run.get("refused_by") else "",
                 run=_title(run),
             )
+
+
+def why_incomplete(run: RunRow) -> str:
+    """What the run has left undone. The condition `zone-refuses` quotes a zone's error."""
+    if zones := run.get("refused_by"):
+        return f"DNS zone {', '.join(zones)} refused its changes"
+    return run.get("missing") or run["sentence"]
 
 
 def _is_obsolete_address_run(status: Status, run: RunRow) -> bool:

@@ -105,6 +105,11 @@ class Scopes:
             return _application_scope(
                 one["application"] for one in (self._status.get("survivability") or {}).get(subject, ())
             )
+        if code == "zone-refuses":
+            refusals = (
+                one["refusal"] for one in self._status["zones"] if one["name"] == subject and "refusal" in one
+            )
+            return _application_scope(name for one in refusals for name in one["applications"])
         if code.startswith(ZONE_CODE_PREFIXES):
             applications = self._status["applications"]
             return _application_scope(

@@ -131,7 +131,7 @@ TABLE: Mapping[str, ConditionKind] = {
     "standby": ConditionKind(
         WARN, Rank.BLIND, TASK, "store-without-quorum", "controller {subject} {state}", part=CausePart.MEMBER
     ),
-    "controller-unfit": ConditionKind(WARN, Rank.BLIND, TASK, "something-unseen"),
+    "controller-unfit": ConditionKind(WARN, Rank.BLIND, TASK, "something-unseen", part=CausePart.ACCESS),
     "notifier": ConditionKind(
         WARN, Rank.BLIND, TASK, "notifier-fails", "messages do not reach notifier {subject}"
     ),
@@ -310,7 +310,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.VERDICT,
         NOWHERE,
         "control-plane-lost",
-        "the API server of {place} is down; clients are still served",
+        "the API server of {place} is down",
         part=CausePart.API_SERVER,
     ),
     "control-plane-unknown": ConditionKind(
@@ -318,7 +318,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.VERDICT,
         NOWHERE,
         "control-plane-lost",
-        "the health of the API server of {place} is unknown; clients are still served",
+        "the health of the API server of {place} is unknown",
         part=CausePart.API_SERVER,
     ),
     "path-problem": ConditionKind(
@@ -442,6 +442,15 @@ TABLE: Mapping[str, ConditionKind] = {
     ),
     "still-answered": ConditionKind(
         PAGE, Rank.OUTAGE, TASK, "dns-refuses", "{name} still resolves to {cluster}", part=CausePart.ZONE
+    ),
+    "zone-refuses": ConditionKind(
+        PAGE,
+        Rank.WAITS,
+        TASK,
+        "dns-refuses",
+        "DNS zone {subject} {verb} updates",
+        counts_as="dns.server",
+        part=CausePart.ZONE,
     ),
     "zone-unreadable": ConditionKind(
         WARN,

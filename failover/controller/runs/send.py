@@ -131,8 +131,13 @@ async def _send_records(context: Context, permit: Permit, change: RecordsChange)
     if (zone := context.ports.zones.get(ZoneName(change.target))) is None:
         return _no_connection(change.target)
     context.changes.note(change.target, context.now().mono)
+    refusals, application = context.observed.zone_health.refusals, change.change.application
     try:
         await zone.change(permit, change.change)
+        refusals.note_accepted(change.target, application)
+    except (Rejected, NotFound, LocalFault) as error:
+        refusals.note_refused(change.target, application, str(error), context.now().wall)
+        raise
     finally:
         context.observed.zones_changed([ZoneName(change.target)])
     after = "; ".join(f"{item.after.label} {','.join(item.after.answered)}" for item in change.change.changes)

@@ -316,6 +316,7 @@ class ObservedFleet:
                 self.on_server(name, answer)
             if (state := self.zones.get(name)) is not None:
                 await self.fallbacks.watch(policy, state)
+                await self.zone_health.test_refusal(name, names)
             await self.zone_health.ask_provider(name, names, self._changed_at.get(name, NEVER))
             pause_s = min(interval, ZONE_RETRY_S) if 0 < failures <= ZONE_RETRIES else interval
             await self._ports.clock.sleep(pause_s * self._ports.random.uniform(0.9, 1.1))

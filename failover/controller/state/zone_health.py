@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from failover.controller.ports import Ports
 from failover.controller.state.quotas import quota_event
+from failover.controller.state.zone_refusals import ZoneRefusals
 from failover.model.errors import TargetError
 from failover.model.ids import ZoneName
 from failover.model.records import Quota, ServerAnswer, ZoneState
@@ -28,6 +29,7 @@ class ZoneHealth:
         """The latest warnings of each zone's `check`, for providers with an API."""
         self.quotas: dict[ZoneName, tuple[Quota, ...]] = {}
         """The latest quotas of such providers; absent if they could not be read."""
+        self.refusals = ZoneRefusals()
         self._asked_servers: dict[ZoneName, float] = {}
         self._asked_health: dict[ZoneName, float] = {}
 
@@ -82,6 +84,11 @@ class ZoneHealth:
         quotas = self.quotas.get(name)
         if quotas != ():  # () means that the provider has no quotas
             self._ports.telemetry.emit(quota_event(name, quotas, self._ports.clock.now().wall))
+
+    async def test_refusal(self, name: ZoneName, names: Sequence[tuple[str, str]]) -> None:
+        """Finds out whether a zone that has refused a change accepts updates again."""
+        if (zone := self._ports.zones.get(name)) is not None:
+            await self.refusals.test(zone, names, self._ports.clock.now().wall)
 
     def _health_is_due(self, name: ZoneName, now: float, changed: float) -> bool:
         """Whether to check a zone now. It is due sooner after a change that may have ended one of its warnings."""

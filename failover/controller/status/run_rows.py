@@ -6,10 +6,11 @@ from typing import TYPE_CHECKING, Any, Final
 from failover.controller.runs.step_sentences import describe_blocked, describe_step
 from failover.execution.runs.outcome import RunOutcome, outcome_of
 from failover.execution.runs.step_gate import is_stopping, steps_to_do
+from failover.model.changes import EffectResult
 from failover.model.codec import to_plain
 from failover.model.ids import RunId, StepId
 from failover.model.journal import Run, RunState, StepState
-from failover.model.steps import is_change
+from failover.model.steps import ChangeRecordsStep, is_change
 from failover.status import document
 
 if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
@@ -51,6 +52,7 @@ def run_row(
         "outcome": outcome.state.value,
         "missing": outcome.summary,
         "next_command": outcome.next_command,
+        "refused_by": _refusing_zones(run) if done < len(changing) else [],
         "actor": run.actor,
         "reason": run.reason,
         "overrides": list(run.plan.overrides),
@@ -74,6 +76,21 @@ def run_row(
             }
         ),
     }
+
+
+def _refusing_zones(run: Run) -> list[str]:
+    """The zones that rejected the run's changes; empty if another change was sent in vain too."""
+    failed = [
+        step
+        for step in run.plan.steps
+        if run.steps[step.id].state is StepState.FAILED and run.steps[step.id].attempts
+    ]
+    zones: list[str] = [
+        step.zone
+        for step in failed
+        if isinstance(step, ChangeRecordsStep) and run.steps[step.id].result is EffectResult.REJECTED
+    ]
+    return sorted(set(zones)) if len(zones) == len(failed) else []
 
 
 def outcome_row(outcome: RunOutcome) -> dict[str, Any]:

@@ -38,7 +38,7 @@ def _zone_row(
     state, error = observed.zones.get(zone.name), observed.zone_errors.get(zone.name, "")
     ends = expiry_warnings(zone.credentials_expire, now.wall.date())
     differing = observed.zone_health.differs_since.get(zone.name, {})
-    return {
+    row: rows.ZoneRow = {
         "name": zone.name,
         "readable": state is not None,
         "error": error,
@@ -68,3 +68,6 @@ def _zone_row(
             for answer in observed.zone_health.servers.get(zone.name, ())
         ],
     }
+    if refusal := observed.zone_health.refusals.rows.get(zone.name):
+        row["refusal"] = refusal
+    return row

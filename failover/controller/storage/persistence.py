@@ -109,6 +109,7 @@ class StatePersistence:
         status = await self.stored_status()
         for row in status.get("applications", ()) if status else ():
             context.checks.restore(ApplicationName(row["name"]), row.get("checks_passed", ()))
+        context.observed.zone_health.refusals.restore(status.get("zones", ()) if status else ())
         return status
 
     async def stored_status(self) -> Status | None:
