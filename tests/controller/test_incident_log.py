@@ -163,3 +163,19 @@ def test_a_damaged_document_keeps_no_controller_from_leading() -> None:
         assert any("incidents are unreadable" in line for line in fleet.log.lines)
 
     play(story, paged_policy())
+
+
+@pytest.mark.parametrize("share", [0.1, 0.5])
+def test_steady_errors_are_one_incident_that_does_not_end(share: float) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await fleet.clock.sleep(10)
+        fleet.paths.application_errors[SHOP, NORTH] = share
+        await fleet.until(lambda: incident(fleet), seconds=200, step=5)
+        await fleet.until(lambda: is_paging(fleet), seconds=60, step=1)
+        await fleet.clock.sleep(200)
+        await fleet.crash()
+        await fleet.start()
+        await fleet.clock.sleep(320)
+        assert incident(fleet)["ended_at"] is None
+
+    play(story, paged_policy())

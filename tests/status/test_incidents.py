@@ -1,0 +1,115 @@
+"""Which causes form one incident, and when it ends."""
+
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from failover.status.causes import IncidentCause
+from failover.status.condition import Condition, Severity
+from failover.status.incidents import fold_incidents
+
+
+def time_of(seconds: float) -> str:
+    return datetime.fromtimestamp(1_800_000_000 + seconds, UTC).isoformat()
+
+
+def cause(
+    key: str, *applications: str, code: str = "clients-fail", severity: Severity = Severity.PAGE
+) -> IncidentCause:
+    lead = Condition(code=code, subject=applications[0], severity=severity, sentence=key)
+    return IncidentCause(
+        key=key,
+        lead=lead,
+        severity=severity,
+        summary=key,
+        runbook="",
+        applications=applications,
+        regions=("north",),
+    )
+
+
+def failing(share: float) -> dict[str, Any]:
+    return {
+        "service": "failing",
+        "failures": [{"cluster": "north-1", "cause": "check", "since": time_of(0), "lasting": True}],
+        "clusters": [{"cluster": "north-1", "failure": {"share": share}}],
+    }
+
+
+class History:
+    def __init__(self) -> None:
+        self.rows: list[Any] = []
+
+    def at(self, seconds: float, *causes: IncidentCause, shop: Any = None, **more: Any) -> list[list[str]]:
+        """Folds one status in, and returns the causes of each open incident."""
+        status: Any = {
+            "at": time_of(seconds),
+            "warm_up": None,
+            "runs": [],
+            "clusters": [
+                {"name": "north-1", "region": "north", "verdict": "HEALTHY", "hold_down_until": None}
+            ],
+            "applications": [{"name": "shop", "service": "serving", "clusters": [], **(shop or {})}],
+        }
+        self.rows = fold_incidents(self.rows, causes, status | more)
+        return [[one["key"] for one in row["causes"]] for row in self.rows if not row["ended_at"]]
+
+
+SHOP, BLOG = cause("application/shop", "shop"), cause("application/blog", "blog")
+NORTH = cause("region/north", "blog", "shop", code="loss")
+
+
+def test_causes_join_by_their_applications() -> None:
+    assert History().at(0, NORTH, SHOP) == [[NORTH.key, SHOP.key]]
+    assert History().at(0, BLOG, SHOP) == [[BLOG.key], [SHOP.key]]
+
+
+def test_a_region_that_was_lost_long_ago_swallows_no_new_fault() -> None:
+    history = History()
+    history.at(0, NORTH)
+    assert history.at(3600, NORTH, SHOP) == [[NORTH.key], [SHOP.key]]
+
+
+def test_a_warning_neither_opens_an_incident_nor_keeps_one_open() -> None:
+    history, warning = History(), cause(SHOP.key, "shop", code="uneven", severity=Severity.WARN)
+    assert not history.at(0, warning)
+    history.at(1, SHOP)
+    assert history.at(2, warning)
+    assert not history.at(22, warning)
+
+
+RETRY = {"id": "r", "run_kind": "evacuation", "actor": "automation", "state": "running", "closed_at": None}
+
+
+@pytest.mark.parametrize(
+    "doubt",
+    [
+        {"runs": [RETRY | {"applications": ["shop"]}]},
+        {"warm_up": {"cause": "leadership"}},
+        {"shop": {"awaits_evidence": True}},
+        {"shop": {"service": "unverified", "checks_passed": [["shop.example", "north-1", "valid"]]}},
+    ],
+)
+def test_the_wait_for_the_end_begins_after_retries_and_unknown_states(doubt: dict[str, Any]) -> None:
+    history = History()
+    history.at(0, SHOP, shop=failing(1.0))
+    assert all(history.at(seconds, **doubt) for seconds in (10, 400))
+    assert all(history.at(seconds) for seconds in (410, 469))
+    assert not history.at(470)
+
+
+def test_rare_errors_may_be_out_of_sight_for_minutes() -> None:
+    history = History()
+    history.at(0, SHOP, shop=failing(0.1))
+    assert all(history.at(seconds) for seconds in (10, 309))
+    assert not history.at(310)
+
+
+def test_harmless_incidents_do_not_push_out_an_outage() -> None:
+    history = History()
+    for start in range(0, 3000, 100):
+        history.at(start, SHOP, shop=None if start else failing(1.0))
+        history.at(start + 1)
+        history.at(start + 99)
+    assert [bool(one["failed_from"]) for one in history.rows] == [True] + [False] * 5
