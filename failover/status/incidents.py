@@ -11,7 +11,7 @@ from itertools import count
 
 from failover.model.service import FailureCause
 from failover.status.causes import IncidentCause
-from failover.status.condition import Severity
+from failover.status.condition import Rank, Severity
 from failover.status.document import Status
 from failover.status.incident_ends import CALM_MIN_S, ClientFailure, with_end
 from failover.status.incident_rows import HurtApplicationRow, IncidentCauseRow, IncidentRow
@@ -50,7 +50,7 @@ def fold_incidents(
     for name, own in current.items():
         hurt = [one for cause in own for one in failures.get(cause.key, ())]
         hurt += (one for one in failures.get("", ()) if one.application["name"] in rows[name]["applications"])
-        row = _with_clients(_with_causes(rows[name], own, status["at"]), hurt, status)
+        row = _with_causes(_with_clients(rows[name], hurt, status), own, status["at"])
         rows[name] = with_end(rows[name], _with_runs(row, status), own, hurt, status)
     return _without_oldest(list(rows.values()))
 
@@ -134,11 +134,10 @@ def _with_causes(row: IncidentRow, causes: Sequence[IncidentCause], at: str) -> 
     listed: dict[str, IncidentCauseRow] = {
         one["key"]: {**one, "until": one["until"] or at} for one in row["causes"]
     }
+    acute = not row["failed_from"] or (row["hurts"] and not row["moved"])
     for one in causes:
         before = listed.get(one.key)
-        telling = one.severity is Severity.PAGE and (
-            not row["failed_from"] or (row["hurts"] and not row["moved"])
-        )
+        telling = acute and one.severity is Severity.PAGE and one.lead.rank is not Rank.MOVED
         listed[one.key] = IncidentCauseRow(
             key=one.key,
             summary=one.summary if before is None or telling else before["summary"],

@@ -149,6 +149,7 @@ def test_clients_fail_until_the_old_ttl_has_passed() -> None:
             lambda: status(fleet)["applications"][0]["service"] == "serving", seconds=10, step=1
         )
         assert (incident(fleet)["quiet_since"], bool(incident(fleet)["runs"])) == (None, True)
+        assert "ago" not in incident(fleet)["causes"][0]["summary"]
 
     play(story, paged_policy())
 
