@@ -6,12 +6,10 @@ A fault is named by a key such as `region/north`, `application/shop`, `database/
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 
-from failover.model.checks import FailureCause
+from failover.model.checks import FailureCause, ServiceState
 from failover.model.fitness import CLUSTER
-from failover.model.observation import Signal
-from failover.model.verdict import Vote
 from failover.status.condition import Condition, Rank, Severity
-from failover.status.document import ApplicationRow, ClusterRow, Status
+from failover.status.document import ApplicationRow, Status
 from failover.status.kind import CausePart, PersonNeeded
 from failover.status.of_controllers import name_of
 from failover.status.scopes import Scope
@@ -50,6 +48,14 @@ class FaultAttribution:
         self.failing = {
             name: found for name, one in self._applications.items() if (found := failing_clusters(one))
         }
+        present = {name for name, one in self._clusters.items() if one["verdict"] not in GONE}
+        self._remaining = {
+            name: present.intersection(
+                place["cluster"] for place in one["clusters"] if place.get("published")
+            )
+            for name, one in self._applications.items()
+        }
+        """By application: the clusters that get its clients, and that are not gone."""
         self._parts: dict[CausePart, list[ScopedCondition]] = {part: [] for part in CausePart}
         for pair in scoped:
             self._parts[pair[0].kind.part].append(pair)
@@ -65,8 +71,8 @@ class FaultAttribution:
             for name in scope.applications
         }
         self._borrowed = {name: owner for name in unwell if (owner := self._fails_through(name))}
-        self._failing_regions = {self._region_key(name) for name in unwell if name not in self._borrowed}
-        self._failing_regions |= self._regions_failing_most_applications()
+        self._at_fault = (unwell - self._borrowed.keys()) | self._clusters_failing_most_applications()
+        self._failing_regions = {self._region_key(name) for name in self._at_fault}
         self._regions = self._failing_regions | {
             self._region_key(name) for name in self._whole_clusters(CausePart.API_SERVER)
         }
@@ -119,7 +125,7 @@ class FaultAttribution:
                 found.update(cluster for name in scope.applications for cluster in self.failing.get(name, ()))
         if key.startswith("region/"):
             return tuple(sorted(name for name in found if self._region_key(name) == key))
-        return tuple(sorted(name for name in found if self._region_key(name) not in self._failing_regions))
+        return tuple(sorted(found - self._at_fault))
 
     def _explanation(self, condition: Condition, scope: Scope) -> str:
         match condition.kind.part:
@@ -153,7 +159,7 @@ class FaultAttribution:
         clusters = scope.clusters or [
             one for name in scope.applications for one in self.failing.get(name, ())
         ]
-        if clusters and all(self._region_key(name) in self._failing_regions for name in clusters):
+        if clusters and self._at_fault.issuperset(clusters):
             return self._region_key(clusters[0])
         keys = {self._of_application(name) for name in scope.applications}
         return keys.pop() if len(keys) == 1 else ""
@@ -183,7 +189,7 @@ class FaultAttribution:
         return _first(keys) if known.issuperset(keys) else self._of_member(controller)
 
     def _of_missing_verdict(self, condition: Condition, scope: Scope) -> str:
-        """A region that stays without a verdict for long enough to page may be lost itself, unless its few votes all say up."""
+        """A region that stays without a verdict for long enough to page may be lost itself, unless its checks pass."""
         here = self._region_among(scope.clusters, self._regions)
         here = here or _first(
             self._of_application(self._borrowed[name]) for name in scope.clusters if name in self._borrowed
@@ -191,12 +197,13 @@ class FaultAttribution:
         if here:
             return here
         if condition.severity is Severity.PAGE and scope.regions:
-            return (
-                _first(sorted(self._failing_regions))
-                if all(_is_voted_up(self._clusters[name]) for name in scope.clusters)
-                else ""
-            )
+            return _first(sorted(self._failing_regions)) if self._are_serving(scope.clusters) else ""
         return _first((*sorted(self._failing_regions), *self._members))
+
+    def _are_serving(self, clusters: Collection[str]) -> bool:
+        places = (place for one in self._applications.values() for place in one["clusters"])
+        states = {one.get("service") for one in places if one["cluster"] in clusters and one.get("published")}
+        return states == {ServiceState.SERVING}
 
     def _of_replicas(self, scope: Scope) -> str:
         rows = (self._applications[name] for name in scope.applications if name in self._applications)
@@ -212,6 +219,8 @@ class FaultAttribution:
             zone := _first(self.blocked.get(name, "") for name in scope.applications)
         ):
             return zone
+        if "@" in condition.subject:
+            return self._of_clients(scope)
         if scope.clusters:
             return self._region_among(scope.clusters, self._failing_regions) or self._application_fault(scope)
         return self._of_replicas(scope) if scope.applications else _first(self._faults)
@@ -258,13 +267,8 @@ class FaultAttribution:
             or (place["cluster"] in unseen and self._clusters[place["cluster"]].get("unserved_since"))
         }
 
-    def _remaining(self, application: ApplicationRow) -> set[str]:
-        """The clusters that get the application's clients, and that are not gone."""
-        published = (one["cluster"] for one in application["clusters"] if one.get("published"))
-        return {name for name in published if self._clusters[name]["verdict"] not in GONE}
-
     def _fails_everywhere(self, name: str) -> bool:
-        remaining = self._remaining(self._applications[name])
+        remaining = self._remaining[name]
         return len(remaining) > 1 and (
             self._applications[name].get("fails_everywhere", False) or remaining.issubset(self.failing[name])
         )
@@ -277,7 +281,7 @@ class FaultAttribution:
             for one in places
             if one["cluster"] in unwell and not (one["serves"] or one.get("published"))
         ]
-        remaining = self._remaining(application) if lost else set()
+        remaining = self._remaining[application["name"]] if lost else set()
         if not remaining or not remaining <= unwell.union(self.failing.get(application["name"], ())):
             return ""
         desired = application.get("intended")
@@ -289,42 +293,32 @@ class FaultAttribution:
         """The application that makes a cluster's own probe fail, because it is overloaded or broken in every cluster; or ""."""
         if not (self.overloaded or self.everywhere):
             return ""
-        here = [name for name, one in self._applications.items() if cluster in self._remaining(one)]
+        here = [name for name, clusters in self._remaining.items() if cluster in clusters]
         return (
             _first(here) if all(name in self.overloaded or name in self.everywhere for name in here) else ""
         )
 
-    def _regions_failing_most_applications(self) -> set[str]:
-        """Regions with a cluster that passes its own probe, but fails most of its applications, which work elsewhere.
+    def _clusters_failing_most_applications(self) -> set[str]:
+        """Clusters that pass their own probe, but fail most of their applications, which work elsewhere.
 
-        If a cluster has only one application, errors are the application's, and missing answers are the region's.
+        If a cluster has only one application, errors are the application's, and missing answers are the cluster's.
         """
         failing, hosted, silent = Counter[str](), Counter[str](), set[str]()
         for name, one in self._applications.items():
             if name not in self.everywhere and name not in self.overloaded:
                 suspended = {place["cluster"] for place in one["clusters"] if "suspension" in place}
                 failing.update(suspended.union(self.failing.get(name, ())))
-                hosted.update(suspended | self._remaining(one))
+                hosted.update(suspended | self._remaining[name])
                 silent.update(
                     place["cluster"]
                     for place in one["clusters"]
                     if "failure" in place and place["failure"]["cause"] in NETWORK_CAUSES
                 )
         return {
-            self._region_key(name)
+            name
             for name, count in failing.items()
             if count > hosted[name] / 2 and (count > 1 or name in silent)
         }
-
-
-def _is_voted_up(cluster: ClusterRow) -> bool:
-    votes = {
-        vote["vote"]
-        for one in cluster["signals"]
-        if one["signal"] == Signal.DATA_PLANE
-        for vote in one["votes"]
-    }
-    return Vote.UP in votes and Vote.DOWN not in votes
 
 
 def _first(keys: Iterable[str]) -> str:

@@ -1,15 +1,17 @@
-"""Builds the first line of `failover status`, such as "OUTAGE: region north is DOWN."
+"""Builds the first line of `failover status`: "OUTAGE: region north is DOWN. 2 of 5 applications fail. Failover is BLOCKED."
 
-The line names the regions that are lost or drained, and then the most urgent other condition (finding), which is the one with
-the lowest `Rank`.
+The lowest `Rank` of all conditions gives the first word. The sentence names the newest serious cause and the effect on clients.
 """
 
 from collections.abc import Sequence
 
-from failover.model.checks import ServiceState
+from failover.model.checks import FailureCause, ServiceState
 from failover.model.text import capitalised, counted, join_abbreviated
+from failover.status.attribution import failing_clusters
+from failover.status.causes import IncidentCause, causes_of
 from failover.status.condition import Condition, Rank
 from failover.status.document import Status
+from failover.status.kind import CausePart
 from failover.status.outages import reachable
 
 STATUS_WORDS = {
@@ -22,14 +24,6 @@ STATUS_WORDS = {
 }
 """The headline's first word for each rank. Every other rank gives WARNING."""
 MOVES_NAMED = 2
-WRITER_OUTAGE_CODES = (
-    "no-writer",
-    "writer-stranded",
-    "writer-unreachable",
-    "two-writers",
-    "writer-runs-twice",
-)
-"""Outages of a database or a single writer, which the headline names beside the loss of a region."""
 
 
 def headline_of(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
@@ -42,50 +36,55 @@ def headline_of(status: Status, conditions: Sequence[Condition]) -> tuple[str, s
     return word, sentence if drill in sentence else f"{sentence} {capitalised(drill)}."
 
 
+def effect_of(status: Status, causes: Sequence[IncidentCause]) -> str:
+    """Says whose clients fail, and whether failover is blocked: `2 of 5 applications fail. Failover is BLOCKED.`"""
+    running = [one for one in status["applications"] if not one.get("stopped")]
+    failing = [one for one in running if one.get("service") == ServiceState.FAILING or failing_clusters(one)]
+    if len(failing) == 1:
+        effect = f"Clients of {failing[0]['name']} fail"
+    elif failing:
+        effect = f"{len(failing)} of {len(running)} applications fail"
+    elif any(one.rank is Rank.OUTAGE and one.lead.kind.part is not CausePart.LOSS for one in causes) or any(
+        one.kind.part is CausePart.DATABASE and one.rank is Rank.OUTAGE
+        for cause in causes
+        for one in cause.symptoms
+    ):
+        effect = "Clients may be affected"
+    elif not _serving_counts(status)[0]:
+        effect = "The effect on clients is unknown"
+    else:
+        effect = capitalised(_describe_service(status))
+    if {row["cause"] for one in failing for row in one.get("failures", ())} == {FailureCause.OLD_ANSWERS}:
+        effect += " until cached DNS answers expire"
+    return f"{effect}. Failover is BLOCKED." if any(one.blocks_failover for one in causes) else f"{effect}."
+
+
 def _describe_worst(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
     ranked = sorted((one for one in conditions if one.rank is not Rank.NONE), key=lambda one: one.rank)
     rank = ranked[0].rank if ranked else Rank.NONE
-    word, moved = (
-        STATUS_WORDS.get(rank, "WARNING"),
-        _describe_moves([one for one in ranked if one.rank is Rank.MOVED]),
-    )
-    if rank is Rank.OUTAGE:
-        return (
-            word,
-            f"{_describe_outages([one for one in ranked if one.rank is rank])} {capitalised(moved)}".strip(),
-        )
-    unsteered = join_abbreviated(one.subject for one in conditions if one.code == "no-names")
-    serving, unverified = _serving_counts(status)
-    served = "clients are served" if serving else "no failure is known"
-    if unsteered:
-        served = f"the replicas of {unsteered} have moved, but the traffic is not managed by failover and must be moved separately"
-    served += unverified
-    well = f"{served}. {capitalised(moved)}" if moved else _describe_healthy(status)
+    word = STATUS_WORDS.get(rank, "WARNING")
+    if rank < Rank.PAUSED:
+        causes = causes_of(status, conditions)
+        serious = [one for one in causes if one.rank < Rank.PAUSED]
+        first = serious[0].summary if serious else ranked[0].summary
+        more = f" {counted(len(serious) - 1, 'more cause')} below." if serious[1:] else ""
+        return word, f"{first}. {effect_of(status, causes)}{more}"
+    moved = capitalised(_describe_moves([one for one in ranked if one.rank is Rank.MOVED]))
+    well = f"{_describe_service(status)}. {moved}" if moved else _describe_healthy(status)
     if word == "OK":
         return word, well
-    if rank is Rank.PAUSED and not moved:
-        return word, f"{ranked[0].summary}. {capitalised(well)}"
-    others = sum(Rank.JOURNAL <= one.rank <= Rank.REPLICAS for one in ranked) - 1
-    more = f" ({others} more below)" if others > 0 and rank >= Rank.JOURNAL else ""
-    worst = f"{ranked[0].summary}{more}."
-    return word, f"{moved} Also: {worst}" if moved else worst
+    return word, f"{ranked[0].summary}. {capitalised(well) if rank is Rank.PAUSED else moved}".strip()
 
 
-def _describe_outages(found: Sequence[Condition]) -> str:
-    losses = [one for one in found if one.code == "loss"]
-    if not losses:
-        return f"{found[0].summary}{f' ({len(found) - 1} more below)' if found[1:] else ''}."
-    first, names = losses[0], [one.summary.rpartition(" is ")[0] for one in losses]
-    if len(losses) == 1:
-        writer = "".join(f" {capitalised(one.summary)}." for one in found if one.code in WRITER_OUTAGE_CODES)
-        return f"{first.summary}. {first.doing}{writer}"
-    done = (
-        first.doing
-        if all(one.doing == first.doing for one in losses)
-        else f"{capitalised(names[0])}: {first.doing}"
-    )
-    more = f" and {len(losses) - 3} more" if len(losses) > 3 else ""
-    return f"{', '.join(names[:3])}{more} do not serve clients. {done}"
+def _describe_service(status: Status) -> str:
+    """The state of clients while none is known to fail."""
+    serving, unverified = _serving_counts(status)
+    moved = {name for move in status.get("moves", ()) for name in move["applications"]}
+    if unsteered := join_abbreviated(
+        one["name"] for one in status["applications"] if one["name"] in moved and not one["records"]
+    ):
+        return f"the replicas of {unsteered} have moved, but the traffic is not managed by failover and must be moved separately{unverified}"
+    return f"{'clients are served' if serving else 'no failure is known'}{unverified}"
 
 
 def _describe_moves(found: Sequence[Condition]) -> str:

@@ -1,5 +1,6 @@
 """An application is called served only with evidence, and failing clients page, in virtual time."""
 
+import re
 from dataclasses import replace
 from itertools import pairwise
 from typing import Any
@@ -86,13 +87,11 @@ def test_a_failure_in_one_cluster_pages_once_moves_nothing_and_ends_with_its_cau
         )
         fleet.paths.answers[SHOP, NORTH] = answer
         await fleet.clock.sleep(25)
-        assert seen(fleet) == (
-            "WARNING: clients of shop fail in north-1.",
-            "failing",
-            ["failing", "serving", "serving"],
-        )
+        said = r"(shop fails in north-1|requests to north-1 fail): .+\. Clients of shop fail\."
+        assert re.fullmatch(f"WARNING: {said}", seen(fleet)[0])
+        assert seen(fleet)[1:] == ("failing", ["failing", "serving", "serving"])
         assert await fleet.until(lambda: pages(fleet), seconds=55, step=1) >= 35
-        assert seen(fleet)[0] == "OUTAGE: clients of shop fail in north-1."
+        assert re.fullmatch(f"OUTAGE: {said}", seen(fleet)[0])
         await fleet.clock.sleep(200)
         assert (fleet.runs(), len(fleet.published())) == ([], 3)
         fleet.paths.answers.clear()

@@ -224,7 +224,7 @@ def test_a_command_is_offered_once_and_only_to_a_user_who_may_give_it() -> None:
         fleet.revive_cluster("north-1")
         await fleet.controller.command({**PERSON, "verb": "pause", "reason": "drill"})
         await fleet.until(lambda: FAILBACK in offered(fleet)[0], seconds=400, step=1)
-        assert first_line(fleet).startswith("PAUSED: region north was evacuated")
+        assert first_line(fleet).startswith("PAUSED: automation is paused")
         assert offered(fleet, user(Role.RESPONDER)) == (["failover resume", FAILBACK], [])
         assert offered(fleet, user(Role.VIEWER)) == (
             [],
