@@ -122,6 +122,7 @@ SLOWEST = (
     "cli/test_damaged_store.py",
     "cli/test_dns_discover.py",
     "cli/test_drills.py",
+    "cli/test_incident_report.py",
     "cli/test_simulate.py",
     "cli/test_store_backups.py",
     "dnszones/test_cloudflare_and_azure.py",

@@ -7,26 +7,30 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cache
+from math import inf
 from pathlib import Path
 from typing import Any
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
-from failover.dashboard import overview
+from failover.dashboard import incident_wording, overview
+from failover.dashboard.charts import traffic_chart, worst_first
 from failover.dashboard.drill_view import UNTIMED, bars_of, trend_of
+from failover.dashboard.incident_report import IncidentReport
 from failover.dashboard.run_view import RunView
 from failover.execution.drills import wording
 from failover.execution.drills.report import DrillReport, ObjectiveResult
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.text import capitalised, counted, join_abbreviated, one_line
+from failover.model.traffic_history import TrafficHistory
 from failover.model.user import User
 from failover.shipped import find_runbook
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.records import answers_of
 from failover.status.suggested_commands import tasks_of
-from failover.status.times import ago, is_current
+from failover.status.times import ago, is_current, seconds_of
 
 STATIC = Path(__file__).with_name("static")
 CLOCK = '<span id="clock"></span>'
@@ -35,6 +39,7 @@ _SENTENCE_ENDS = re.compile(r"(?<=[.;]) (?=(?:[^`]*`[^`]*`)*[^`]*$)")
 _COMMAND = re.compile(r"`(?:failover|kubectl) (?!status`)")
 _ASIDE = re.compile(r"( \(`(?:failover|kubectl) [^()]*\))")
 PROSE_MAX = 2000
+CHART_TAIL_S = 180.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -136,6 +141,19 @@ def _render_offline(template: str, **values: Any) -> str:
 def offline_report(run: RunView, objectives: Sequence[ObjectiveResult] = ()) -> str:
     """A run's report as one HTML file. `objectives`: the outage's impact on clients."""
     return _render_offline("run.html", run=run, at=None, promises=objectives)
+
+
+def incident_page(
+    made: IncidentReport, history: TrafficHistory, objectives: Sequence[ObjectiveResult] = ()
+) -> str:
+    """An incident's report as one HTML file. Its charts end soon after the last failure, even if a region stays lost for days."""
+    end = inf
+    if made.failed_until:
+        end = seconds_of(made.failed_until) + max(CHART_TAIL_S, made.estimated_failing_s or 0.0)
+    charts = filter(None, (traffic_chart(history, name, end=end) for name in worst_first(history)))
+    return _render_offline(
+        "incident.html", made=made, charts=list(charts), promises=objectives, words=incident_wording
+    )
 
 
 def drill_page(made: DrillReport) -> str:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from failover.execution.runs.fold import fold
+from failover.execution.runs.outcome import outcome_of
 from failover.execution.runs.story import RunStory
 from failover.lab.commands import LabCommand, write_page
 from failover.lab.database.truth import (
@@ -65,6 +66,7 @@ class Director:
         self._watch = AnswerWatch(lab)
         self._verdicts: dict[str, str] = {}
         self._worst: dict[str, str] = {}
+        self._was_healthy = False
         self._shown_entries = 0
         self._story = RunStory({one.address: one.name for one in lab.lab.clusters})
         self._journal: list[JournalEntry] = []
@@ -90,7 +92,7 @@ class Director:
         for item in (status or {}).get("clusters", []):
             name, verdict = item["name"], item["verdict"]
             if self._verdicts.get(name) != verdict:
-                if name in self._verdicts:
+                if self._fault_at is not None or self._was_healthy:
                     self.say(f"{name} is {verdict}: {VERDICT_MEANINGS[verdict]}")
                 self._verdicts[name] = verdict
                 if self._fault_at is not None:
@@ -163,6 +165,7 @@ class Director:
             return seen == count and ready and vantages and status["warm_up"] is None
 
         self._poll_until(healthy, HEALTHY_WITHIN_S, "every cluster HEALTHY, every vantage reporting")
+        self._was_healthy = True
         self.say(f"{count} clusters are healthy, seen from {len(self.lab.lab.vantages)} vantages")
 
     def _fault(self, argument: dict[str, Any]) -> None:
@@ -408,6 +411,7 @@ class Director:
                     "run_kind": run.plan.run_kind.value,
                     "domain": run.plan.domain.name,
                     "state": run.state.value,
+                    "outcome": outcome_of(run.plan, run).state.value,
                     "sentence": run.sentence,
                 }
                 for run in runs

@@ -103,7 +103,7 @@ def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) ->
             line(f"  reported recovery point: writes after {clock(database['safe_until'])} may be lost")
         line(f"  actual data loss: {describe_lost_writes(database)}")
     for run in found["runs"]:
-        line(f"  {run['run_kind']} of {run['domain']}: {run['state']}")
+        line(f"  {run['run_kind']} of {run['domain']}: {run['outcome']}")
     if page := found.get("drill_report"):
         line(f"  the drill's report: {page}")
     for sentence in found["violations"]:

@@ -2,6 +2,9 @@
 
 from typing import TypedDict
 
+INCIDENT_PREFIX = "inc-"
+"""Tells an incident's id from a run's."""
+
 
 class IncidentCauseRow(TypedDict):
     """A cause that an incident has or had. `key` is that of the `IncidentCause`; `until` is None while the cause lasts."""

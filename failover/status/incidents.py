@@ -14,7 +14,7 @@ from failover.status.causes import IncidentCause
 from failover.status.condition import Rank, Severity
 from failover.status.document import Status
 from failover.status.incident_ends import CALM_MIN_S, ClientFailure, with_end
-from failover.status.incident_rows import HurtApplicationRow, IncidentCauseRow, IncidentRow
+from failover.status.incident_rows import INCIDENT_PREFIX, HurtApplicationRow, IncidentCauseRow, IncidentRow
 from failover.status.times import seconds_of
 
 JOINS_WITHIN_S = 600.0
@@ -99,7 +99,7 @@ def _joins(cause: IncidentCause, row: IncidentRow, own: Sequence[IncidentCause],
 
 
 def _new_id(status: Status, taken: Mapping[str, IncidentRow]) -> str:
-    stamp = datetime.fromtimestamp(seconds_of(status["at"]), UTC).strftime("inc-%m%d-%H%M%S")
+    stamp = datetime.fromtimestamp(seconds_of(status["at"]), UTC).strftime(f"{INCIDENT_PREFIX}%m%d-%H%M%S")
     names = (f"{stamp}-{number}" if number > 1 else stamp for number in count(1))
     return next(name for name in names if name not in taken)
 

@@ -113,11 +113,15 @@ def test_a_region_dies_and_recovers(browser: Browser, tmp_path: Path) -> None:
         report.write_text(shop.failover("report", run, "-o", "html").stdout)
         errors.clear()
         page.goto(report.as_uri())
-        expect(page.locator("#timeline")).to_contain_text("approved by")
+        expect(page.locator("#timeline")).to_contain_text(" approves ")
         assert (errors, page.evaluate("getComputedStyle(document.querySelector('.grid')).display")) == (
             [],
             "grid",
         )
+        report.write_text(shop.failover("report", "-o", "html").stdout)
+        page.goto(report.as_uri())
+        expect(page.locator("#timeline")).to_contain_text(" approves ")
+        check_every_look(page, "incident")
         page.goto(f"{url}runbooks/region-lost.md")
         check_every_look(page, "runbook")
     finally:

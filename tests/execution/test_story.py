@@ -50,7 +50,7 @@ def test_an_evacuation_is_told_by_application_and_cluster() -> None:
     assert told(events()) == [
         "automation starts the evacuation of north",
         "shop: 6 replicas added in south-1, west-1",
-        "shop.example.test stops sending clients to north-1 at 1 of 2 name servers",
+        "shop.example.test stops sending clients to north-1; 1 of 2 name servers agree",
         "the evacuation of north ends: all steps done and read back",
     ]
 

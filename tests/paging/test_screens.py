@@ -226,7 +226,7 @@ def test_a_zone_that_refuses_changes_is_named_before_any_command() -> None:
         assert task.startswith("The change of shop.example.test in zone example-test failed: ")
         assert re.search(r"Fix the cause[^.]*:$", task)
         assert "The evacuation failed, and automation will try again." in reader.now
-        assert any(": the change of shop.example.test" in one for one in reader.reports())
+        assert any("! the change of shop.example.test" in one for one in reader.reports())
 
     play(story)
 

@@ -55,12 +55,13 @@ def drill_entries(place: Place) -> "list[JournalEntry]":
         return entries_in(reader, run=DRILLS)
 
 
-def _objective_results(place: Place, run: str) -> "tuple[ObjectiveResult, ...]":
-    """Compare the recovery from this run's outage with the objectives. Empty if it was not measured."""
+def objective_results_of(place: Place, runs: Iterable[str]) -> "tuple[ObjectiveResult, ...]":
+    """Compare the recovery from these runs' outages with the objectives. Empty if it was not measured."""
     from failover.execution.drills.report import incident_of, objective_results
 
-    found = incident_of(drill_entries(place), run)
-    return objective_results(found.recoveries, found.lags) if found is not None else ()
+    entries = drill_entries(place)
+    found = filter(None, (incident_of(entries, run) for run in runs))
+    return tuple(result for one in found for result in objective_results(one.recoveries, one.lags))
 
 
 def show_history(place: Place, limit: int, output: render.Format) -> None:
@@ -128,7 +129,7 @@ def show_report(place: Place, name: str, output: render.Format) -> None:
     entries = entries_about(place, name)
     run = find_run(entries, name)
     made = to_plain(report(run, *_report_entries(place, run, entries)))
-    objectives = _objective_results(place, run.id)
+    objectives = objective_results_of(place, [run.id])
     if not render.data(made | {"promises": to_plain(objectives)}, output):
         write_report(made, objectives, wide=output is render.Format.WIDE)
         if not run.state.final:
@@ -143,7 +144,7 @@ def write_report_page(place: Place, name: str) -> None:
     entries = entries_about(place, name)
     run = find_run(entries, name)
     view = run_view(run, *_report_entries(place, run, entries))
-    write_page(offline_report(view, _objective_results(place, run.id)), run.id)
+    write_page(offline_report(view, objective_results_of(place, [run.id])), run.id)
 
 
 def write_page(html: str, name: str) -> None:

@@ -88,26 +88,45 @@ def history(
     state: State = None,
     output: Output = render.Format.TABLE,
     limit: Annotated[int, typer.Option("--limit", "-n", min=1, max=1000)] = 20,
+    incidents: Annotated[bool, typer.Option("--incidents", help="List incidents instead of runs.")] = False,
 ) -> None:
-    """List past runs, the newest last."""
-    from failover.cli.actions.history import show_history
+    """List past runs or incidents, the newest last."""
+    if incidents:
+        from failover.cli.actions.incidents import show_incidents
 
-    show_history(place_of(state), limit, output)
+        show_incidents(place_of(state), limit, output)
+    else:
+        from failover.cli.actions.history import show_history
+
+        show_history(place_of(state), limit, output)
 
 
 @app.command(rich_help_panel=LOOK_PANEL)
 def report(
-    run: Annotated[str, typer.Argument(metavar="RUN", help="A run, or `last`.")],
+    run: Annotated[
+        str | None,
+        typer.Argument(
+            metavar="RUN",
+            help="A run, `last` for the last run, or an incident. By default, the latest incident.",
+        ),
+    ] = None,
     state: State = None,
     output: ReportOutput = ReportFormat.TABLE,
 ) -> None:
-    """Show a run's report: the duration of each phase, replicas, DNS records and timeline."""
-    from failover.cli.actions.history import show_report, write_report_page
+    """Report on an incident (who was hurt, causes, timeline) or on a run (phases, replicas, DNS records)."""
+    from failover.cli.actions import history, incidents
+    from failover.status.incident_rows import INCIDENT_PREFIX
 
-    if output is ReportFormat.HTML:
-        write_report_page(place_of(state), run)
+    place = place_of(state)
+    if run is None or run.startswith(INCIDENT_PREFIX):
+        if output is ReportFormat.HTML:
+            incidents.write_incident_page(place, run)
+        else:
+            incidents.show_incident_report(place, run, render.Format(output))
+    elif output is ReportFormat.HTML:
+        history.write_report_page(place, run)
     else:
-        show_report(place_of(state), run, render.Format(output))
+        history.show_report(place, run, render.Format(output))
 
 
 @audit_app.command("verify")

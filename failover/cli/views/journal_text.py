@@ -9,22 +9,13 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from failover.cli.views.object_names import object_name
+from failover.model.command_words import command_sentence
 from failover.model.drills import DRILLS
 from failover.model.records import PROXIED, label_of
 from failover.model.text import ToldErrors, join_abbreviated
 
 Row = dict[str, Any]
 """An entry as the store's reader gives it; `entry` is the event."""
-VERBS = {
-    "pause": "paused automation",
-    "resume": "resumed automation",
-    "ack": "released the hold-down of",
-    "cordon": "cordoned",
-    "uncordon": "uncordoned",
-    "policy-push": "pushed policy",
-    "app-push": "pushed",
-    "dns-release": "released the DNS name",
-}
 SUCCESS_RESULTS = ("applied", "unchanged")
 
 
@@ -250,9 +241,7 @@ def _describe_resolvers(row: Row, event: Row, step: Row) -> str:
 
 def _describe_user_command(row: Row, event: Row, step: Row) -> str:
     del row, step
-    verb = VERBS.get(event["verb"], event["verb"])
-    target = event["target"] or ("every domain" if event["verb"] == "ack" else "")
-    return f"{event['actor']} {verb}{f' {target}' if target else ''}{_reason_suffix(event['reason'])}"
+    return command_sentence(event["actor"], event["verb"], event["target"], event["reason"])
 
 
 def _describe_drill_start(row: Row, event: Row, step: Row) -> str:

@@ -171,7 +171,7 @@ def report(run: Run, entries: Sequence[JournalEntry], others: Sequence[JournalEn
             if part.left_out and all(one.application != part.application for one in outcome.missing)
         ),
         progress=changes_made(run),
-        story=_story(run, entries, suspended_at, outcome.state),
+        story=_story(run, entries, suspended_at, outcome.state if run.state is RunState.DONE else run.state),
         timeline=_timeline(run, entries, suspended_at),
     )
 

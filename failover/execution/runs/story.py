@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
+from failover.execution.runs.fold import AUTOMATION
 from failover.model.changes import EffectResult, RecordsChange
 from failover.model.database_steps import DatabaseStep, RestartStep
 from failover.model.ids import StepId
@@ -62,6 +63,7 @@ class RunStory:
     def __init__(self, cluster_at: Mapping[str, str], explained: Collection[str] = ()) -> None:
         self._cluster_at, self._explained = cluster_at, explained
         self._runs: dict[str, _RunSoFar] = {}
+        self._ready: dict[str, str] = {}
         self._errors = ToldErrors()
 
     def tell(self, entry: JournalEntry) -> list[str]:
@@ -80,6 +82,8 @@ class RunStory:
                 run.records[event.intent.step] = event.intent.change.change.changes
             case EffectRecorded() if event.result is EffectResult.APPLIED:
                 run.applied.add(event.step)
+                if isinstance(step := run.plan.by_id.get(event.step), ScaleStep):
+                    self._ready.pop(step.application, None)
             case EffectRecorded() if not event.result.landed and event.result is not EffectResult.CONFLICT:
                 verb = "was not confirmed" if event.result is EffectResult.UNKNOWN else "was not accepted"
                 return [self._error(run, event.step, verb, event.detail)]
@@ -108,7 +112,9 @@ class RunStory:
                     else ""
                 )
             case WaitReadyStep() if step.share == 100 and event.note:
-                return f"replicas of {step.application}: {event.note}"
+                told, self._ready[step.application] = self._ready.get(step.application), event.note
+                news = told != event.note or step.rollout
+                return f"replicas of {step.application}: {event.note}" if news else ""
             case ChangeRecordsStep():
                 changes = list(filter(None, map(self._record_change, run.records.get(step.id, ()))))
                 return f"{join_abbreviated(changes, 2)}{_verified(event.verification)}" if changes else ""
@@ -164,7 +170,7 @@ def _verified(verification: Verification | None) -> str:
     servers = [one for one in verification.servers if one.server != PROXIED] or verification.servers
     if len(servers) == 1 and servers[0].server.endswith(" API"):
         return f", says the {servers[0].server}"
-    return f" at {sum(one.matches for one in servers)} of {len(servers)} name servers"
+    return f"; {sum(one.matches for one in servers)} of {len(servers)} name servers agree"
 
 
 def _run_event(plan: Plan, event: object) -> str:
@@ -173,6 +179,9 @@ def _run_event(plan: Plan, event: object) -> str:
             verb = "starts" if event.approved else "asks for approval of"
             overrides = f", overriding {', '.join(plan.overrides)}" if plan.overrides else ""
             said, reason = f"{event.actor} {verb} {run_name(plan)}{overrides}", event.reason
+            if event.actor == AUTOMATION and plan.run_kind.about_addresses:
+                orders = (one.order for part in plan.applications for one in part.addresses)
+                reason = join_abbreviated(dict.fromkeys(one.sentence or one.reason for one in orders), 2)
         case RunApproved():
             said, reason = f"{event.actor} approves {run_name(plan)}", event.reason
         case RunWidened():

@@ -1,0 +1,81 @@
+"""Reads incidents for `history --incidents` and `report`."""
+
+from failover.cli import clock, exit_codes, render
+from failover.cli.actions.history import objective_results_of, write_page
+from failover.cli.directories import Place
+from failover.cli.exit_codes import Stop
+from failover.cli.suggestions import no_such
+from failover.cli.views.incidents import write_incident_report, write_incidents
+from failover.dashboard.incident_report import IncidentReport, incident_report
+from failover.model.codec import to_plain
+from failover.model.traffic_history import TrafficHistory
+from failover.status.document import Status
+from failover.status.incident_rows import IncidentRow
+from failover.store.incident_entries import incident_entries
+from failover.store.status_reading import status_in
+from failover.store.traffic_reading import incident_traffic
+
+LAST_RUN = "`failover report last` shows the last run"
+
+
+def show_incidents(place: Place, limit: int, output: render.Format) -> None:
+    """Print the latest incidents, newest last."""
+    with place.reader() as reader:
+        status = status_in(reader, clock.now())
+    rows = _incidents_in(status)[-limit:]
+    if render.data(rows, output):
+        return
+    if rows:
+        write_incidents(rows, status["at"], wide=output is render.Format.WIDE)
+    else:
+        render.print_message("no incident is recorded")
+
+
+def show_incident_report(place: Place, name: str | None, output: render.Format) -> None:
+    made, history = _read_report(place, name)
+    objectives = objective_results_of(place, [one.id for one in made.runs])
+    traffic = [
+        {"application": application, "cluster": cluster, "points": [one._asdict() for one in points]}
+        for (application, cluster), points in history.series.items()
+    ]
+    if not render.data(to_plain(made) | {"promises": to_plain(objectives), "traffic": traffic}, output):
+        write_incident_report(made, objectives, wide=output is render.Format.WIDE)
+
+
+def write_incident_page(place: Place, name: str | None) -> None:
+    from failover.dashboard.pages import incident_page
+
+    made, history = _read_report(place, name)
+    objectives = objective_results_of(place, [one.id for one in made.runs])
+    write_page(incident_page(made, history, objectives), made.incident)
+
+
+def _read_report(place: Place, name: str | None) -> tuple[IncidentReport, TrafficHistory]:
+    with place.reader() as reader:
+        status = status_in(reader, clock.now())
+        row = _find_incident(_incidents_in(status), name)
+        history = incident_traffic(reader, row)
+        return incident_report(row, status, history, incident_entries(reader, row)), history
+
+
+def _incidents_in(status: Status) -> list[IncidentRow]:
+    if "incidents" not in status:
+        raise Stop(exit_codes.ERROR, f"the controller's release records no incidents; {LAST_RUN}")
+    return status["incidents"]
+
+
+def _find_incident(rows: list[IncidentRow], name: str | None) -> IncidentRow:
+    """Without a name: the newest incident whose clients fail, or else the newest."""
+    if not rows:
+        raise Stop(exit_codes.USAGE, f"no incident is recorded; {LAST_RUN}")
+    if name is None:
+        if len(rows) > 1:
+            render.print_message("`failover history --incidents` lists the other incidents")
+        return max(reversed(rows), key=lambda one: one["hurts"])
+    known = {one["id"]: one for one in rows}
+    if name not in known:
+        raise Stop(
+            exit_codes.USAGE,
+            f"{no_such('incident', name, list(known))} (`failover history --incidents` lists them)",
+        )
+    return known[name]
