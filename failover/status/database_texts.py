@@ -4,15 +4,12 @@ from failover.status.database_rows import DatabaseRow, MemberRow
 
 
 def role_text(database: DatabaseRow, member: MemberRow) -> str:
+    role = "standby" if member["role"] == "copy" else member["role"]
     if member["deposed"]:
-        return f"old writer, {'WRITES' if member['role'] == 'writer' else member['role']}"
+        return f"old writer, {'WRITES' if role == 'writer' else role}"
     if member["cluster"] == database["writer"] and member["role"] != "writer":
-        return "writer, not verified" if database["writes"] is None else f"last writer, {member['role']}"
-    return (
-        "standby, not seen to replicate"
-        if member["role"] == "copy" and not member["follows"]
-        else member["role"]
-    )
+        return "writer, not verified" if database["writes"] is None else f"last writer, {role}"
+    return "standby, not seen to replicate" if role == "standby" and not member["follows"] else role
 
 
 def recovery_point_text(database: DatabaseRow, member: MemberRow, at: str) -> str:

@@ -133,7 +133,7 @@ def test_nothing_on_the_path_of_status_imports_an_sdk(tmp_path: Path) -> None:
         pytest.param(
             [
                 "cli.actions.history",
-                *(f"cli.views.{name}" for name in ("status_tables", "explain", "plan", "survivability")),
+                *(f"cli.views.{name}" for name in ("status", "explain", "plan", "survivability")),
             ],
             {"asyncio", "dns", "yaml", "failover.model.policy"},
             id="commands that ask a controller or read its store",

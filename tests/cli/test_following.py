@@ -99,7 +99,7 @@ def test_who_goes_away_is_told_that_the_run_goes_on_and_an_abort_that_was_asked_
     assert drain.returncode == 130, said
     assert f"run {run} continues" in said
     assert "south-1: deployment/shop/shop-000 replicas 2 -> 3" in said
-    assert "12 of 18 ready" in shop.failover("status").stdout
+    assert "12 of 18 ready" in shop.failover("status", "-o", "wide").stdout
     done = shop.failover("abort", run, "--reason", "changed my mind")
     assert done.returncode == 0, done.stderr
     assert "aborted by" in done.stderr
@@ -163,8 +163,10 @@ def test_a_controller_that_dies_ends_the_follow_and_the_run_goes_on_without_it(s
     assert done.returncode == 0, done.stderr
     assert "shop: 18 of 18 ready" in done.stderr
     assert "read back at 2 of 2 name servers" in done.stderr
-    told = " ".join(shop.failover("status").stdout.split())
-    assert re.search(r"shop auto \d+ s 18/18 [^/]*shop\.lab\.test\. A 127\.0\.1\.2, 127\.0\.1\.3 ", told)
+    told = " ".join(shop.failover("status", "-o", "wide").stdout.split())
+    assert re.search(
+        r"shop auto \d+ s 18/18 [^/]*shop\.lab\.test\. A [^/]*epoch \d+ 127\.0\.1\.2, 127\.0\.1\.3 ", told
+    )
 
 
 # -- who has to say yes ------------------------------------------------------------------------------------------------

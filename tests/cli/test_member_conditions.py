@@ -5,7 +5,7 @@ import re
 import pytest
 
 from failover.cli import render
-from failover.cli.views.status_tables import show
+from failover.cli.views.status import show
 from failover.status.condition import Condition
 from failover.status.conditions import conditions_of
 from failover.status.headline import headline_of
@@ -65,9 +65,9 @@ def test_the_screen_says_once_why_a_member_does_not_serve_and_only_json_has_grpc
     status = without_member(controller="stands by", api_error="")
     status["members"][2]["error"] = "getsockopt(SO_ERROR): Connection refused"
     status["clusters"][2]["serves"] = not region_lost
-    for wide in (False, True):
-        shown = "\n".join(screen(status, columns=400, rows=100, wide=wide))
-        assert (shown.count("refuses connections"), "getsockopt" in shown) == (1, False), shown
-        assert "etcd: north-1 follows, south-1 follows, west-1 unavailable" in shown
+    shown = "\n".join(screen(status, columns=400, wide=True))
+    assert (shown.count("refuses connections"), "getsockopt" in shown) == (1, False), shown
+    assert "etcd: north-1 follows, south-1 follows, west-1 unavailable" in shown
+    assert "getsockopt" not in "".join(screen(status))
     show(status, render.Format.JSON)
     assert "getsockopt" in capsys.readouterr().out

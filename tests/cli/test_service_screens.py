@@ -43,12 +43,12 @@ def explained(status: Row) -> str:
     return " ".join(page.getvalue().split())
 
 
-def test_the_table_names_the_clusters_that_differ_where_it_has_the_width() -> None:
-    lines = screen(failing(), columns=140)
+def test_the_table_names_the_clusters_that_differ() -> None:
+    lines = screen(failing(), wide=True)
     assert row_of("shop", lines).startswith("shop auto 6/6 failing south-1 failing; west-1 empty; 1 serving")
     assert row_of("ledger", lines).startswith("ledger auto 6/6 serving 3 serving ledger.lab.test.")
     narrow = screen(failing())
-    assert row_of("shop", narrow) == "shop 6/6 failing shop.lab.test. A 192.0.2.1, 192.0.2.2, 192.0.2.3"
+    assert row_of("shop", narrow) == "shop failing 6/6 ready FAILS ready"
     assert max(map(len, narrow)) <= 80
 
 
@@ -61,7 +61,7 @@ def test_a_low_screen_never_leaves_out_a_failing_application() -> None:
 
 
 def test_the_status_of_an_earlier_release_is_unverified() -> None:
-    assert "6/6 unverified shop.lab.test." in row_of("shop", screen(healthy_fleet(), columns=140))
+    assert "unverified 6/6" in row_of("shop", screen(healthy_fleet(), columns=140))
     assert f"unverified {REMEDY_LABEL} upgrading the controller" in explained(healthy_fleet())
 
 

@@ -20,7 +20,7 @@ from typing import Any
 import pytest
 
 from failover.cli import render
-from failover.cli.views.status_tables import show
+from failover.cli.views.status import show
 from failover.controller.clock import SystemClock
 from failover.status.condition import Condition, Shown
 from failover.status.conditions import conditions_of
@@ -197,7 +197,9 @@ def test_the_first_line_says_what_is_wrong_and_what_is_done_about_it(
     status: Row, first: str, command: str
 ) -> None:
     """In `first`, … stands for any words."""
-    shown = screen(status)
+    shown = screen(status, wide=True)
+    assert screen(status)[0].split()[0] == shown[0].split()[0]
+    assert not command or f"   {command}" in "\n".join(screen(status))
     pattern = ".*".join(map(re.escape, first.strip().split("…")))
     assert re.match(pattern, " ".join(" ".join(shown[:3]).split()))
     typed = [line.strip() for line in shown if line.startswith("    failover ")]
@@ -205,7 +207,7 @@ def test_the_first_line_says_what_is_wrong_and_what_is_done_about_it(
 
 
 def test_what_cannot_be_seen_is_one_task_for_each_kind() -> None:
-    shown = " ".join(" ".join(screen(blind(healthy_fleet(), "north-1", "west-1"), columns=200)).split())
+    shown = " ".join(" ".join(screen(blind(healthy_fleet(), "north-1", "west-1"), wide=True)).split())
     assert shown.count("401 Unauthorized") == 1
     assert "Also look at west-1. Mend what it names" in shown
 
@@ -245,7 +247,9 @@ def test_each_of_two_outages_is_told_with_its_own_rule() -> None:
         rate | {"about": "north/shop"},
         rate | {"about": "zone/lab-test", "code": "journal"},
     ]
-    assert re.search(r"Region north: [^.]*blocked by rule `rate`\.", screen(status, columns=200)[0])
+    assert re.search(
+        r"Region north: [^.]*blocked by rule `rate`\.", screen(status, columns=200, wide=True)[0]
+    )
     north, south, zone = tasks(status)
     assert north.commands == ("failover evacuate region/north",)
     assert south.commands == ("failover evacuate region/south --override regions-at-once",)
@@ -256,7 +260,7 @@ def test_a_journal_that_cannot_be_written_is_told_before_a_slow_cluster() -> Non
     status = healthy_fleet()
     status["clusters"][0]["verdict"] = "DEGRADED"
     status["leader"]["trouble"] = "disk I/O error"
-    assert screen(status)[0].startswith("WARNING: the journal cannot be written")
+    assert screen(status)[2].startswith("1. The journal cannot be written")
 
 
 def test_a_cluster_with_too_few_replicas_for_its_clients_is_named() -> None:
@@ -273,7 +277,7 @@ def test_a_cluster_with_too_few_replicas_for_its_clients_is_named() -> None:
 def test_an_alert_without_a_remedy_waits_for_nobody() -> None:
     status = blind(healthy_fleet(), "north-1")
     status["alerts"][0] |= {"remedy": "", "commands": []}
-    shown = "\n".join(screen(status, columns=200))
+    shown = "\n".join(screen(status, columns=200, wide=True))
     assert "WAITING FOR YOU" not in shown
     assert "! cluster north-1 has not been read" in shown
 
@@ -288,24 +292,15 @@ def test_it_fits_the_terminal(status: Row, first: str, command: str, columns: in
 
 
 def test_a_stale_status_repeats_what_was_known_with_its_age() -> None:
-    shown = " ".join(screen(leave(lose(healthy_fleet())), columns=200))
+    shown = " ".join(screen(leave(lose(healthy_fleet())), columns=200, wide=True))
     assert "3 min ago: OUTAGE: region south is DOWN." in shown
     assert "south-1 south DOWN 3 min 0/4" in " ".join(shown.split())
-
-
-def test_a_big_fleet_leaves_out_what_is_healthy_and_never_a_problem() -> None:
-    status = lose(healthy_fleet(tuple(f"region-{number}" for number in range(60))), "region-41")
-    shown = screen(status)
-    assert len(shown) < 24
-    assert any(line.startswith("region-41-1 ") for line in shown)
-    assert any("more without problems: `failover status -o wide`" in line for line in shown)
-    assert len(screen(status, wide=True)) > 60
 
 
 def test_colour_repeats_what_a_word_says() -> None:
     status = lose(healthy_fleet())
     plain, coloured = screen(status), screen(status, colours=True)
-    assert "\x1b[1;31mDOWN\x1b[0m" in " ".join(coloured)
+    assert "\x1b[1;31mOUTAGE: " in " ".join(coloured)
     assert "\x1b" not in "".join(plain)
     bare = "\n".join(coloured)
     for code in (*render.Colour, 0):
@@ -370,7 +365,7 @@ async def test_a_watch_redraws_in_place_and_leaves_the_last_status_on_the_screen
     assert "\x1b[2J" not in written, "clearing the whole screen before each status would flicker"
     assert written[entered:left].count("\x1b[HSTALE: ") >= 2
     last = written[left:].replace("\r\n", "\n")
-    assert "OUTAGE: region south is DOWN." in last
+    assert "region south is DOWN." in last
     assert "\x1b[1;31m" not in written
 
 

@@ -70,9 +70,12 @@ def test_a_dead_controllers_word_is_marked_and_a_plan_takes_no_lease(shop: Shop)
     assert "south-1: deployment/shop/shop-000 replicas 2 -> 3" in done.stderr
     assert "shop: 18 of 18 ready" in done.stderr
     assert answers(shop.lab, "shop") == AWAY
-    told = shop.failover("status")
+    told = shop.failover("status", "-o", "wide")
     assert re.search(r"replica [a-z ]*DNS records [a-z ]*newer", words(told.stdout))
-    assert re.search(r"shop auto \d+ s 18/18 [^/]*shop.lab.test. A 127.0.1.2, 127.0.1.3 ", words(told.stdout))
+    assert re.search(
+        r"shop auto \d+ s 18/18 [^/]*shop.lab.test. A [^/]*epoch \d+ 127.0.1.2, 127.0.1.3 ",
+        words(told.stdout),
+    )
     found = json.loads(shop.failover("status", "-o", "json").stdout)
     assert {item["name"]: item["verdict"] for item in found["clusters"]}["north-1"] == "DOWN"
 
@@ -82,7 +85,7 @@ def test_a_drain_without_a_controller_takes_the_source_away_at_the_end(shop: Sho
     done = shop.failover("drain", "region/north", "--yes")
     assert done.returncode == 0, done.stderr
     assert "north-1: deployment/shop/shop-000 replicas 2 -> 0" in done.stderr
-    told = words(shop.failover("status").stdout)
+    told = words(shop.failover("status", "-o", "wide").stdout)
     assert re.search(r"north-1 north HEALTHY \d+ s 0/0", told)
     assert "is back and runs" not in told
 
@@ -111,10 +114,10 @@ def test_what_people_say_needs_no_valid_policy(shop: Shop) -> None:
     assert "pause works without them" in done.stderr
     assert shop.failover("cordon", "region/north", "--reason", "look").returncode == 0
     assert shop.failover("cordon", "vantage/elsewhere").returncode == 0
-    told = words(shop.failover("status").stdout)
+    told = words(shop.failover("status", "-o", "wide").stdout)
     assert "PAUSED by" in told
     assert re.search(r"cordoned \(region/north\) by \S+: look", told)
-    assert re.search(r"elsewhere cordoned \(vantage/elsewhere\) by", told)
+    assert re.search(r"elsewhere outside [^(]*cordoned \(vantage/elsewhere\) by", told)
     assert shop.failover("uncordon", "region/north").returncode == 0
     assert shop.failover("uncordon", "region/north").returncode == 64
     assert shop.failover("cordon", "region/nrth").returncode == 64

@@ -8,7 +8,7 @@ from prometheus_client import CollectorRegistry
 from failover.cli import render
 from failover.cli.views.databases import show_databases
 from failover.cli.views.plan import show_plan
-from failover.cli.views.status_tables import show
+from failover.cli.views.status import show
 from failover.telemetry.state_gauges import StateGauges
 from tests.support.database_fleet import NORTH, SOUTH, DatabaseFleet, database_policy, play
 
@@ -30,7 +30,7 @@ def screens(fleet: DatabaseFleet) -> tuple[str, str]:
 
 def test_screens_name_the_writer_the_time_and_the_command() -> None:
     async def story(fleet: DatabaseFleet) -> None:
-        assert all("orders north-1 writer - - orders south-1 copy 12:00:" in one for one in screens(fleet))
+        assert all("orders north-1 writer - - orders south-1 standby 12:00:" in one for one in screens(fleet))
         show_plan(await fleet.ask("plan", "drain", "north"), render.Format.TABLE)
         fleet.kill(NORTH)
         await fleet.clock.sleep(30)

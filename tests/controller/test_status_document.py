@@ -10,7 +10,7 @@ from typing import Any
 from failover.cli import render
 from failover.cli.actions.status import healthy, without_volatile_fields
 from failover.cli.views import explain
-from failover.cli.views.status_tables import show
+from failover.cli.views.status import show
 from failover.controller.app import Controller
 from failover.execution.runs.external_changes import find_overwritten_scales
 from failover.lab.virtual import run_virtual
@@ -30,7 +30,7 @@ def told(controller: Controller) -> dict[str, Any]:
     return controller.status() | {"controller": "acting", "age_s": 0.0}
 
 
-def shown(controller: Controller, *, about: str = "", wide: bool = False) -> str:
+def shown(controller: Controller, *, about: str = "", wide: bool = True) -> str:
     with redirect_stdout(io.StringIO()) as out:
         if about:
             explain.explain(told(controller), about, render.Format.TABLE)
@@ -275,11 +275,11 @@ def test_a_zone_that_cannot_be_read_says_why_wherever_somebody_looks() -> None:
         zone = next(iter(fleet.zones.values()))
         zone.primary.stopped = True
         await fleet.until(lambda: "cannot be read" in shown(controller), seconds=60)
-        for text in (shown(controller), shown(controller, wide=True), shown(controller, about="shop")):
+        for text in (shown(controller), shown(controller, wide=False), shown(controller, about="shop")):
             assert "zone example-test cannot be read" in text
             assert "connection refused" in text
             assert "example-test: zone example-test:" not in text
-        assert "example-test NO - " in shown(controller, wide=True)
+        assert "example-test NO - " in shown(controller)
         assert not healthy(told(controller))
         await fleet.stop()
 
@@ -296,7 +296,7 @@ def test_what_runs_in_a_cluster_that_no_longer_serves_is_not_ready() -> None:
             world.ready_s = 20.0
         fleet.kill_cluster("north-1")
         await fleet.until(lambda: runs(fleet), seconds=40)
-        assert "0/6 (6 when last seen)" in shown(controller, wide=True)
+        assert "0/6 (6 when last seen)" in shown(controller)
         assert "shop auto 12/18" in shown(controller)
         assert "replicas: 0/6 (6 when last seen)" in shown(controller, about="north-1")
         assert "north-1 0/6 (6 when last seen) ready" in shown(controller, about="shop")

@@ -146,7 +146,7 @@ def follow_tutorial(reader: Reader, request: pytest.FixtureRequest) -> None:
     said = reader.follow("docs/tutorial.md", before=before, shows=shows)
     for word in (
         "OK: ",
-        "WAITING FOR YOU",
+        "   failover failback region/north",
         "PAUSED: ",
         "evacuation of region/north",
     ):  # which the pages explain

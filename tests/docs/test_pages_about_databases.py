@@ -44,7 +44,7 @@ def test_the_writer_moves_there_and_back(reader: Reader) -> None:
     reader.follow(
         "docs/guides/databases.md",
         before={"failover database switch": before_a_switch},
-        shows={"failover database status": "(?s)SAFE UNTIL.*north-1 +writer.*south-1 +copy"},
+        shows={"failover database status": "(?s)SAFE UNTIL.*north-1 +writer.*south-1 +standby"},
         ends={"failover survivability": LOOKS[""]},
     )
     assert writers == [(["north-1"], NORTH), (["south-1"], SOUTH)]

@@ -99,7 +99,7 @@ class Fleet:
         try:
             return until(what, find, every_s=3)
         except RigError as error:
-            status = self.laptop.attempt("failover status")
+            status = self.laptop.attempt("failover status -o wide")
             raise RigError(f"{error}\n{self.traffic(began)}\n{status.stdout}{status.stderr}") from None
 
     def wait_until_served(self, since: float, for_s: float) -> Traffic:

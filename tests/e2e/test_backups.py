@@ -66,7 +66,7 @@ def lose_the_controllers_volumes(user: Installation) -> None:
 
 def wait_until_status_says(user: Installation, phrase: str) -> None:
     def says() -> bool:
-        done = user.laptop.attempt("failover status")
+        done = user.laptop.attempt("failover status -o wide")
         return phrase in words(done.stdout + done.stderr)
 
     user.until(f"a status that says {phrase!r}", says)

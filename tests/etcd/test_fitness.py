@@ -99,7 +99,7 @@ def test_the_standby_is_named_beforehand(fleet: Fleet) -> None:
     fleet.shop.until(
         lambda seen: lacks(seen) == {"north": set(), "south": {"zone", "notifier"}, "west": set()}
     )
-    shown = fleet.says("status --exit-code", exits.UNHEALTHY)
+    shown = fleet.says("status -o wide --exit-code", exits.UNHEALTHY)
     assert shown.startswith("WARNING: controller south cannot use zone lab-test, notifier pager"), shown
     shown = fleet.says("validate --live", exits.ERROR)
     assert "lab-test: at controller south:" in shown, shown

@@ -158,7 +158,7 @@ def test_two_regions_are_lost_and_come_back(reader: Reader, pager: StandIns) -> 
         shop.until(lambda _: "left-by-detach" in pages(pager), 90)
         code, shown = reader.type(f"failover resume --state {lab.state_of('north')}")
         assert code == exits.ERROR, shown
-        assert "is detached from etcd" in " ".join(reader.type("failover status")[1].split())
+        assert "is detached from etcd" in " ".join(reader.type("failover status -o wide")[1].split())
         with open_reader(lab.state_of("north")) as behind:
             assert behind.tail(1)[0]["epoch"] < 10**6
         assert answers(lab, "shop") == (WEST,)

@@ -93,7 +93,7 @@ def test_a_snapshot_that_is_restored_under_them_keeps_controllers_from_leading(s
     before = heads()
     restart_members(keep="newest", take="snapshot")
     for region in lab.lab.regions:
-        arguments = ("status", "--state", str(lab.state_of(region)))
+        arguments = ("status", "-o", "wide", "--state", str(lab.state_of(region)))
         shop.until(
             lambda _, words=arguments: "was restored" in " ".join(shop.failover(*words).stdout.split()), 60
         )

@@ -47,7 +47,7 @@ class Installation:
         try:
             until(what, holds, seconds, every_s=2)
         except RigError as error:
-            status = self.laptop.attempt("failover status")
+            status = self.laptop.attempt("failover status -o wide")
             raise AssertionError(f"{error}\n{status.stdout}{status.stderr}{self.logs()}") from None
 
     def logs(self) -> str:
@@ -68,8 +68,8 @@ class Installation:
         return self.laptop.read_json("failover status -o json")
 
     def headline(self) -> str:
-        """The sentence with which `failover status` begins, or "" while no controller answers."""
-        return words(self.laptop.attempt("failover status").stdout.partition("\nfleet prod")[0])
+        """The sentence with which `failover status -o wide` begins, or "" while no controller answers."""
+        return words(self.laptop.attempt("failover status -o wide").stdout.partition("\nfleet prod")[0])
 
     def leader(self) -> str:
         """The region of the controller that leads."""

@@ -274,7 +274,9 @@ def test_the_leaders_cluster_is_lost_and_replaced(fleet: Installation) -> None:
     unready = f"kubectl --context {lost} -n failover wait --for condition=Ready=false pod/failover-etcd-0"
     fleet.until("a member that is not ready", lambda: fleet.laptop.attempt(unready).returncode == 0)
     advice = f"install --replace {lost}"
-    fleet.until(f"`{advice}` in the status", lambda: advice in words(fleet.laptop.type("failover status")))
+    fleet.until(
+        f"`{advice}` in the status", lambda: advice in words(fleet.laptop.type("failover status -o wide"))
+    )
     fleet.type(f"failover {advice} --yes")
     wait_for_three_members(fleet)
     returned = f"OK: clients are served. Region {lost} .* waits for its failback"

@@ -131,7 +131,9 @@ def test_no_controller_restarts_while_a_loss_is_unanswered(fleet: Installation) 
     fleet.type("failover pause --reason 'the loss stays unanswered'")
     for port in INGRESS_PORTS:
         east.block(port)
-    fleet.until("the verdict on east", lambda: "DATA_PLANE_DOWN" in fleet.laptop.type("failover status"))
+    fleet.until(
+        "the verdict on east", lambda: "DATA_PLANE_DOWN" in fleet.laptop.type("failover status -o wide")
+    )
     assert "`--override outage`" in fleet.type("failover install --renew --yes", exits.REFUSED)
     assert "Overriding the rule outage" in fleet.type(
         "failover install --renew --override outage", exits.USAGE

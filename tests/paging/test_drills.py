@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from failover.cli import render
-from failover.cli.views import status_tables, survivability
+from failover.cli.views import survivability
+from failover.cli.views.status import show
 from failover.dashboard.pages import overview_page
 from failover.execution.drills.selection import first_entry_for
 from failover.lab.virtual import run_virtual
@@ -112,7 +113,7 @@ def test_a_drill_is_shown_told_once_across_leaders_and_never_pages(
         assert (drill["last"]["outcome"], drill["next_domain"]) == ("passed", "region/south")
         assert "-15T09:00" in drill["next"]
         assert conditions(fleet) == {}
-        status_tables.show({**status, "controller": "acting"}, render.Format.WIDE)
+        show({**status, "controller": "acting"}, render.Format.WIDE)
         for text in (
             capsys.readouterr().out,
             overview_page(status, None, fleet.clock.now().wall.timestamp()).html,

@@ -9,8 +9,8 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from failover.cli import render
-from failover.cli.views import status_tables
 from failover.cli.views.explain import explain
+from failover.cli.views.status import show
 from failover.dashboard.pages import overview_page
 from failover.dashboard.run_view import run_view
 from failover.execution.guards.rules import refuse
@@ -103,7 +103,7 @@ def test_a_short_suspension_is_shown_everywhere_and_pages_nobody(capsys: pytest.
         assert (outage.in_dns(), status["differences"]) == (["north", "south"], [])
         assert alerts_of(status).keys() == {f"suspended/{WEST}/warn"}
         told = f"({outage.world.policy.fleet.cluster(WEST).ipv4[0]} in shop.example.test) was suspended at"
-        status_tables.show(status, render.Format.WIDE)
+        show(status, render.Format.WIDE)
         explain(status, "shop", render.Format.WIDE)
         explain(status, "west", render.Format.WIDE)
         text = " ".join(capsys.readouterr().out.split())

@@ -63,7 +63,7 @@ def test_a_rename_is_refused_and_a_dropped_name_is_watched_until_its_release(
     assert "application ledger is no longer protected" in admin.run("policy push", exits.USAGE)
     admin.run("policy push --yes")
     shop.until(lambda seen: [one["code"] for one in seen["differences"]] == ["name-dropped"])
-    assert "failover dns release ledger.lab.test" in viewer.run("status")
+    assert "failover dns release ledger.lab.test" in viewer.run("status -o wide")
 
     assert "needs the role admin" in viewer.run("dns release ledger.lab.test", exits.REFUSED)
     assert "still-listed" in admin.run("dns release shop.lab.test", exits.REFUSED)
@@ -74,4 +74,4 @@ def test_a_rename_is_refused_and_a_dropped_name_is_watched_until_its_release(
     shop.until(lambda seen: seen["leader"]["epoch"] > 2 and seen["zones"][0]["readable"])
     assert "nothing to release" in admin.run("dns release ledger.lab.test")
     assert "released the DNS name lab-test/ledger.lab.test./A: handed over" in viewer.run("audit show")
-    assert ("ledger.lab.test" in viewer.run("status"), answers(shop.lab, "ledger")) == (False, before)
+    assert ("ledger.lab.test" in viewer.run("status -o wide"), answers(shop.lab, "ledger")) == (False, before)

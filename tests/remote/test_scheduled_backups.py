@@ -69,7 +69,7 @@ def test_a_failure_is_shown_until_the_next_success(shop: Shop, tmp_path: Path) -
     (tmp_path / "file").touch()
     assert job(shop, tmp_path / "file") == 1
     shop.until(lambda status: codes(status) == ["backup-failed"])
-    assert "cannot be written" in " ".join(shop.failover("status").stdout.split())
+    assert "cannot be written" in " ".join(shop.failover("status", "-o", "wide").stdout.split())
     assert job(shop, tmp_path, FAILOVER_TLS_SERVER_NAME="another.test") == 1
     assert job(shop, tmp_path) == 0
     assert [verified_head(one) > 0 for one in backups_in(tmp_path)] == [True]

@@ -32,7 +32,7 @@ def test_the_printed_lines_end_the_warning(shop: Shop, tmp_path: Path) -> None: 
     for cluster in shop.lab.lab.clusters:
         asyncio.run(rename_ledger(shop.lab.folder / "kubeconfig.yaml", cluster.name))
     shop.until(lambda status: any(one["code"] == "workload-missing" for one in status["differences"]))
-    assert "failover policy suggest" in viewer.run("status --exit-code", exits.UNHEALTHY)
+    assert "failover policy suggest" in viewer.run("status -o wide --exit-code", exits.UNHEALTHY)
 
     (row,) = json.loads(viewer.run("policy suggest -a ledger -o json"))["applications"]
     changes = [(one["change"], one["workload"], one["new_name"]) for one in row["changes"]]

@@ -78,14 +78,14 @@ def _redraw(place: Place, output: render.Format) -> None:
 
 def _render_status(place: Place, found: Status, output: render.Format) -> str:
     """Render the status for the current screen size."""
-    from failover.cli.views.status_tables import show
+    from failover.cli.views.status import show
 
     with explain_status_errors(), redirect_stdout(render.TextPage(render.screen())) as page:
-        show(found, output, _authenticated_user(place))
+        show(found, output, authenticated_user(place))
     return page.collected()
 
 
-def _authenticated_user(place: Place) -> User | None:
+def authenticated_user(place: Place) -> User | None:
     """Return the authenticated user, or None on a controller's machine, where no role applies."""
     if place.remote is None:
         return None

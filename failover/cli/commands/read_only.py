@@ -49,13 +49,14 @@ def explain(
     output: Output = render.Format.TABLE,
 ) -> None:
     """Explain the health of a domain or an application: every vote, the rules, and what would change the verdict."""
-    from failover.cli.actions.status import read_status
+    from failover.cli.actions.status import authenticated_user, read_status
     from failover.cli.views.explain import explain as write
     from failover.store.status_reading import explain_status_errors
 
-    found = read_status(place_of(state))
+    place = place_of(state)
+    found = read_status(place)
     with explain_status_errors():
-        write(found, name, output)
+        write(found, name, output, authenticated_user(place))
 
 
 @app.command(rich_help_panel=LOOK_PANEL)

@@ -1,16 +1,21 @@
 """`failover explain DOMAIN|APPLICATION`: shows the votes, rules and runs behind a domain's or application's status."""
 
+from dataclasses import replace
 from typing import Any
 
 from failover.cli import clock, exit_codes, render
 from failover.cli.exit_codes import Stop
 from failover.cli.views.ages import age, with_age
 from failover.cli.views.journal_text import overriding, workload
+from failover.cli.views.status_entries import cause_entries
 from failover.cli.views.status_tables import cordons_of, replicas, stale_warning, verdict_word
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
 from failover.model.text import without_name
+from failover.model.user import User
+from failover.status.causes import causes_of
 from failover.status.condition import Shown
+from failover.status.conditions import conditions_of
 from failover.status.document import ApplicationRow, ClusterRow, PlaceRow, RefusalRow, Status
 from failover.status.of_automation import paused_by
 from failover.status.of_fleet import zone_conditions
@@ -29,7 +34,7 @@ Row = dict[str, Any]
 SIGNALS = {"D": "data plane", "C": "control plane"}
 
 
-def explain(status: Status, name: str, output: render.Format) -> None:
+def explain(status: Status, name: str, output: render.Format, user: User | None = None) -> None:
     """Write the explanation of a domain, or of an application. Raises Stop for a name that is neither."""
     name = _without_cluster(status, name)
     bare = name.split("/", 1)[-1]
@@ -83,6 +88,27 @@ def explain(status: Status, name: str, output: render.Format) -> None:
         render.paragraph(sentence)
     for sentence in found["holding_back"]:
         render.paragraph(f"Automation is currently blocked: {sentence}")
+    _show_causes(status, clusters, applications, user)
+
+
+def _show_causes(
+    status: Status, clusters: list[ClusterRow], applications: list[ApplicationRow], user: User | None
+) -> None:
+    """End with the causes that concern these clusters or applications, uncut and numbered as in `status`."""
+    here = {f"failover explain {one['name']}" for one in applications or clusters}
+    causes = [
+        replace(one, command="") if one.command in here else one
+        for one in causes_of(status, conditions_of(status, clock.now()))
+    ]
+    for cause, entry in zip(causes, cause_entries(status, causes, user), strict=True):
+        if (
+            any(one["name"] in cause.clusters for one in clusters)
+            or any(one["name"] in cause.applications for one in applications)
+            or (cause.blocks_failover and not cause.clusters and not (applications and cause.applications))
+        ):
+            render.line()
+            for text in entry.lines(render.screen()):
+                render.line(text)
 
 
 def _without_cluster(status: Status, name: str) -> str:

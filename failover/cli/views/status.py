@@ -1,0 +1,126 @@
+"""Lays out `failover status` on one screen: the effect on clients, the causes, the affected applications, a count of the rest."""
+
+from collections.abc import Sequence
+
+from failover.cli import clock, render
+from failover.cli.render import Colour, Coloured
+from failover.cli.views.ages import age
+from failover.cli.views.status_applications import affected_applications, application_lines
+from failover.cli.views.status_entries import ScreenEntry, activity_entries, cause_entries, wrap_text
+from failover.cli.views.status_tables import headline_colour, show_wide
+from failover.model.text import counted, one_line
+from failover.model.user import User
+from failover.status.causes import IncidentCause, causes_of
+from failover.status.condition import Condition, Rank, Shown
+from failover.status.conditions import conditions_of
+from failover.status.document import Status
+from failover.status.headline import effect_of, headline_of
+from failover.status.times import is_current, seconds_of
+
+NOTES_SHOWN = 3
+TABLE_ROWS_MIN, TABLE_ROWS_MAX = 2, 8
+TEXT_LINES_MAX = 6
+LEADER_WIDTH = 30
+
+
+def show(status: Status, output: render.Format, user: User | None = None) -> None:
+    """Write the status. `user`: the authenticated user, if any, whose role decides which commands are offered."""
+    if render.data(status, output):
+        return
+    if output is render.Format.WIDE:
+        show_wide(status, user)
+        return
+    for text in _screen_lines(status, user, render.screen()):
+        render.line(text)
+
+
+def _screen_lines(status: Status, user: User | None, screen: render.Screen) -> list[str]:
+    conditions = conditions_of(status, clock.now())
+    causes = causes_of(status, conditions)
+    top = [
+        render.paint(line, text.colour, screen)
+        for text in _headlines(status, conditions, causes)
+        for line in wrap_text(text, screen.columns)
+    ]
+    entries = cause_entries(status, causes, user)
+    offered = {one.command for one in entries}
+    entries += (one for one in activity_entries(status, conditions, user) if one.command not in offered)
+    told = {one.condition for one in entries}
+    notes = [one for one in conditions if one.shown is not Shown.NOWHERE and one not in told]
+    if not causes:
+        entries += [ScreenEntry(mark="!", text=one.sentence) for one in notes[:NOTES_SHOWN]]
+        notes = notes[NOTES_SHOWN:]
+    fleet = wrap_text(_fleet_line(status), screen.columns, lines_max=1)
+    # Three empty lines, the table's headings, the last line and the shell's prompt.
+    room = None if screen.rows is None else screen.rows - len(top) - len(fleet) - 6
+    blocks = _fit(entries, screen, None if room is None else room - TABLE_ROWS_MIN)
+    body = [line for block in blocks for line in block]
+    table, listed = application_lines(
+        status,
+        affected_applications(status, causes) or status["applications"],
+        causes[: len(blocks)],
+        screen,
+        rows_max=TABLE_ROWS_MAX if room is None else max(1, min(TABLE_ROWS_MAX, room - len(body))),
+    )
+    rest = {
+        "cause": len(causes[len(blocks) :]),
+        "application": len(status["applications"]) - listed,
+        "note": len(notes) + len(entries[max(len(blocks), len(causes)) :]),
+    }
+    counts = ", ".join(counted(number, f"more {noun}") for noun, number in rest.items() if number)
+    last = f"{counts or 'Details'}: failover status -o wide"
+    return [*(line for part in (top, body, table) if part for line in (*part, "")), *fleet, last]
+
+
+def _fit(entries: Sequence[ScreenEntry], screen: render.Screen, room: int | None) -> list[list[str]]:
+    """The lines of each entry that fits. Texts shrink before an entry is left out, and the least urgent yields first."""
+    if room is None:
+        return [one.lines(screen) for one in entries]
+    blocks: list[list[str]] = []
+    for one in entries:
+        block = one.lines(screen, 1 if blocks else 2)
+        if blocks and len(block) > room:
+            break
+        blocks.append(block)
+        room -= len(block)
+    for lines_max in range(2, TEXT_LINES_MAX + 1):
+        for at, block in enumerate(blocks):
+            longer = entries[at].lines(screen, lines_max)
+            if len(longer) - len(block) <= room:
+                room -= len(longer) - len(block)
+                blocks[at] = longer
+    return blocks
+
+
+def _headlines(
+    status: Status, conditions: Sequence[Condition], causes: Sequence[IncidentCause]
+) -> list[Coloured]:
+    word, sentence = headline_of(status, conditions)
+    if any(one.rank is not Rank.NONE for one in conditions):
+        sentence = effect_of(status, causes)
+    if not is_current(status):
+        old = age(status["at"])
+        return [
+            Coloured(f"STALE: this status is {old} old. What clients get now is unknown.", Colour.RED),
+            Coloured(f"Last known: {word}: {sentence}", Colour.YELLOW),
+        ]
+    if began := _failing_since(status):
+        sentence += f" Began {age(began)} ago."
+    return [Coloured(f"{word}: {sentence}", headline_colour(word, conditions))]
+
+
+def _failing_since(status: Status) -> str | None:
+    """The start of the oldest incident that hurts clients. Failures stand in where the leader has recorded no incident."""
+    starts = [one["failed_from"] or one["began_at"] for one in status.get("incidents", ()) if one["hurts"]]
+    failures = (one["since"] for row in status["applications"] for one in row.get("failures", ()))
+    return min(starts or failures, key=seconds_of, default=None)
+
+
+def _fleet_line(status: Status) -> str:
+    holder = status["leader"].get("holder") or "unknown"
+    name = next((one["vantage"] for one in status.get("controllers", ()) if one["holder"] == holder), "")
+    leader = one_line(name or holder, LEADER_WIDTH)
+    if not is_current(status):
+        return f"Fleet {status['fleet']}, last leader {leader}."
+    reporting = sum(one["state"] == "ok" for one in status["vantages"])
+    return f"Fleet {status['fleet']}, leader {leader}. Vantages: {reporting} of {len(status['vantages'])} report."
