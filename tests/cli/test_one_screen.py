@@ -58,6 +58,7 @@ def test_a_hundred_clusters_with_long_names_and_all_that_is_left_out_is_counted(
     commands = re.findall(rf"\n failover evacuate region/{LONG}\d+(?: --override \S+)*\n", shown)
     more = {noun: int(count) for count, noun in re.findall(r"(\d+) more (\w+?)s?\b", shown.splitlines()[-1])}
     assert len(commands) >= 5
+    assert re.search(rf"billing-0 failing .*DOWN, in DNS: \S+-0-1 \+{lost - 1}", shown)
     assert len(commands) + more.get("cause", 0) == lost
     assert shown.count(" failing ") + more["application"] == 40
     assert fitted(leave(paused(status))).startswith("STALE: ")

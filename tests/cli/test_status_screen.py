@@ -103,22 +103,22 @@ STORIES = [
     pytest.param(
         lose(lose(healthy_fleet(), "north"))
         | {"freeze": {"sentence": "2 regions look wrong", "regions": [], "since": at()}},
-        "OUTAGE: region north, region south do not serve clients. Automation is frozen,",
+        "OUTAGE: 1. … is DOWN. Automation is frozen, … 2. … is DOWN.",
         "failover evacuate region/north",
         id="two regions died",
     ),
     pytest.param(healthy_fleet(), "OK: all 3 clusters are healthy", "", id="all is well"),
     pytest.param(
         lose(healthy_fleet(), confirmed=False),
-        "OUTAGE: region south is DOWN. Nothing is moved … confirmed. … `failover evacuate region/south`",
-        "",
+        "OUTAGE: region south is DOWN. Nothing is moved … confirmed.",
+        "failover evacuate region/south",
         id="a region just died",
     ),
     pytest.param(
         lose(healthy_fleet(), confirmed=False)
         | {"preparations": [{"domain": "region/south", "replicas": 4, "ready": 0}]},
-        "OUTAGE: region south is DOWN. Nothing is moved … confirmed; 4 … prepared … `failover evacuate region/south`",
-        "",
+        "OUTAGE: region south is DOWN. Nothing is moved … confirmed; 4 … prepared",
+        "failover evacuate region/south",
         id="replacements start before a loss is confirmed",
     ),
     pytest.param(
@@ -129,7 +129,7 @@ STORIES = [
     ),
     pytest.param(
         serving(run(lose(healthy_fleet()), "done")),
-        "OK: clients are served. Region south is DOWN and was evacuated",
+        "OK: Clients are served. 1. region south is DOWN and was evacuated",
         "",
         id="moved away",
     ),
@@ -141,13 +141,13 @@ STORIES = [
     ),
     pytest.param(
         run(lose(healthy_fleet()), "awaiting-approval"),
-        "OUTAGE: region south is DOWN. The evacuation waits for your approval.",
+        "OUTAGE: region south is DOWN. The evacuation … waits for approval; `failover plan --run",
         f"failover approve {RUN}",
         id="waits for approval",
     ),
     pytest.param(
         run(lose(healthy_fleet()), "halted"),
-        "OUTAGE: region south is DOWN. The evacuation is halted and waits for you.",
+        "OUTAGE: region south is DOWN. The evacuation … is halted: automation is frozen.",
         f"failover resume-run {RUN}",
         id="halted",
     ),
@@ -163,7 +163,7 @@ STORIES = [
         "failover evacuate region/south",
         id="lost while paused",
     ),
-    pytest.param(paused(healthy_fleet()), "PAUSED: automation is paused", "failover resume", id="paused"),
+    pytest.param(paused(healthy_fleet()), "PAUSED: by ada@desk", "failover resume", id="paused"),
     pytest.param(
         returned(run(healthy_fleet(), "done")),
         "OK: all 3 clusters are healthy",
@@ -179,7 +179,7 @@ STORIES = [
     pytest.param(flapping(healthy_fleet()), "WARNING: south-1 fails again and again.", "", id="one flaps"),
     pytest.param(
         blind(healthy_fleet(), "north-1", "west-1"),
-        "WARNING: cluster north-1 cannot be read, … no new replicas (1 more below).",
+        "WARNING: north-1 has not been read … west-1",
         "failover validate --live",
         id="credentials revoked",
     ),
@@ -193,17 +193,17 @@ STORIES = [
 
 
 @pytest.mark.parametrize(("status", "first", "command"), STORIES)
-def test_the_first_line_says_what_is_wrong_and_what_is_done_about_it(
+def test_the_screen_says_what_is_wrong_and_what_is_done_about_it(
     status: Row, first: str, command: str
 ) -> None:
     """In `first`, … stands for any words."""
-    shown = screen(status, wide=True)
-    assert screen(status)[0].split()[0] == shown[0].split()[0]
-    assert not command or f"   {command}" in "\n".join(screen(status))
-    pattern = ".*".join(map(re.escape, first.strip().split("…")))
-    assert re.match(pattern, " ".join(" ".join(shown[:3]).split()))
-    typed = [line.strip() for line in shown if line.startswith("    failover ")]
-    assert (command in typed) if command else not typed
+    shown = screen(status)
+    word, _, story = first.partition(" ")
+    assert shown[0].startswith(word)
+    assert re.search(".*".join(map(re.escape, story.split("…"))), " ".join(" ".join(shown).split())), shown
+    typed = [line.strip() for line in shown if line.startswith("   failover ")]
+    assert command in typed if command else all(one.split()[1] in ("runbook", "explain") for one in typed)
+    assert command in " ".join(screen(status, columns=400, wide=True))
 
 
 def test_what_cannot_be_seen_is_one_task_for_each_kind() -> None:
@@ -247,9 +247,7 @@ def test_each_of_two_outages_is_told_with_its_own_rule() -> None:
         rate | {"about": "north/shop"},
         rate | {"about": "zone/lab-test", "code": "journal"},
     ]
-    assert re.search(
-        r"Region north: [^.]*blocked by rule `rate`\.", screen(status, columns=200, wide=True)[0]
-    )
+    assert re.search(r"north is DOWN\. [^.]*blocked by rule `rate`\.", " ".join(screen(status, columns=200)))
     north, south, zone = tasks(status)
     assert north.commands == ("failover evacuate region/north",)
     assert south.commands == ("failover evacuate region/south --override regions-at-once",)

@@ -35,7 +35,7 @@ def test_screens_name_the_writer_the_time_and_the_command() -> None:
         fleet.kill(NORTH)
         await fleet.clock.sleep(30)
         status, database = screens(fleet)
-        assert "Database orders has no writer." in status.partition("fleet test")[0]
+        assert "database orders has no writer." in status.partition("fleet test")[0]
         assert (
             "failover database promote orders --to south-1 --accept-loss"
             in status.partition("WAITING FOR YOU")[2]

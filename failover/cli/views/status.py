@@ -52,15 +52,15 @@ def _screen_lines(status: Status, user: User | None, screen: render.Screen) -> l
         notes = notes[NOTES_SHOWN:]
     fleet = wrap_text(_fleet_line(status), screen.columns, lines_max=1)
     # Three empty lines, the table's headings, the last line and the shell's prompt.
-    room = None if screen.rows is None else screen.rows - len(top) - len(fleet) - 6
-    blocks = _fit(entries, screen, None if room is None else room - TABLE_ROWS_MIN)
+    spare = None if screen.rows is None else screen.rows - len(top) - len(fleet) - 6
+    blocks = _fit(entries, screen, None if spare is None else spare - TABLE_ROWS_MIN)
     body = [line for block in blocks for line in block]
     table, listed = application_lines(
         status,
         affected_applications(status, causes) or status["applications"],
         causes[: len(blocks)],
         screen,
-        rows_max=TABLE_ROWS_MAX if room is None else max(1, min(TABLE_ROWS_MAX, room - len(body))),
+        rows_max=TABLE_ROWS_MAX if spare is None else max(1, min(TABLE_ROWS_MAX, spare - len(body))),
     )
     rest = {
         "cause": len(causes[len(blocks) :]),
@@ -72,22 +72,22 @@ def _screen_lines(status: Status, user: User | None, screen: render.Screen) -> l
     return [*(line for part in (top, body, table) if part for line in (*part, "")), *fleet, last]
 
 
-def _fit(entries: Sequence[ScreenEntry], screen: render.Screen, room: int | None) -> list[list[str]]:
+def _fit(entries: Sequence[ScreenEntry], screen: render.Screen, spare: int | None) -> list[list[str]]:
     """The lines of each entry that fits. Texts shrink before an entry is left out, and the least urgent yields first."""
-    if room is None:
+    if spare is None:
         return [one.lines(screen) for one in entries]
     blocks: list[list[str]] = []
     for one in entries:
         block = one.lines(screen, 1 if blocks else 2)
-        if blocks and len(block) > room:
+        if blocks and len(block) > spare:
             break
         blocks.append(block)
-        room -= len(block)
+        spare -= len(block)
     for lines_max in range(2, TEXT_LINES_MAX + 1):
         for at, block in enumerate(blocks):
             longer = entries[at].lines(screen, lines_max)
-            if len(longer) - len(block) <= room:
-                room -= len(longer) - len(block)
+            if len(longer) - len(block) <= spare:
+                spare -= len(longer) - len(block)
                 blocks[at] = longer
     return blocks
 

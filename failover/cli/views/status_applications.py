@@ -8,7 +8,6 @@ from failover.cli import render
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.status_tables import UNKNOWN_PART, service_word
 from failover.model.checks import ServiceState
-from failover.model.text import one_line
 from failover.status.causes import IncidentCause
 from failover.status.document import ApplicationRow, PlaceRow, Status
 from failover.status.outages import MOVED, NOT_SERVING, UNFINISHED_STATES
@@ -17,7 +16,7 @@ from failover.status.suspension_rows import SuspensionState
 from failover.status.times import is_current
 
 UNFOLDED_MAX = 5
-NAMES_WIDTH = 22
+NAMES_WIDTH = 20
 PIPE_COLUMNS = 120
 """Without a terminal, the width up to which each cluster gets a column."""
 URGENCY = {Colour.RED: 0, Colour.YELLOW: 1}
@@ -76,7 +75,7 @@ def application_lines(
     uncut = render.table_lines([*first, *clusters], rows, to=render.Screen())
     if max(map(len, uncut)) <= (screen.columns or PIPE_COLUMNS):
         return render.table_lines([*first, *clusters], rows, to=replace(screen, columns=None)), listed
-    rows, listed = rows_of([(_places_summary(found),) for found in places])
+    rows, listed = rows_of([(_places_summary(found, screen),) for found in places])
     return render.table_lines([*first, "CLUSTERS"], rows, optional=["READY"], to=screen), listed
 
 
@@ -107,9 +106,12 @@ def _fold(
 
 
 def _names(names: Sequence[str], screen: render.Screen) -> str:
-    """`shop`, or `shop +12` for a row of 13. A wider terminal has room for longer names."""
+    """`shop`, or `shop +12` for a row of 13. A long name loses its middle, since names often differ only at the end."""
     more = f" +{len(names) - 1}" if names[1:] else ""
-    return one_line(names[0], screen.columns and max(NAMES_WIDTH, screen.columns // 4) - len(more)) + more
+    name = names[0]
+    if screen.columns and len(name) > (width := max(NAMES_WIDTH, screen.columns // 4) - len(more)):
+        name = f"{name[: width - width // 2 - 1]}…{name[-(width // 2) :]}"
+    return name + more
 
 
 def _ready(group: Sequence[ApplicationRow]) -> str:
@@ -151,7 +153,7 @@ def _place_word(place: PlaceRow, *, down: bool, moved: str, dns_known: bool) -> 
     return "ready" if place["ready"] else "not ready" if place["wanted"] else ""
 
 
-def _places_summary(places: Mapping[str, str]) -> str:
+def _places_summary(places: Mapping[str, str], screen: render.Screen) -> str:
     """Names the clusters with trouble, `DOWN, in DNS: north-1 +2`, or else counts them all, `97 in DNS`."""
     groups: dict[str, list[str]] = {}
     for name, word in places.items():
@@ -161,5 +163,5 @@ def _places_summary(places: Mapping[str, str]) -> str:
     )
     if not troubles:
         return "; ".join(f"{len(names)} {word}" for word, names in groups.items() if word)
-    text = "; ".join(f"{word}: {_names(groups[word], render.Screen())}" for word in troubles)
+    text = "; ".join(f"{word}: {_names(groups[word], screen)}" for word in troubles)
     return Coloured(text, troubles[0].colour)

@@ -39,7 +39,9 @@ class ScreenEntry:
     condition: Condition | None = None
 
     def lines(self, screen: render.Screen, lines_max: int | None = None) -> list[str]:
-        """`lines_max` limits the text above the command."""
+        """`lines_max` limits the text above the command, unless that text says which writes the command may lose."""
+        if "--accept-loss" in self.command.split():
+            lines_max = None
         indent = " " * max(len(INDENT), len(self.mark) + 1)
         width = screen.columns and screen.columns - len(indent)
         found = wrap_text(self.text, width)

@@ -41,6 +41,7 @@ from failover.status.suspension_rows import (
 from failover.status.suspension_texts import (
     suspended_answers,
 )
+from failover.status.table import kind_of
 from failover.status.times import inspected_at, is_current
 
 UNKNOWN_PART = " + ?"
@@ -165,14 +166,25 @@ def _summary(status: Status, user: User | None, errors: QuotedErrors) -> None:
             render.line(f"    {command}")
         for text in (*task.later, *unexplained_overrides(task.condition.commands, task.condition.sentence)):
             render.paragraph(text, indent="  ", hanging="")
-    told = [one.sentence for one in without_repeats(status, conditions) if one.shown is Shown.NOTE]
-    tasks = {one.condition.code for one in found}
-    alerts = (one["sentence"] for one in status["alerts"] if one["code"] not in tasks)
-    told = list(dict.fromkeys((*alerts, *told)))
+    told = _notes(status, conditions, tasks={one.condition.code for one in found})
     if told:
         render.line()
     for text in told:
         render.paragraph(f"! {errors.once(text)}")
+
+
+def _notes(status: Status, conditions: Sequence[Condition], *, tasks: set[str]) -> list[str]:
+    """The responses to outages, then the alerts and notes that neither a task nor the row of a lost cluster covers."""
+    lost = {one["name"] for one in status["clusters"] if one["verdict"] in NOT_SERVING}
+    responses = (one.sentence for one in conditions if one.shown is Shown.NOWHERE and one.doing)
+    alerts = (
+        one["sentence"]
+        for one in status["alerts"]
+        if one["code"] not in tasks
+        and not (kind_of(one["code"]).as_alert is None and one["subject"].rpartition("@")[2] in lost)
+    )
+    notes = (one.sentence for one in without_repeats(status, conditions) if one.shown is Shown.NOTE)
+    return list(dict.fromkeys((*responses, *alerts, *notes)))
 
 
 # -- clusters and applications -----------------------------------------------------------------------------------------
