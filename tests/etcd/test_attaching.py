@@ -61,7 +61,7 @@ async def split(etcd: Etcd, tmp_path: Path) -> AsyncIterator[Split]:
     await say(north, lease, "shared")
     await north.cas("pages", 0, '"shared"')
     await (await EtcdStore.open(address, tmp_path / "west", CLOCK)).close()
-    detach(tmp_path / "west", address.prefix, FAR, {"pages": '"ours"'})
+    detach(tmp_path / "west", address.prefix, FAR, {"pages": '"ours"', "incidents": '"open"'})
     alone = await SQLiteStore.open(tmp_path / "west", CLOCK)
     await say(alone, own := await lead(alone, "west"), "alone")
     await alone.release(own)
@@ -90,6 +90,7 @@ async def test_the_detached_store_replaces_the_prefix_and_the_others_copy_it_ane
     north = await split.open("north")
     assert (await lead(south, "south")).epoch > FAR + 1
     assert json.loads((await north.get("pages") or (0, ""))[1]) == ["ours", "theirs", "shared"]
+    assert (await north.get("incidents") or (0, ""))[1] == '"open"'
     assert [said(split.folder / one) for one in ("north", "south", "west")] == [["shared", "alone"]] * 3
     await north.close()
     await south.close()

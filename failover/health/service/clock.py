@@ -24,6 +24,8 @@ BACKDATED_MAX_S = 20.0
 """How much of the wait for a page may precede the finding. The first failed request may have been a stray one."""
 BACKDATED_MIN_S = 3.0
 """Leaves time to deliver the page within a minute of the finding."""
+EMPTY_MIN_S = 20.0
+"""Clusters are read at different moments, so a change to all of them can make one look empty for a while."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,7 +71,7 @@ def advanced(
     lasting = frozenset(
         name
         for name, place in hurt.items()
-        if name in clock.lasting or any(_has_lasted(one, clock, now) for one in place.failures)
+        if name in clock.lasting or any(_has_lasted(one, onsets[name], clock, now) for one in place.failures)
     )
     return replace(
         clock,
@@ -85,8 +87,10 @@ def advanced(
     )
 
 
-def _has_lasted(failure: FailureEvidence, clock: FailureClock, now: float) -> bool:
+def _has_lasted(failure: FailureEvidence, onset: Onset, clock: FailureClock, now: float) -> bool:
     """A rate from Prometheus shows errors long after their end, so time alone proves nothing about it."""
+    if failure.cause is FailureCause.NO_REPLICA and now - onset.since < EMPTY_MIN_S:
+        return False
     due = now >= clock.due_at and failure.cause is not FailureCause.TRAFFIC
     return failure.recent and (due or clock.rang or failure.lasting)
 
