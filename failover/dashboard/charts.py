@@ -5,7 +5,7 @@ width. Text stays outside that box, so it keeps its size on a phone.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from itertools import groupby
 from math import inf
@@ -40,6 +40,8 @@ class ChartLane:
     name: str
     area: str
     known: str
+    idle: str = ""
+    """The part of a failing `area` in which the cluster has no share of the traffic."""
     latest: str
     description: str
 
@@ -108,7 +110,15 @@ def traffic_chart(
             for name, series in lanes.items()
         ],
         failing=[
-            _lane(name, [(percent(one.at), one.failing) for one in series], 1.0, unknown)
+            replace(
+                _lane(name, [(percent(one.at), one.failing) for one in series], 1.0, unknown),
+                idle=_lane(
+                    name,
+                    [(percent(one.at), one.failing if one.traffic == 0 else 0) for one in series],
+                    1.0,
+                    "",
+                ).area,
+            )
             for name, series in lanes.items()
             for unknown in ["unused" if series[-1].traffic == 0 else "unknown"]
         ],

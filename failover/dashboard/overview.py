@@ -7,18 +7,22 @@ the styling: `lost` for an outage, `wait` for a warning, and "" while nothing is
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
+from math import inf
 
+from failover.dashboard.charts import TrafficChart, traffic_chart, worst_first
 from failover.model.text import capitalised, counted, join_abbreviated
+from failover.model.traffic_history import MARGIN_S, TrafficHistory
 from failover.status import drill_texts as drill_texts
 from failover.status import service_texts as service_texts
+from failover.status.causes import IncidentCause
 from failover.status.condition import Condition, Rank, Severity, Shown
-from failover.status.conditions import SEVERITIES
 from failover.status.database_rows import DatabaseRow
 from failover.status.database_texts import recovery_point_text as recovery_point_text
 from failover.status.database_texts import role_text as role_text
 from failover.status.document import ApplicationRow, ClusterRow, Details, RunRow, Status
 from failover.status.drill_rows import ObjectiveRow
-from failover.status.headline import headline_of
+from failover.status.headline import effect_of, headline_of
+from failover.status.incident_rows import IncidentRow
 from failover.status.off_target import format_ready_and_target as format_ready_and_target
 from failover.status.outages import NOT_SERVING, UNFINISHED_STATES, reachable
 from failover.status.outages import verdict_shown as verdict_shown
@@ -30,6 +34,7 @@ from failover.status.suspension_texts import suspended_answers as suspended_answ
 from failover.status.times import seconds_of
 
 FOLD_ABOVE = 30
+CHARTS_MAX = 2
 CLUSTERS_MAX, APPLICATIONS_MAX, DECISIONS_MAX, NOTES_MAX, REGIONS_MAX, RUNS_MAX = 100, 30, 8, 6, 6, 5
 RUN_SHOWN_S = 900.0
 """How long a run that has ended keeps its place on the page."""
@@ -68,26 +73,58 @@ class Headline:
     rest: str
     tone: str
     since: str | None
+    incident: bool
+    """`since` is the start of an open incident."""
 
 
-def headline(status: Status, conditions: Sequence[Condition]) -> Headline:
-    """The headline of `failover status`, prefixed with "Clients fail" while a DNS name has a dead address."""
+def headline(status: Status, conditions: Sequence[Condition], causes: Sequence[IncidentCause]) -> Headline:
+    """During an outage, the effect on clients, because the causes follow below. Otherwise the headline of `failover status`."""
     word, sentence = headline_of(status, conditions)
-    first, rest = [*_SENTENCE_ENDS.split(sentence, 1), ""][:2]
     worst = min(conditions, key=lambda one: one.rank, default=None)
-    dead = [one for one in conditions if one.code == "dead-address"]
-    holding = [one["name"] for one in status["applications"] if dead_in(one)]
-    if dead or holding:
-        first = f"Clients fail: {first}"
-        rest = f"{rest} DNS names{f' of {join_abbreviated(holding, 3)}' if holding else ''} still point to a dead address.".strip()
-    lost = bool(dead or holding) or (worst is not None and worst.rank <= Rank.HELD)
+    lost = (worst is not None and worst.rank <= Rank.HELD) or any(
+        dead_in(one) or service_texts.is_failing(one) for one in status["applications"]
+    )
+    if lost and causes:
+        first = effect_of(status, causes)
+        rest = next((f"{capitalised(one.summary)}." for one in conditions if one.code == "drill"), "")
+    else:
+        first, rest = [*_SENTENCE_ENDS.split(sentence, 1), ""][:2]
+    incident = leading_incident(status, causes)
     return Headline(
         word=word,
-        first=capitalised(first) if first.partition(" ")[0] in _CAPITALISED_WORDS else first,
+        first=as_sentence(first),
         rest=rest,
         tone="lost" if lost else "wait" if word in ("WARNING", "PAUSED") else "",
-        since=worst.since if worst is not None and word != "OK" else None,
+        since=incident["began_at"] if incident else worst.since if worst and word != "OK" else None,
+        incident=incident is not None,
     )
+
+
+def as_sentence(text: str) -> str:
+    return capitalised(text) if text.partition(" ")[0] in _CAPITALISED_WORDS else text
+
+
+def leading_incident(status: Status, causes: Sequence[IncidentCause]) -> IncidentRow | None:
+    """The oldest open incident that hurts clients, or else that of the first cause."""
+    first = causes[0].key if causes else None
+    found = (
+        one
+        for one in status.get("incidents", ())
+        if one["ended_at"] is None
+        if one["hurts"] or first is None or any(cause["key"] == first for cause in one["causes"])
+    )
+    return min(found, key=lambda one: (not one["hurts"], seconds_of(one["began_at"])), default=None)
+
+
+def charts(status: Status, causes: Sequence[IncidentCause], history: TrafficHistory) -> list[TrafficChart]:
+    """The chart of the application that is worst off, and that of another if a second cause hurts it."""
+    incident = leading_incident(status, causes)
+    part = history.between(seconds_of(incident["began_at"]) - MARGIN_S if incident else -inf, inf)
+    fails = {one["name"]: service_texts.is_failing(one) for one in status["applications"]}
+    names = sorted((name for name in worst_first(part) if name in fails), key=lambda name: not fails[name])
+    hurt = (next((name for name in names if fails[name] and name in one.applications), "") for one in causes)
+    shown = list(dict.fromkeys(filter(None, hurt)))[:CHARTS_MAX] or names[:1]
+    return [made for name in shown if (made := traffic_chart(part, name))]
 
 
 def dead_in(application: ApplicationRow) -> list[str]:
@@ -107,18 +144,13 @@ def promises(status: Status) -> list[ObjectiveRow]:
 
 
 def notes(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
-    """Returns the conditions to list as notes, most severe first.
-
-    These are the notes of `failover status`, plus paging conditions that it does not print, so the page can link their
-    runbooks.
-    """
-    hidden = [one for one in conditions if one.shown is Shown.NOWHERE and one.severity is Severity.PAGE]
-    found = [
-        *(one for one in without_repeats(status, conditions) if one.shown in (Shown.NOTE, Shown.ALERT)),
-        *hidden,
+    """The notes that belong to no cause, because they neither page nor warn."""
+    return [
+        one
+        for one in without_repeats(status, conditions)
+        if one.shown in (Shown.NOTE, Shown.ALERT) and one.severity is Severity.INFO
+        if one.code not in ("loss", "moving", "no-controller")
     ]
-    kept = (one for one in found if one.code not in ("loss", "moving", "no-controller"))
-    return sorted(kept, key=lambda one: SEVERITIES.index(one.severity))
 
 
 def highlighted_run(status: Status, now: float) -> RunRow | None:
@@ -246,18 +278,15 @@ class RegionLossForecast:
 
 def prospects(status: Status) -> list[RegionLossForecast]:
     """The predicted result of losing each region, worst first."""
-    outlook = status.get("outlook") or {}
-    found = (_loss_forecast(row, outlook.get("unseen", ())) for row in outlook.get("regions", ()))
+    found = map(_loss_forecast, (status.get("outlook") or {}).get("regions", ()))
     return sorted(found, key=lambda one: ("down", "ask", "up").index(one.icon))
 
 
-def _loss_forecast(row: Details, unseen: Sequence[str]) -> RegionLossForecast:
-    """The planner places no replica in an `unseen` cluster, so a shortage may be none."""
+def _loss_forecast(row: Details) -> RegionLossForecast:
     region, missing = row["domains"][0].removeprefix("region/"), row["unplaced"] + row["waiting"]
     name = next(iter(row.get("names", ())), "")
-    old = sorted({*row["unseen"], *(unseen if row["unplaced"] else ())})
-    if row["survives"] is None or (row["unplaced"] and old):
-        doubt = f"no recent inventory of {join_abbreviated(old, 2)}" if old else name
+    if row["survives"] is None:
+        doubt = f"no recent inventory of {join_abbreviated(row['unseen'], 2)}" if row["unseen"] else name
         return RegionLossForecast(region=region, icon="ask", sentence=f"unknown: {doubt}")
     if not missing and (waits := [one for one in row.get("databases", ()) if not one["automatic"]]):
         return RegionLossForecast(

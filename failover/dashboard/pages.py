@@ -15,6 +15,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
 from failover.dashboard import incident_wording, overview
+from failover.dashboard.cause_list import cause_cards
 from failover.dashboard.charts import traffic_chart, worst_first
 from failover.dashboard.drill_view import UNTIMED, bars_of, trend_of
 from failover.dashboard.incident_report import IncidentReport
@@ -23,13 +24,13 @@ from failover.execution.drills import wording
 from failover.execution.drills.report import DrillReport, ObjectiveResult
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.text import capitalised, counted, join_abbreviated, one_line
-from failover.model.traffic_history import TrafficHistory
+from failover.model.traffic_history import RECENT_S, TrafficHistory
 from failover.model.user import User
 from failover.shipped import find_runbook
+from failover.status.causes import causes_of
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.records import answers_of
-from failover.status.suggested_commands import tasks_of
 from failover.status.times import ago, is_current, seconds_of
 
 STATIC = Path(__file__).with_name("static")
@@ -119,12 +120,28 @@ def _render_live(template: str, status: Status, now: float, trouble: str, **valu
 
 
 def overview_page(
-    status: Status, run: RunView | None, now: float, *, trouble: str = "", user: User | None = None
+    status: Status,
+    run: RunView | None,
+    now: float,
+    *,
+    trouble: str = "",
+    user: User | None = None,
+    history: TrafficHistory | None = None,
 ) -> HtmlPage:
     """Renders the overview. `trouble`: why no newer status could be read. `user`: the user who logged in with a token."""
     conditions = conditions_of(status, now)
-    tasks = tasks_of(status, conditions, now, user)
-    return _render_live("overview.html", status, now, trouble, conditions=conditions, tasks=tasks, run=run)
+    causes = causes_of(status, conditions)
+    cards, tasks = cause_cards(status, conditions, causes, now, user)
+    charts = overview.charts(status, causes, history) if history else []
+    values = {"conditions": conditions, "causes": causes, "cards": cards, "tasks": tasks, "charts": charts}
+    return _render_live("overview.html", status, now, trouble, run=run, **values)
+
+
+def traffic_page(name: str, history: TrafficHistory, status: Status, now: float) -> HtmlPage:
+    if all(one["name"] != name for one in status["applications"]):
+        return not_found(f"There is no application {name}.", depth=1)
+    made = traffic_chart(history, name, history.until - RECENT_S)
+    return _render_live("traffic.html", status, now, "", depth=1, name=name, made=made)
 
 
 def run_page(run: RunView, status: Status, now: float) -> HtmlPage:

@@ -75,6 +75,7 @@ def dashboard_app(state: Path, admission: Login | None = None) -> web.Applicatio
     app.cleanup_ctx.append(working)
     app.router.add_get("/", overview)
     app.router.add_get("/runs/{name}", showing(source.run))
+    app.router.add_get("/traffic/{name}", showing(source.traffic))
     app.router.add_get("/runbooks/{name}", showing(runbook_page))
     app.router.add_get("/static/{name}", _static)
     app.router.add_get(

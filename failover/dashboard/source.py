@@ -12,11 +12,13 @@ from failover.dashboard.run_view import RunView, run_view
 from failover.execution.runs.fold import fold
 from failover.model.ids import RunId
 from failover.model.journal import JournalEntry
+from failover.model.traffic_history import TrafficHistory
 from failover.model.user import User
 from failover.status.document import Status
 from failover.store.address_runs import address_entries_near
 from failover.store.reader import NoStore, open_reader
 from failover.store.status_reading import entries_in, explain_status_errors, status_in
+from failover.store.traffic_reading import recent_traffic
 
 if TYPE_CHECKING:
     from failover.model.ports import StoreReader
@@ -30,6 +32,7 @@ class StoreSource:
     def __init__(self, state: Path) -> None:
         self._state = state
         self._last: Status | None = None
+        self._history = TrafficHistory()
         self._runs: dict[str, tuple[list[JournalEntry], RunView]] = {}
 
     def overview(self, user: User | None = None) -> pages.HtmlPage:
@@ -38,10 +41,9 @@ class StoreSource:
         try:
             with open_reader(self._state) as reader, explain_status_errors():
                 status = status_in(reader, now)
-                page = pages.overview_page(
-                    status, self._highlighted_view(reader, status, now), now, user=user
-                )
-                self._last = status
+                run, history = self._highlighted_view(reader, status, now), recent_traffic(reader)
+                page = pages.overview_page(status, run, now, user=user, history=history)
+                self._last, self._history = status, history
                 return page
         except (NoStore, OSError) as error:
             trouble = str(error)
@@ -49,7 +51,9 @@ class StoreSource:
             trouble = f"the status was written by another version of failover ({error}): run that version"
         if self._last is None:
             return pages.trouble_page(trouble)
-        return pages.overview_page({**self._last, "controller": "unknown"}, None, now, trouble=trouble)
+        return pages.overview_page(
+            {**self._last, "controller": "unknown"}, None, now, trouble=trouble, history=self._history
+        )
 
     def _highlighted_view(self, reader: "StoreReader", status: Status, now: float) -> RunView | None:
         """Returns the view of the highlighted run. None if the journal is unreadable, so that the status is still shown."""
@@ -58,6 +62,14 @@ class StoreSource:
             return self._view(reader, row["id"]) if row is not None else None
         except NoStore:
             return None
+
+    def traffic(self, name: str) -> pages.HtmlPage:
+        now = time.time()
+        try:
+            with open_reader(self._state) as reader, explain_status_errors():
+                return pages.traffic_page(name, recent_traffic(reader), status_in(reader, now), now)
+        except (NoStore, OSError) as error:
+            return pages.trouble_page(str(error), depth=1)
 
     def run(self, name: str) -> pages.HtmlPage:
         now = time.time()

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 TRAFFIC_KEY = "traffic"
 """The stored document of the recent history. `traffic/SLOT` has that of an incident that has ended."""
 TRAFFIC_SCHEMA = 1
+RECENT_S = 3600.0
 MARGIN_S = 60.0
 """An incident's history includes this much time before its start."""
 POINTS_MAX, SERIES_POINTS_MAX, SERIES_POINTS_MIN = 12_000, 400, 6

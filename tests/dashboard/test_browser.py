@@ -1,6 +1,7 @@
 """Chromium shows a lab's region die and recover, on a wall and on a phone, light and dark. Its pictures go to `build/page/`."""
 
 import re
+import shutil
 import signal
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,12 +10,22 @@ import pytest
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from failover.cli import exit_codes as exits
+from failover.dashboard.pages import STATIC
 from failover.lab.faults import switch
+from tests.dashboard.fleets import page_of, two_faults
 from tests.servers.browser import axe_script, find_chromium
 from tests.support.shop import Shop
 
 PICTURES = Path(__file__).parents[2] / "build" / "page"
 WALL, PHONE = {"width": 1400, "height": 900}, {"width": 390, "height": 844}
+BROKEN_WORDS = """() => [...document.querySelectorAll("h1, h2, h3, th, th *, .verdict, .lanes .name")]
+  .flatMap((one) => [...one.childNodes]).filter((node) => node.nodeType === Node.TEXT_NODE)
+  .flatMap((node) => [...node.data.matchAll(/\\w+/g)].filter((word) => {
+    const range = new Range();
+    range.setStart(node, word.index);
+    range.setEnd(node, word.index + word[0].length);
+    return range.getClientRects().length > 1;
+  }).map(String))"""
 expect.set_options(timeout=90_000)
 
 
@@ -25,7 +36,7 @@ def browser(chromium_tier: None, axe_tier: None) -> Iterator[Browser]:
 
 
 def check_every_look(page: Page, name: str) -> None:
-    """No finding of axe-core, and nothing wider than the screen."""
+    """No finding of axe-core, nothing wider than the screen, and no heading broken inside a word."""
     page.evaluate(axe_script().read_text() + ";0")
     for size, scheme in ((PHONE, "dark"), (PHONE, "light"), (WALL, "dark"), (WALL, "light")):
         page.set_viewport_size(size)
@@ -36,6 +47,7 @@ def check_every_look(page: Page, name: str) -> None:
         findings = page.evaluate("async () => (await axe.run({preload: false})).violations")
         assert [(one["id"], one["nodes"][0]["html"]) for one in findings] == [], (name, size, scheme)
         assert page.evaluate("document.documentElement.scrollWidth") <= size["width"], (name, size)
+        assert page.evaluate(BROKEN_WORDS) == [], (name, size)
 
 
 def assert_stale(page: Page) -> None:
@@ -45,6 +57,16 @@ def assert_stale(page: Page) -> None:
     assert {one for one in page.locator("code").all_inner_texts() if one.startswith("failover")} == {
         "failover status"
     }
+
+
+@pytest.mark.parametrize("large", [False, True])
+def test_two_faults_are_legible(browser: Browser, tmp_path: Path, large: bool) -> None:
+    """`two-faults-1400-light.png` is the manual's picture. Without its script, the page does not turn stale."""
+    shutil.copytree(STATIC, tmp_path / "static", ignore=shutil.ignore_patterns("live.js"))
+    (file := tmp_path / "index.html").write_text(page_of(*two_faults(large=large)))
+    page = browser.new_page()
+    page.goto(file.as_uri())
+    check_every_look(page, "large" if large else "two-faults")
 
 
 def test_a_region_dies_and_recovers(browser: Browser, tmp_path: Path) -> None:
@@ -71,16 +93,18 @@ def test_a_region_dies_and_recovers(browser: Browser, tmp_path: Path) -> None:
         approve = page.locator(".command", has_text="failover approve")
         expect(approve).to_be_visible()
         expect(page.locator("#runs")).to_contain_text("evacuation of region/north: done")
-        expect(page.locator("h1")).to_contain_text("Clients fail: region north is DOWN")
+        expect(page.locator("h1")).to_contain_text("Clients of ledger fail")
+        expect(page.locator(".causes h3").first).to_contain_text("north is DOWN")
         assert page.evaluate("[document.activeElement.textContent, String(getSelection())]") == [
             "lab",
             "Fleet",
         ]
         page.evaluate("getSelection().empty(); document.activeElement.blur()")
         check_every_look(page, "incident")
-        assert page.evaluate("document.documentElement.scrollHeight") <= WALL["height"]
+        for box in (page.locator(one).bounding_box() for one in ("#decision", "#traffic", "#run")):
+            assert box["y"] + box["height"] <= WALL["height"]
         page.set_viewport_size(PHONE)
-        assert approve.bounding_box()["y"] < page.locator("#fleet").bounding_box()["y"] < 2 * PHONE["height"]
+        assert approve.bounding_box()["y"] < page.locator("#traffic").bounding_box()["y"] < PHONE["height"]
         approve.locator("button").click()
         command = page.evaluate("navigator.clipboard.readText()")
         assert (errors, {one.startswith(url) for one in asked}) == ([], {True})
@@ -99,7 +123,7 @@ def test_a_region_dies_and_recovers(browser: Browser, tmp_path: Path) -> None:
         expect(approve).to_be_visible()
         shop.until(lambda seen: not any("UNKNOWN" in one["verdict"] for one in seen["clusters"]))
         assert shop.failover(*command.split()[1:], "--yes").returncode == exits.DONE
-        expect(page.locator("h1")).not_to_contain_text("Clients fail")
+        expect(page.locator("h1")).not_to_contain_text("Clients of ledger fail")
         switch(shop.lab, "region", "north", on=False)
         expect(page.locator(".command", has_text="failover failback region/north")).to_be_visible()
         shop.verdict("north-a1", "HEALTHY")

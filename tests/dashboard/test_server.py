@@ -57,9 +57,16 @@ def test_it_only_reads_and_answers_only_for_loopback_names(tmp_path: Path) -> No
         _, headers, _ = ask(port, "/runbooks/failback.md", "HEAD")
         assert ask(port, "/runbooks/failback.md", If_None_Match=headers["ETag"])[0] == 304
         assert [ask(port, method=one)[0] for one in ("POST", "PUT", "DELETE", "OPTIONS")] == [405] * 4
+        assert ask(port, "/traffic/shop")[0] == 200
         hosts = ("localhost:1", "[::1]", "site.test", "localhost.site.test", "site.test@localhost", "")
         assert [ask(port, Host=one)[0] for one in hosts] == [200, 200, 403, 403, 403, 403]
-        for path in ("/static/..%2Fserver.py", "/runbooks/..%2FREADME.md", "/runs/%3Cb%3E", "/nothing/here"):
+        for path in (
+            "/static/..%2Fserver.py",
+            "/runbooks/..%2FREADME.md",
+            "/runs/%3Cb%3E",
+            "/traffic/%3Cb%3E",
+            "/nothing/here",
+        ):
             status, _, text = ask(port, path)
             assert (status, "<b>." in text) == (404, False), path
 
@@ -100,7 +107,7 @@ def test_markup_in_names_stays_text(tmp_path: Path) -> None:
         text = text.replace(name, name + markup)
     store_status(tmp_path, json.loads(text))
     html = StoreSource(tmp_path).overview().html
-    assert "Clients fail" in html
+    assert "Clients of shop&lt;img" in html
     assert "&lt;img" in html
     assert "<img" not in html
     assert "\u202e" not in html

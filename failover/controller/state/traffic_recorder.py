@@ -11,6 +11,7 @@ from failover.model.text import join_abbreviated
 from failover.model.time import Now
 from failover.model.traffic_history import (
     MARGIN_S,
+    RECENT_S,
     TRAFFIC_KEY,
     MarkKind,
     SharePlace,
@@ -24,8 +25,8 @@ from failover.status.incident_rows import IncidentRow
 from failover.status.suspension_rows import BACKGROUND_RUN_KINDS
 from failover.status.times import seconds_of
 
-RECENT_S, TRIM_EVERY_S = 3600.0, 300.0
-INCIDENT_SLOTS = 10
+TRIM_EVERY_S = 300.0
+INCIDENT_SLOTS = 20
 SAVE_CHANGED_S, SAVE_UNCHANGED_S = 4.0, 30.0
 GAP_S = 30.0
 """A longer time between two statuses is recorded as unknown."""

@@ -30,19 +30,7 @@ class Outlook:
         context = self._context
         verdicts = [(one.subject, one.kind) for one in context.judgement.verdicts]
         runs = [(run.id, run.state) for run in context.runs.values()][-3:]
-        return (context.policy.generation, verdicts, runs, context.controllers(), self._unseen())
-
-    def _unseen(self) -> list[str]:
-        """The clusters that may serve, but whose free capacity is unknown without a recent inventory."""
-        context, fleet = self._context, self._context.policy.fleet
-        oldest = context.now().mono - fleet.timing.inventory_max_age_s
-        return [
-            entry.name
-            for entry in fleet.clusters
-            if (seen := context.observed.inventories.get(entry.name)) is None or seen.taken_mono < oldest
-            if any(entry.name in one.clusters for one in context.policy.applications)
-            if not ((verdict := context.judgement.of_cluster(entry.name)) and verdict.kind.no_longer_serves)
-        ]
+        return (context.policy.generation, verdicts, runs, context.controllers())
 
     async def run(self) -> None:
         context, computed_at, took_s = self._context, float("-inf"), 0.0
@@ -66,7 +54,7 @@ class Outlook:
         return not (falling or running or self._context.deciding or judgement.warm_up)
 
     async def _compute(self) -> None:
-        context, about, unseen = self._context, self._situation(), self._unseen()
+        context, about = self._context, self._situation()
         serving = dict.fromkeys(
             entry.region
             for entry in context.policy.fleet.clusters
@@ -75,5 +63,4 @@ class Outlook:
         domains = [Domain(kind=DomainKind.REGION, name=name) for name in serving]
         outcomes = survivability_row(await context.survivability(domains))["outcomes"] if domains else []
         regions = [{key: value for key, value in one.items() if key != "short"} for one in outcomes]
-        self._row = {"at": to_plain(context.now().wall), "regions": regions, "unseen": unseen}
-        self._about = about
+        self._row, self._about = {"at": to_plain(context.now().wall), "regions": regions}, about

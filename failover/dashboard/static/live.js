@@ -1,4 +1,4 @@
-// Polls this page every 2 s and changes only the nodes that differ, so focus and selection stay.
+// Polls this page every 2 s and changes only the nodes that differ, so focus, selection and open details stay.
 // If no fresh data arrive for 10 s, it turns the page grey and removes every command.
 "use strict";
 
@@ -12,7 +12,7 @@ function morph(node, wanted) {
     if (node.nodeValue !== wanted.nodeValue) node.nodeValue = wanted.nodeValue;
     return;
   }
-  for (const { name } of [...node.attributes]) if (!wanted.hasAttribute(name)) node.removeAttribute(name);
+  for (const { name } of [...node.attributes]) if (name !== "open" && !wanted.hasAttribute(name)) node.removeAttribute(name);
   for (const { name, value } of wanted.attributes) if (node.getAttribute(name) !== value) node.setAttribute(name, value);
   const children = [...wanted.childNodes], ids = new Set(children.map((child) => child.id));
   for (const old of [...node.children]) if (old.id && !ids.has(old.id)) old.remove();
@@ -68,7 +68,7 @@ function watchAge() {
   document.title = `STALE · ${document.title}`;
   document.getElementById("why").textContent = `No new data have arrived since ${clock()?.textContent}.`;
   document.getElementById("banner").hidden = false;
-  document.querySelector(".asks")?.classList.remove("asks");
+  if (!document.querySelector(".causes")) document.querySelector(".asks")?.classList.remove("asks");
   for (const offer of document.querySelectorAll(".offer")) offer.remove();
 }
 
