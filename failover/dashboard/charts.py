@@ -26,7 +26,7 @@ MARK_GAP_PERCENT = 7.0
 VISIBLE_HEIGHT = 6.0
 """The least height of a share above zero."""
 SOURCES = {
-    (False,): "from the DNS records, which clients follow as their caches expire",
+    (False,): "from the DNS records as last read, which clients follow as their caches expire",
     (True,): "from Prometheus's request rates",
     (False, True): "from Prometheus's request rates, and from the DNS records where rates were missing",
     (): "unknown without a readable DNS record or Prometheus's request rates",

@@ -14,7 +14,7 @@ TRAFFIC_KEY = "traffic"
 TRAFFIC_SCHEMA = 1
 RECENT_S = 3600.0
 MARGIN_S = 60.0
-"""An incident's history includes this much time before its start."""
+"""An incident's history includes this much time before its start and after its end."""
 POINTS_MAX, SERIES_POINTS_MAX, SERIES_POINTS_MIN = 12_000, 400, 6
 """The limits for a whole history and for one series. In a very large fleet, each series still keeps the minimum."""
 MARKS_MAX = 400
@@ -35,7 +35,7 @@ class SharePoint(NamedTuple):
 class MarkKind(StrEnum):
     VERDICT = "verdict"
     CHANGE = "change"
-    """A cluster has left or entered the DNS records."""
+    """A reading of the zone shows that a cluster has left or entered the DNS records."""
     RUN = "run"
     PAGE = "page"
 

@@ -21,7 +21,7 @@ def incident_traffic(reader: StoreReader, incident: IncidentRow) -> TrafficHisto
         if incident["id"] in dict(kept.incidents):
             return kept
     start, end = seconds_of(incident["began_at"]) - MARGIN_S, seconds_of(incident["ended_at"]) or inf
-    return history.between(start, end, incident["applications"])
+    return history.between(start, end + MARGIN_S, incident["applications"])
 
 
 def _stored(reader: StoreReader, key: str) -> TrafficHistory:

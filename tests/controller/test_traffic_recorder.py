@@ -68,7 +68,7 @@ def test_a_lost_region_is_recorded_and_a_new_leader_continues_after_a_gap() -> N
         assert [point_at(north, lost_at + moved_s + by).traffic for by in (-1, 3)] == [0.3333, 0.0]
         assert [point_at(south, crashed_at + by)[1:3] for by in (10, 60)] == [(None, None), (0.5, 0.0)]
         texts = [one.text for one in history.marks]
-        for text in ("north-1 is DOWN", "north-1 taken out of DNS", "evacuation of region/north: done"):
+        for text in ("north-1 is DOWN", "north-1 seen out of DNS", "evacuation of region/north: done"):
             assert texts.count(text) == 1, texts
 
     run_virtual(story())
@@ -112,7 +112,7 @@ def test_ended_incidents_outlive_the_recent_history_in_a_bounded_number_of_docum
     assert not incident_traffic(Documents(stored), status["incidents"][0]).series
     for incident in status["incidents"][-INCIDENT_SLOTS:]:
         part, end = incident_traffic(Documents(stored), incident), 2e9 + int(incident["id"])
-        assert (part.series[NORTH][0].at, part.until) == (end - 160, end)
+        assert (part.series[NORTH][0].at, part.until) == (end - 160, end + 60)
 
 
 @pytest.mark.parametrize("jump_s", [-7200, 7200])

@@ -1,8 +1,10 @@
 """The live page leads with the incident, and its charts show what was measured."""
 
+import asyncio
 import re
 from dataclasses import replace
 
+from failover.controller.status.outlook import Outlook
 from failover.dashboard.charts import LANES_MAX, traffic_chart
 from failover.lab.virtual import run_virtual
 from failover.model.traffic_history import MarkKind, SharePoint, TrafficHistory, TrafficMark
@@ -15,7 +17,7 @@ def test_the_page_dates_the_incident_from_its_first_fault_and_lists_both_causes(
     assert re.search(r"incident began at <b>12:01:1[56]</b>", html)
     assert len(re.findall('<li id="cause-', html)) == 2
     assert html.count("<code>failover approve") == 1
-    for text in ("Traffic of shop", "north-1 is DOWN", "north-1 taken out of DNS", "from the DNS records"):
+    for text in ("Traffic of shop", "north-1 is DOWN", "north-1 seen out of DNS", "from the DNS records"):
         assert text in html
     assert not re.search(r'(src|href)="(https?:)?//| style=', html)
 
@@ -44,7 +46,11 @@ def test_old_inventories_read_unknown() -> None:
         for name in ("south-1", "west-1"):
             fleet.clusters[name].faults.down = True
         await fleet.clock.sleep(SLOW_PROBES.inventory_max_age_s + 10)
-        status = fleet.controller.status()
+        outlook = Outlook(fleet.controller.context)
+        computing = asyncio.create_task(outlook.run())
+        await fleet.until(outlook.row, seconds=30)
+        computing.cancel()
+        status = fleet.controller.status() | {"outlook": outlook.row()}
         await fleet.stop()
         return page_of(status | {"controller": "acting"}, TrafficHistory())
 

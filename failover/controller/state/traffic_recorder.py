@@ -82,10 +82,11 @@ class TrafficRecorder:
         history, saved = self.history, self._saved
         if self._last is None or not history.series:
             return None
-        if ended := next((one for one in self._unfiled() if one["ended_at"]), None):
-            start, end = seconds_of(ended["began_at"]) - MARGIN_S, seconds_of(ended["ended_at"])
-            part, slot = history.between(start, end, ended["applications"]), self._free_slot()
-            return f"{TRAFFIC_KEY}/{slot}", replace(part, incidents=((ended["id"], slot),))
+        for one in self._unfiled():
+            start, end = seconds_of(one["began_at"]) - MARGIN_S, seconds_of(one["ended_at"]) + MARGIN_S
+            if one["ended_at"] and end <= history.until:
+                part, slot = history.between(start, end, one["applications"]), self._free_slot()
+                return f"{TRAFFIC_KEY}/{slot}", replace(part, incidents=((one["id"], slot),))
         changed = history.series is not saved.series or history.marks is not saved.marks
         busy = changed or history.incidents != saved.incidents or any(one["hurts"] for one in self._incidents)
         every_s = SAVE_CHANGED_S if busy else SAVE_UNCHANGED_S
@@ -137,7 +138,7 @@ class TrafficRecorder:
             new = old if same else dns_shares(application, row["records"], self._values[1])
             self._dns[row["name"]] = (row["records"], new)
             if not same and old is not None and new is not None:
-                for clusters, verb in ((old.keys() - new, "taken out of"), (new.keys() - old, "put into")):
+                for clusters, verb in ((old.keys() - new, "seen out of"), (new.keys() - old, "seen in")):
                     if clusters:
                         changes.setdefault(f"{_listed(clusters)} {verb} DNS", []).append(row["name"])
         self.mark(*(TrafficMark(at, MarkKind.CHANGE, text, tuple(names)) for text, names in changes.items()))
