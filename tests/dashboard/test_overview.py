@@ -44,7 +44,7 @@ def test_old_inventories_read_unknown() -> None:
         fleet = WatchedFleet(policy(timing=SLOW_PROBES))
         await fleet.serve()
         for name in ("south-1", "west-1"):
-            fleet.clusters[name].faults.down = True
+            fleet.clusters[name].faults.slow_s = 40.0
         await fleet.clock.sleep(SLOW_PROBES.inventory_max_age_s + 10)
         outlook = Outlook(fleet.controller.context)
         computing = asyncio.create_task(outlook.run())

@@ -13,7 +13,7 @@ from failover.store.errors import NoStore
 
 
 class RemoteReader:
-    """A `StoreReader` whose only documents are the status, checkpoint, deploys and deletions.
+    """A `StoreReader` whose only documents are the status, traffic history, checkpoint, deploys and deletions.
 
     `patient`: wait for a new leader. The methods raise Stop.
     """
