@@ -58,6 +58,7 @@ from failover.model.observation import Observation
 from failover.model.policy import Policy
 from failover.model.records import ServerAnswer
 from failover.model.verdict import Judgement, WarmUp
+from failover.status.causes import IncidentCause
 from failover.status.condition import Condition
 from failover.status.document import Status
 
@@ -123,8 +124,8 @@ def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     def status() -> Status:
         return controller.status()
 
-    def evaluated(built: Status, found: Sequence[Condition]) -> None:
-        notifications.observe(built, found)
+    def evaluated(built: Status, found: Sequence[Condition], causes: Sequence[IncidentCause]) -> None:
+        notifications.observe(built, found, causes)
         for watch in host.status_watchers:
             watch(context, built, found)
 

@@ -10,7 +10,7 @@ from datetime import datetime
 from failover.model.notifier import Message, MessageEvent, Notifier
 from failover.model.policy import Fleet
 from failover.model.text import short_duration
-from failover.paging.alerts import PagingAlert
+from failover.paging.alert import PagingAlert
 from failover.paging.outbox import Thread
 
 REPEAT_S = 60.0

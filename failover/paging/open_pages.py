@@ -17,14 +17,13 @@ from failover.model.fence_copies import decoded_copy
 from failover.model.ids import ClusterName
 from failover.model.policy import Fleet
 from failover.model.text import one_line
-from failover.paging.alerts import INCIDENT, RESOLVE_AFTER_MAX_S, PagingAlert
+from failover.paging.alert import INCIDENT, RESOLVE_AFTER_MAX_S, TITLE_MAX, PagingAlert
 from failover.paging.outbox import Outbox, PageDelivery, Thread, fingerprint, with_finished
 from failover.status.condition import Severity
 
 PAGES_BYTES_MAX = 32 * 1024
 """The size limit of the backup, about 90 pages. It is small because every inventory reads this ConfigMap for its epoch."""
 BACKUP_CLUSTERS_MAX = 5
-TITLE_MAX = 140
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

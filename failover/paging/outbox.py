@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 
 from failover.model.codec import digest
 from failover.model.notifier import MessageEvent, Notifier
-from failover.paging.alerts import EVENT_CODES, INCIDENT, PagingAlert
+from failover.paging.alert import EVENT_CODES, INCIDENT, PagingAlert
 
 GIVE_UP_AFTER = timedelta(hours=24)
 """How long delivery is still attempted after a thread has ended."""

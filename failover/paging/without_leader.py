@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from failover.model.store_member import LEFT_BEHIND
-from failover.paging.alerts import INCIDENT, PagingAlert, alert_for_condition
+from failover.paging.alert import INCIDENT, PagingAlert, alert_for_condition
 from failover.status.condition import Condition, Severity
 
 

@@ -68,8 +68,8 @@ SHARE_GAUGES = {
 
 
 def _labels(what: str, name: str) -> list[str]:
-    """Splits a name into label values at slashes, except an etcd member's name, which may itself contain a slash."""
-    return [name] if what == "quota" else name.split("/")
+    """Splits a name into label values at slashes, except an etcd member's name and a page's subject, which may contain a slash."""
+    return [name] if what == "quota" else name.split("/", 1 if what == "page" else -1)
 
 
 class StateGauges:
@@ -106,6 +106,7 @@ class StateGauges:
                 "Fraction of the etcd member's storage quota that is in use",
                 "member",
             ),
+            "page": gauge("page", "1 for each open page of an incident", "code", "subject"),
             "wanted": gauge("application_wanted_replicas", "Replicas that clients need", "application"),
             "service": gauge(
                 "application_service",

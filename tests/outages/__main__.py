@@ -1,6 +1,7 @@
 """Plays the shapes of real outages against the real controller, in virtual time. See docs/development/outages.md.
 
-Exit 1: in some shape `failover` avoids less than 80 % of the avoidable failed requests, or is worse than doing nothing.
+Exit 1: in some shape `failover` avoids less than 80 % of the avoidable failed requests, is worse than doing nothing,
+or breaks a rule about pages.
 Exit 2: a shape could not be played. Otherwise exit 0.
 """
 
@@ -14,6 +15,7 @@ from pathlib import Path
 
 from failover.lab.virtual import run_virtual
 from failover.model.policy import TrafficOrder
+from tests.support.page_rules import broken_page_rules
 
 from .playing import Options, person, play
 from .scoring import score_of
@@ -24,6 +26,10 @@ def report(name: str, shape: Shape, options: Options, *, tell: bool) -> bool:
     """Play one shape and print its line. True if it meets the aim."""
     result = run_virtual(play(shape, options))
     score = score_of(shape, result.lost)
+    broken = list(
+        broken_page_rules(result.pager, causes=shape.causes, hurt=result.hurt, failing=result.failing)
+    )
+    verdict = "PAGES" if broken and score.verdict == "ok" else score.verdict
     avoided = "-" if score.avoided is None else f"{round(100 * score.avoided)}%"
     paged = f"{result.pages[0]} s" if result.pages else "no"
     moved = f"{result.moved_at} s" if result.moved_at else "no"
@@ -31,13 +37,15 @@ def report(name: str, shape: Shape, options: Options, *, tell: bool) -> bool:
         f"{word} {count / result.words.total():.0%}" for word, count in result.words.most_common(3)
     )
     print(
-        f"{score.verdict:5} {name:30} {score.nothing:7.0f} {score.lost:8.0f} {score.ideal:5.0f} "
+        f"{verdict:5} {name:30} {score.nothing:7.0f} {score.lost:8.0f} {score.ideal:5.0f} "
         f"{avoided:>7} {paged:>7} {len(result.pages):5} {moved:>7}  {words}"
     )
+    for sentence in broken:
+        print(f"      {sentence}")
     for at, text in sorted(result.told, key=lambda one: one[0]) if tell else ():
         print(f"  {at:6.0f} s  {text}")
     sys.stdout.flush()
-    return score.verdict == "ok"
+    return verdict == "ok"
 
 
 def build_parser() -> argparse.ArgumentParser:

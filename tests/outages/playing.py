@@ -11,6 +11,7 @@ from failover.lab.simulation.timely_conditions import evaluate_in_time
 from failover.lab.simulation.waiting import wait_until_healthy
 from failover.model.notifier import MessageEvent
 from failover.model.policy import TrafficOrder
+from tests.support.page_rules import PagerEvent
 
 from .shape import CLUSTERS, TTL_S, Clients, Shape, evenly
 from .world import OutageWorld
@@ -38,6 +39,11 @@ class Result:
     answers: list[tuple[int, set[str | None]]] = field(default_factory=list)
     """The regions in DNS after each change."""
     pages: list[int] = field(default_factory=list)
+    pager: list[PagerEvent] = field(default_factory=list)
+    hurt: list[int] = field(default_factory=list)
+    """The seconds in which at least 1 % of the requests failed."""
+    failing: list[tuple[int, int]] = field(default_factory=list)
+    """From when until when the leader saw clients fail that were not moved."""
     words: Counter[str] = field(default_factory=Counter)
     """The first word of `status` in each second in which at least 1 % of the requests failed."""
     told: list[tuple[float, str]] = field(default_factory=list)
@@ -84,18 +90,25 @@ async def play(shape: Shape, options: Options) -> Result:
         if one.notifier == PAGER:
             result.pages += [round(one.at - result.began)] * one.notified
             if one.notified or one.message.event is MessageEvent.RESOLVED:
-                result.told.append(
-                    (
-                        one.at - result.began,
-                        f"pager: {one.message.event.value} {one.message.key.split('/', 2)[2]}",
-                    )
+                sent = PagerEvent(
+                    one.at - result.began, one.message.event.value, one.message.key.split("/", 2)[2]
                 )
+                result.pager.append(sent)
+                text = " ".join((f"{one.message.title}.", *one.message.details, *one.message.commands))
+                result.told.append((sent.at, f"pager: {sent.event} {sent.key}: {text}"))
     if options.log:
         result.told += [(float(line[:10]) - result.began, f"log:{line[10:]}") for line in world.lines]
     await world.stop()
     for task in world.background_tasks:
         task.cancel()
     return result
+
+
+def _fails_unmoved(world: OutageWorld) -> bool:
+    leader = world.acting.controller if world.acting else None
+    return leader is not None and any(
+        one["hurts"] and not one["moved"] for one in leader.conditions.incidents.rows()
+    )
 
 
 async def _count_requests(world: OutageWorld, shape: Shape, result: Result) -> None:
@@ -118,6 +131,10 @@ async def _count_requests(world: OutageWorld, shape: Shape, result: Result) -> N
         result.lost += lost
         if lost >= 0.01:
             result.words[world.status_word()] += 1
+            result.hurt.append(at)
+        if _fails_unmoved(world):
+            goes_on = result.failing and result.failing[-1][1] == at - 1
+            result.failing.append((result.failing.pop()[0] if goes_on else at, at))
         if at in STATUS_TOLD_AT:
             result.told.append((at, f"{lost:.0%} fail. {world.status_text()}"))
         alive = {one for one in CLUSTERS if not shape.share(at, one, ("dead",))}

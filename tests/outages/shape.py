@@ -64,6 +64,7 @@ class Shape(BaseModel):
     model_config = ConfigDict(frozen=True, allow_inf_nan=False)
 
     faults: tuple[Fault, ...]
+    causes: int = Field(default=1, gt=0)
     minutes: int = Field(default=60, gt=0)
     played: int = Field(default=12, gt=0)
     probe: str = Field(default="/", pattern="^(none$|/)")

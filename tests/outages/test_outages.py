@@ -9,6 +9,7 @@ from tests.outages.__main__ import main
 from tests.outages.playing import Options, play
 from tests.outages.scoring import Score, score_of
 from tests.outages.shape import FOLDER, read_shape
+from tests.support.page_rules import PagerEvent, broken_page_rules
 
 
 def test_every_shipped_shape_can_be_read() -> None:
@@ -28,6 +29,16 @@ def test_the_yardsticks_follow_from_the_shape(name: str, nothing: int, ideal: in
 )
 def test_a_verdict(lost: int, ideal: int, verdict: str) -> None:
     assert Score(lost=lost, nothing=100, ideal=ideal).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("fired", "resolved", "broken"),
+    [([60], 200, ""), ([50, 70], 200, "more pages"), ([60], 90, "resolved"), ([70], 200, "no page")],
+)
+def test_the_rules_about_pages(fired: list[int], resolved: int, broken: str) -> None:
+    events = [*(PagerEvent(at, "firing", "key") for at in fired), PagerEvent(resolved, "resolved", "key")]
+    found = broken_page_rules(events, causes=1, hurt=range(100), failing=[(0, 100)])
+    assert [broken in one for one in found] == [True] * bool(broken)
 
 
 def test_a_clean_loss_meets_the_aim(capsys: pytest.CaptureFixture[str]) -> None:

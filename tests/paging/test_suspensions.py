@@ -23,7 +23,9 @@ from failover.model.policy import Mode, TrafficOrder
 from failover.model.suspension_waits import SuspensionWait, SuspensionWaitCause
 from failover.model.telemetry import FIGURES, TelemetryEvent
 from failover.paging.alerts import active_alerts
+from failover.status.causes import causes_of
 from failover.status.conditions import conditions_of
+from failover.status.incidents import fold_incidents
 from failover.status.of_suspensions import CHANGE_LIMIT_RULE
 from failover.status.times import seconds_of
 from failover.store.address_runs import address_entries_near
@@ -92,7 +94,10 @@ def play(
 
 
 def alerts_of(status: Any) -> dict[str, Any]:
-    found = active_alerts(status, conditions_of(status, seconds_of(status["at"])), (), stable_s=60)
+    conditions = conditions_of(status, seconds_of(status["at"]))
+    causes = causes_of(status, conditions)
+    status["incidents"] = fold_incidents((), causes, status)
+    found = active_alerts(status, conditions, causes, ())
     return {one.key: one for one in found if one.begins_after_s is not None}
 
 

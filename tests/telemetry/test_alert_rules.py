@@ -22,7 +22,9 @@ def series(name: str, **fields: str) -> str:
     (found,) = (
         line
         for line in lines
-        if line.startswith(("failover_condition", "failover_acting", "failover_leader_known"))
+        if line.startswith(
+            ("failover_condition", "failover_page{", "failover_acting", "failover_leader_known")
+        )
         and line.endswith(" 1.0")
     )
     return found.removesuffix(" 1.0")
@@ -51,7 +53,8 @@ def test_a_page_fires_at_once_a_warning_later_and_a_dead_controller_by_its_absen
     test = {
         "interval": "1m",
         "input_series": [
-            {"series": series(BEGAN, **loss), "values": "_ _ 1 1 stale"},
+            {"series": series(FIGURES, **{"page:loss/region/north": "1"}), "values": "_ _ 1 1 stale"},
+            {"series": series(BEGAN, **loss | {"code": "not-moved"}), "values": "_ _ 1 1 stale"},
             {"series": series(BEGAN, **paused), "values": "1x15"},
             {"series": series(FIGURES, **{"acting:": "1"}), "values": "1x5 0x3 1x3 stale"},
         ],

@@ -3,8 +3,12 @@
 groups:
   - name: failover
     rules:
+      # One alert for each page of an incident, kept over a change of leader. A controller that cannot write the journal
+      # may not be the leader, so its condition counts too.
       - alert: FailoverPage
-        expr: max by (code, subject) (failover_condition{severity="page"}) == 1
+        expr: >-
+          max by (code, subject) (max_over_time(failover_page[1m])
+          or failover_condition{code="journal", severity="page"}) == 1
         labels: {severity: page}
         annotations:
           summary: "failover: {{ $labels.code }} {{ $labels.subject }}"

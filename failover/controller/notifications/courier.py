@@ -15,7 +15,8 @@ from failover.model.errors import LocalFault, OutcomeUnknown, Rejected, TargetEr
 from failover.model.notifier import Message, MessageEvent, Notifier, NotifierType
 from failover.model.ports import Sender
 from failover.model.time import exponential_backoff_s
-from failover.paging.alerts import CLEARING_NOTE, EVENT_CODES, PagingAlert, with_clearing_note
+from failover.model.traffic_history import MarkKind, TrafficMark
+from failover.paging.alert import EVENT_CODES, UNCHECKED_NOTE, PagingAlert, as_outdated
 from failover.paging.messages import REPEAT_S, heartbeat_of, message_of, with_dashboard_url
 from failover.paging.outbox import (
     Thread,
@@ -92,7 +93,9 @@ class Courier:
                 due, key=lambda one: (attempts.get(one, SendAttempts()).failures, *self._urgency(*jobs[one]))
             )
             thread, event = jobs[key]
-            latest = holding.get(thread.topic.key) or with_clearing_note(thread.topic)
+            latest = holding.get(thread.topic.key) or as_outdated(
+                thread.topic, *thread.topic.details, UNCHECKED_NOTE
+            )
             message = message_of(thread, event, self.notifier.name, fleet, latest)
             self._sending = start_task(partial(self._send, key, message, thread), report)
         elif beats and self.notifier.heartbeat_s and attempts.get(HEARTBEAT, SendAttempts()).due <= now.mono:
@@ -129,7 +132,7 @@ class Courier:
         Such a page is resent once while its alert is active. That wakes somebody only if the backup was outdated.
         """
         delivery, alert = thread.at(self.notifier.name), holding.get(thread.topic.key)
-        holds = alert is not None and alert.begins_after_s is not None and CLEARING_NOTE not in alert.details
+        holds = alert is not None and alert.begins_after_s is not None and not alert.outdated
         return holds and thread.ended is None and delivery is not None and delivery.adopted
 
     def _has_fired(self, thread: Thread) -> bool:
@@ -168,7 +171,14 @@ class Courier:
                 context.emit_event(
                     "notify.sent", f"{notifier.name}: {message.event}: {message.key}", notifier=notifier.name
                 )
+                self._mark_history(message)
         self._kept.outbox = outbox
+
+    def _mark_history(self, message: Message) -> None:
+        if message.severity == "page":
+            verb = "resolved at" if message.event is MessageEvent.RESOLVED else "paged"
+            at, text = self._context.now().wall.timestamp(), f"{verb} {self.notifier.name}: {message.title}"
+            self._context.shares.mark(TrafficMark(at, MarkKind.PAGE, text, message.applications))
 
     def _record_failure(
         self, error: TargetError, message: Message, thread: Thread | None, back_off_s: float

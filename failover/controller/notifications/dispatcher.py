@@ -16,14 +16,9 @@ from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
 from failover.model.codec import to_plain
 from failover.model.ports import Sender
-from failover.paging.alerts import (
-    DECISION_CODES,
-    INCIDENT,
-    PagingAlert,
-    active_alerts,
-    awaiting_verdict,
-    ended_by_failback,
-)
+from failover.paging.alert import DECISION_CODES, INCIDENT, PagingAlert
+from failover.paging.alerts import active_alerts
+from failover.paging.incident_pages import ended_pages
 from failover.paging.outbox import (
     advance,
     keys_to_resolve,
@@ -32,6 +27,7 @@ from failover.paging.outbox import (
     sendable_messages,
 )
 from failover.paging.without_leader import alerts_without_leader
+from failover.status.causes import IncidentCause
 from failover.status.condition import Condition
 from failover.status.document import NotifierRow, Status
 from failover.supervision import cancel_and_wait, start_task
@@ -104,7 +100,7 @@ class Dispatcher:
         self._holding: dict[str, PagingAlert] = {}
         self._holds_since: dict[str, float] = {}
         """Since when each active alert without an open thread has been active."""
-        self._seen: tuple[Status, Sequence[Condition]] | None = None
+        self._seen: tuple[Status, Sequence[Condition], Sequence[IncidentCause]] | None = None
         self._seen_at = self._speaks_since = self._warmed_up_at = float("-inf")
         self._role: object = None
         self._task: asyncio.Task[None] | None = None
@@ -112,10 +108,12 @@ class Dispatcher:
         self._extra_turn: asyncio.Task[None] | None = None
         self.unled = ""
 
-    def observe(self, status: Status, conditions: Sequence[Condition]) -> None:
+    def observe(
+        self, status: Status, conditions: Sequence[Condition], causes: Sequence[IncidentCause]
+    ) -> None:
         """Take the latest conditions. The background task starts once the policy has a notifier."""
         if self._sender is not None and (self._context.policy.notifiers or self._task is not None):
-            self._seen, self._seen_at = (status, conditions), self._context.now().mono
+            self._seen, self._seen_at = (status, conditions, causes), self._context.now().mono
             self._task = self._task or start_task(self._run, self._context.report_defect, restart=True)
             before, self._lost = self._lost, {row["name"] for row in status["clusters"] if row["confirmed"]}
             if self._lost - before:  # this status may have waited for the DNS changes already
@@ -164,11 +162,18 @@ class Dispatcher:
             self._couriers[name].follow(notifier)
         return list(self._couriers.values())
 
-    def _follow_conditions(self, status: Status, conditions: Sequence[Condition], *, acting: bool) -> None:
+    def _follow_conditions(
+        self,
+        status: Status,
+        conditions: Sequence[Condition],
+        causes: Sequence[IncidentCause],
+        *,
+        acting: bool,
+    ) -> None:
         """Open the alerts whose conditions have lasted long enough, and resolve those whose conditions are gone."""
         policy, now, outbox = self._context.policy, self._context.now(), self._kept.outbox
         opened = {one.key: one for one in outbox.open_alerts}
-        alerts = active_alerts(status, conditions, opened.values(), stable_s=policy.fleet.timing.stable_s)
+        alerts = active_alerts(status, conditions, causes, opened.values())
         if not acting:
             alerts = alerts_without_leader(
                 alerts, self._context.ports.identity.holder, self.unled, NO_LEADER_PAGE_S
@@ -178,7 +183,7 @@ class Dispatcher:
             one.key: one.begins_after_s
             for one in alerts
             if one.key not in opened and one.begins_after_s is not None
-            if any(matches_filters(notifier, one) for notifier in policy.notifiers)
+            if one.incident or any(matches_filters(notifier, one) for notifier in policy.notifiers)
         }
         self._warmed_up_at = now.mono if status["warm_up"] else self._warmed_up_at
         sure = not status["warm_up"] and now.mono - self._speaks_since >= RELEARN_S
@@ -187,8 +192,8 @@ class Dispatcher:
             for key, one in opened.items()
             if acting and key not in self._holding
             if sure or one.code in KNOWN_AT_ONCE or (one.code == INCIDENT and not status["warm_up"])
-        } - awaiting_verdict(status, opened.values(), policy.fleet.timing)
-        over = ended_by_failback(status, opened.values()) if acting else set()
+        }
+        over = ended_pages(status, opened.values()) & gone
         outbox = record_cleared_alerts(outbox, self._holding, gone, now.wall) if acting else outbox
         since = {key: self._holds_since.get(key, now.mono) for key in new}
         due = {key for key, delay_s in new.items() if now.mono - since[key] >= delay_s}
@@ -216,6 +221,10 @@ class Dispatcher:
         StoreError.
         """
         return await self._kept.as_text()
+
+    @property
+    def open_alerts(self) -> list[PagingAlert]:
+        return self._kept.outbox.open_alerts
 
     def passed_test(self, name: str) -> None:
         """Clears a notifier's error after a successful test, and retries its pending messages at once."""

@@ -11,6 +11,8 @@ from failover.controller.status.incident_log import IncidentLog
 from failover.controller.status.unserved import has_never_answered
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 from failover.model.traffic_history import SharePlace, SharePoint
+from failover.paging.page_gauge import PageGauge
+from failover.status.causes import IncidentCause, causes_of
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
 from failover.status.database_rows import DatabaseRow
@@ -40,12 +42,13 @@ class ConditionWatch:
         context: Context,
         status: Callable[[], Status],
         every_s: float,
-        observe: Callable[[Status, Sequence[Condition]], None],
+        observe: Callable[[Status, Sequence[Condition], Sequence[IncidentCause]], None],
         knows_leader: Callable[[], bool],
         try_offers: Callable[[Status, Sequence[Condition]], dict[str, str]],
     ) -> None:
         self.incidents = IncidentLog(context)
         self._try_offers = try_offers
+        self.pages = PageGauge()
         self._knows_leader = knows_leader
         self._context, self._status, self._every_s, self._observe = context, status, every_s, observe
         self.conditions: dict[tuple[str, str], Condition] = {}
@@ -84,10 +87,13 @@ class ConditionWatch:
         if refused := self._try_offers(status, found):
             status["refused_commands"] = refused
             found = conditions_of(status, began.wall.timestamp())
-        self.incidents.advance(status, found)
+        causes = causes_of(status, found)
+        self.incidents.advance(status, causes)
+        self.pages = self.pages if acting else PageGauge()
         if acting:
             context.shares.observe(status, context.policy, began)
-        self._observe(status, found)
+            self.pages.follow(status, causes, began.mono)
+        self._observe(status, found, causes)
         before, self.conditions = (
             self.conditions,
             {one.key: one for one in found if acting or one.code in STANDBY_CONDITIONS},
@@ -136,6 +142,7 @@ class ConditionWatch:
         figures = (
             ("acting:", str(int(acting))),
             ("leader_known:", str(int(self._knows_leader()))),
+            *((f"page:{one.code}/{one.subject}", "1") for one in self.pages.open.values()),
             *((f"verdict:{one['name']}", one["verdict"]) for one in status["clusters"]),
             *((f"volume:{name}", f"{one.share:.3f}") for name, one in volumes_of(status).items()),
             *((f"quota:{name}", f"{one.share:.3f}") for name, one in quotas_of(status).items()),

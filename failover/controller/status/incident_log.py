@@ -10,8 +10,7 @@ from failover.controller.state.context import Context
 from failover.controller.state.steady_clock import JumpFreeWallClock
 from failover.model.codec import canonical_json, to_plain
 from failover.model.ids import ApplicationName
-from failover.status.causes import causes_of
-from failover.status.condition import Condition
+from failover.status.causes import IncidentCause
 from failover.status.document import Status
 from failover.status.incident_rows import IncidentRow
 from failover.status.incidents import fold_incidents, without_harm
@@ -60,9 +59,9 @@ class IncidentLog:
     def is_active(self) -> bool:
         return bool(self._context.services.clocks) or any(not one["ended_at"] for one in self._rows)
 
-    def advance(self, status: Status, conditions: Sequence[Condition]) -> None:
+    def advance(self, status: Status, causes: Sequence[IncidentCause]) -> None:
         """Folds this status in, and writes the result into it."""
-        status["incidents"] = self._rows = fold_incidents(self.rows(), causes_of(status, conditions), status)
+        status["incidents"] = self._rows = fold_incidents(self.rows(), causes, status)
         self.outline = (
             *(
                 (one["id"], one["began_at"], one["ended_at"], one["hurts"], len(one["causes"]))

@@ -3,12 +3,11 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from failover.controller.notifications import dispatcher
 from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.model.notifier import MessageEvent
-from failover.paging import alerts
+from failover.paging import incident_pages
 from failover.paging.outbox import PageDelivery, Thread
-from failover.status import of_automation, of_fleet
+from failover.status import incident_ends, of_automation, of_fleet
 from failover.status.condition import Condition, Severity
 from failover.status.document import Status
 
@@ -52,14 +51,19 @@ def pages_for_what_serves() -> list[Patch]:
 
 def pages_for_consequences() -> list[Patch]:
     return [
-        (alerts, "NEVER_SENT", frozenset()),
-        (alerts, "DECISION_CODES", alerts.DECISION_CODES | {"moving"}),
+        (
+            incident_pages,
+            "_paging_conditions",
+            lambda cause: [one for one in cause.conditions if one.severity is Severity.PAGE],
+        ),
+        (incident_pages, "_is_decision", lambda code: code == "moving"),
+        (incident_pages, "DECISION_CODES", {"moving"}),
     ]
 
 
 def outlasts_the_failback() -> list[Patch]:
     """An incident stays open for an hour after its region is back."""
     return [
-        *((module, "ended_by_failback", lambda status, opened: set()) for module in (alerts, dispatcher)),
-        *((alerts, name, 3600.0) for name in ("RESOLVE_AFTER_S", "RESOLVE_AFTER_MAX_S")),
+        (incident_pages, "_has_failed_back", lambda status, page, hurts: False),
+        *((incident_ends, name, 3600.0) for name in ("CALM_MIN_S", "CALM_MAX_S")),
     ]

@@ -127,13 +127,15 @@ class Witness:
         asyncio.get_running_loop().call_later(1.0, self._take_snapshot)
 
     def _status_word_and_pages(self) -> tuple[str | None, frozenset[str]]:
-        """The first word of `status`, and the conditions that page at any running controller."""
+        """The first word of `status`, and the paging conditions of each running controller that fires `FailoverPage`."""
         word, pages = None, set[str]()
         for process in self._world.processes:
             if process.controller is None or not process.alive or not process.clock.running.is_set():
                 continue
             conditions = process.controller.conditions.conditions.values()
-            pages |= {f"{one.code}/{one.subject}" for one in conditions if one.severity is Severity.PAGE}
+            paging = [one for one in conditions if one.severity is Severity.PAGE]
+            if process.controller.conditions.pages.open or any(one.code == "journal" for one in paging):
+                pages |= {f"{one.code}/{one.subject}" for one in paging}
             if word is None and process.controller.acting:
                 word = STATUS_WORDS.get(min((one.rank for one in conditions), default=Rank.NONE), "WARNING")
         return word, frozenset(pages)

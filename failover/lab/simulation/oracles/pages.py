@@ -16,8 +16,10 @@ from failover.model.fence_copies import CopyKey
 from failover.model.ids import ClusterName
 from failover.model.notifier import MessageEvent
 from failover.model.verdict import VerdictKind
+from failover.paging.incident_pages import FAULT_PARTS
 from failover.paging.open_pages import page_backup_clusters, parse_page_copy
 from failover.status.condition import Severity
+from failover.status.table import kind_of
 
 from .base import Oracle, Runs
 
@@ -154,7 +156,10 @@ def _alert_key(key: str) -> str:
 
 
 def confirmed_losses(world: SimulatedWorld) -> Iterator[tuple[str, str]]:
-    """Yield (controller, region) for each cluster whose loss the leader has confirmed."""
+    """Yield (controller, region) for each cluster whose confirmed loss must page as `incident/REGION`.
+
+    A fault that has healed need not, nor one that has paged under another key before it was confirmed.
+    """
     process = world.acting
     if (
         process is not None
@@ -164,7 +169,18 @@ def confirmed_losses(world: SimulatedWorld) -> Iterator[tuple[str, str]]:
     ):
         for verdict in process.controller.context.judgement.verdicts:
             if verdict.subject.application is None and verdict.kind.no_longer_serves and verdict.confirmed:
-                yield process.holder, world.full_policy.fleet.region_of[verdict.subject.cluster]
+                cluster = verdict.subject.cluster
+                region = world.full_policy.fleet.region_of[cluster]
+                codes = {
+                    one.code
+                    for one in process.controller.notifications.open_alerts
+                    if one.cause == f"region/{region}"
+                }
+                lasts = world.was_failing_within(cluster, "", 2.0) or world.blind_vantages(cluster)
+                if "incident" in codes or (
+                    lasts and all(kind_of(one).part not in FAULT_PARTS for one in codes)
+                ):
+                    yield process.holder, region
 
 
 def stale_open_pages(world: SimulatedWorld) -> list[tuple[str, str]]:

@@ -17,7 +17,7 @@ from failover.model.notifier import Message, MessageEvent
 from failover.model.observation import Outcome, Signal
 from failover.model.plan import RunKind
 from failover.model.policy import Mode
-from failover.paging.alerts import CLEARING_NOTE
+from failover.paging.alert import CHANGED_NOTE, CLEARING_NOTE, UNCHECKED_NOTE
 from failover.status.table import NOTICES
 
 from .base import FAILURES, Oracle, Runs, correlated_limit
@@ -128,10 +128,12 @@ class PagesAreTrue(Oracle):
         """True if the fact behind the page held shortly before its delivery at `at`, or at any time for a late page."""
         late = (
             message.ended is not None
-            or CLEARING_NOTE in message.details
+            or not {CHANGED_NOTE, CLEARING_NOTE, UNCHECKED_NOTE}.isdisjoint(message.details)
             or at - self.world.thawed_at < self.LAG_S
         )
-        lag_s = self.INTERMITTENT_S if "again and again" in message.title else self.LAG_S
+        lag_s = (
+            self.INTERMITTENT_S if "again and again" in str((message.title, message.details)) else self.LAG_S
+        )
 
         def held(fact: str, subject: str) -> bool:
             last = self.held_at.get((fact, subject))
@@ -211,6 +213,11 @@ class OnePageALoss(Oracle):
             or any(name == region for _, name in self.lost_since)
         ):
             return False
+        failbacks = [
+            one for one in process.controller.status()["runs"] if one["run_kind"] == RunKind.FAILBACK
+        ]
+        if failbacks and failbacks[-1]["actor"] == "automation":
+            return False  # the page stays open, and a relapse belongs to it
         moves = process.controller.context.history.displacements
         return all(self.world.region_of(name) != region for one in moves for name in one.plan.sources)
 

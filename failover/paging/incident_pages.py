@@ -1,0 +1,334 @@
+"""Decides which pages an incident sends: one, and another only for a new decision or another region's clients.
+
+A page keeps the key of the condition that first paged, while its text follows the cause. The open pages are the only memory
+of what people were told.
+"""
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
+
+from failover.model.observation import Signal
+from failover.model.verdict import Vote
+from failover.paging.alert import (
+    CHANGED_NOTE,
+    CLEARING_NOTE,
+    DECISION_CODES,
+    INCIDENT,
+    MORE,
+    RESOLVE_AFTER_MAX_S,
+    RESOLVE_AFTER_S,
+    PagingAlert,
+    alert_for_condition,
+    as_outdated,
+)
+from failover.paging.page_texts import is_cluster_outage, left_to_people, who_is_hurt, worded
+from failover.status.cause_texts import REQUESTS_FAIL
+from failover.status.causes import IncidentCause
+from failover.status.condition import Condition, Severity, Shown
+from failover.status.document import RunRow, Status
+from failover.status.incident_rows import IncidentRow
+from failover.status.kind import CausePart, PersonNeeded
+from failover.status.outages import domains_of
+from failover.status.scopes import Scopes
+from failover.status.table import kind_of
+from failover.status.times import seconds_of
+
+FAULT_PARTS = (*REQUESTS_FAIL, CausePart.UNSEEN)
+SERVICE_PARTS = (*FAULT_PARTS, CausePart.REPLICAS, CausePart.RESPONSE)
+"""One failure of requests shows as any of these in turn, so their pages cover each other."""
+NEXT_ATTEMPT_S = 10.0
+"""A further page must outlast automation's next attempt."""
+RECOVERY_S = 30.0
+"""Vantages find a cluster healthy within this time of its first answer."""
+UNCONFIRMED_AFTER_S = 90.0
+
+
+def incident_pages(
+    status: Status, causes: Sequence[IncidentCause], opened: Collection[PagingAlert]
+) -> list[PagingAlert]:
+    """Return the pages that stay open, and those to send once they have lasted for their `begins_after_s`."""
+    over, found = ended_pages(status, opened), dict[str, PagingAlert]()
+    pages = [one for one in opened if one.severity == Severity.PAGE and not one.key.endswith(MORE)]
+    known = {one["id"] for one in status.get("incidents", ()) if not one["ended_at"]}
+    for row in (one for one in status.get("incidents", ()) if not one["ended_at"]):
+        keys = {one["key"] for one in row["causes"]}
+        own = [one for one in causes if one.key in keys]
+        sent = [
+            one
+            for one in pages
+            if one.incident == row["id"] or (one.incident not in known and _concerns(one, row, own))
+        ]
+        for page in IncidentPager(status, row, own, sent, anyone_paged=bool(pages)).pages():
+            found.setdefault(page.key, page)
+    return [one for one in found.values() if one.key not in over]
+
+
+def ended_pages(status: Status, opened: Collection[PagingAlert]) -> set[str]:
+    """The keys of the pages to resolve at once."""
+    rows = status.get("incidents", ())
+    ended, hurting = ({one["id"] for one in rows if one.get(key)} for key in ("ended_at", "hurts"))
+    # A new leader may find a cause again only after its incident has ended. The next incident then takes the page over.
+    current = {cause["key"] for one in rows if not one["ended_at"] for cause in one["causes"]}
+    return {
+        one.key
+        for one in opened
+        if (one.incident in ended and one.cause not in current)
+        or (one.code == INCIDENT and _has_failed_back(status, one, hurts=one.incident in hurting))
+    }
+
+
+class IncidentPager:
+    """The pages of one open incident in one status. `sent`: those that are open."""
+
+    def __init__(
+        self,
+        status: Status,
+        row: IncidentRow,
+        causes: Sequence[IncidentCause],
+        sent: Sequence[PagingAlert],
+        *,
+        anyone_paged: bool,
+    ) -> None:
+        self._status, self._row, self._sent, self._anyone_paged = status, row, sent, anyone_paged
+        self._causes = causes
+        self._paging = [one for one in causes if one.severity is Severity.PAGE]
+
+    def pages(self) -> Iterator[PagingAlert]:
+        """Of several pages with one key, the first counts."""
+        decisions = list(self._decisions())
+        yield from decisions
+        yield from (self._refreshed(one) for one in self._sent if self._stays_open(one))
+        told = [*self._sent, *decisions]
+        for cause in sorted(self._paging, key=lambda one: not self._is_lost(one)):
+            if (news := self._news(cause, told)) is not None:
+                page = self._page(cause, news)
+                if any(one.key == page.key and one.regions != page.regions for one in self._sent):
+                    page = replace(page, key=f"{page.key}/spread")
+                told += [] if page.begins_after_s else [page]
+                yield page
+
+    def _decisions(self) -> Iterator[PagingAlert]:
+        """An approval or a promotion has its own page, so that receivers can route it by its code."""
+        for cause in self._paging:
+            for one in (one for one in _paging_conditions(cause) if _is_decision(one.code)):
+                page = alert_for_condition(one, Scopes(self._status).of(one).applications)
+                yield replace(
+                    page,
+                    details=(*page.details, *filter(None, [who_is_hurt(self._row)])),
+                    incident=self._row["id"],
+                    cause=cause.key,
+                    begins_after_s=0.0 if one is cause.lead or one.code in DECISION_CODES else NEXT_ATTEMPT_S,
+                )
+
+    def _news(self, cause: IncidentCause, told: Sequence[PagingAlert]) -> Condition | None:
+        """The condition to page about; None if the pages in `told` cover the cause."""
+        conditions = [one for one in _paging_conditions(cause) if not _is_decision(one.code)]
+        if not conditions:
+            return None
+        first, own = conditions[0], [one for one in told if _is_about(one, cause)]
+        if (
+            self._is_lost(cause)
+            and first.code == "loss"
+            and not any(_part(one) in FAULT_PARTS for one in own)
+        ):
+            return first
+        if not _is_service_fault(cause):
+            return None if any(one.code not in DECISION_CODES for one in own) else first
+        related = [one for one in told if _covers(one, cause)]
+        if not related or self._has_spread(cause, related):
+            return first
+        if not all(one.left_to_automation for one in related):
+            return None
+        if not own:
+            return first if self._row["lasting"] or not _regions(related).issuperset(cause.regions) else None
+        if not cause.decision or any(_is_decision(one.code) for one in _paging_conditions(cause)):
+            return None
+        return next(
+            (
+                one
+                for one in conditions
+                if one.kind.person is PersonNeeded.ALWAYS and one.shown is not Shown.NOWHERE
+            ),
+            None,
+        ) or next((one for one in conditions if one.code == "clients-fail" and self._row["lasting"]), None)
+
+    def _has_spread(self, cause: IncidentCause, related: Sequence[PagingAlert]) -> bool:
+        """Whether the fault has reached another region. A page about several regions has already said that it spreads."""
+        return all(len(one.regions) == 1 for one in related) and not _regions(related).issuperset(
+            cause.regions
+        )
+
+    def _is_lost(self, cause: IncidentCause) -> bool:
+        confirmed = (one["confirmed"] for one in self._status["clusters"] if one["name"] in cause.clusters)
+        return (
+            bool(cause.regions)
+            and is_cluster_outage(cause.lead)
+            and (cause.lead.code == "intermittent" or any(confirmed))
+        )
+
+    def _page(self, cause: IncidentCause, condition: Condition) -> PagingAlert:
+        status, row = self._status, self._row
+        page = replace(
+            alert_for_condition(condition, self._applications([cause])),
+            incident=row["id"],
+            cause=cause.key,
+            since=row["began_at"],
+            regions=tuple(sorted({*cause.regions, *row["regions"]})),
+            begins_after_s=self._delay_s(cause, condition),
+            ends_after_s=row["calm_s"],
+        )
+        if condition is cause.lead and self._is_lost(cause):
+            region = cause.regions[0]
+            page = replace(
+                page,
+                key=f"{INCIDENT}/{region}",
+                code=INCIDENT,
+                subject=f"region/{region}",
+                regions=(region,),
+                left_to_automation=condition.code == "loss"
+                and not (cause.decision or left_to_people(status, cause)),
+                ends_after_s=min(max(status.get("stable_s", 0.0), RESOLVE_AFTER_S), RESOLVE_AFTER_MAX_S),
+                after_failback=run["id"] if (run := _last_failback(status, region)) else "",
+            )
+        return worded(page, status, row, cause, self._causes)
+
+    def _delay_s(self, cause: IncidentCause, condition: Condition) -> float:
+        hurts = self._row["lasting"]
+        if hurts and not self._sent:
+            return 0.0
+        if condition.kind.part is CausePart.UNSEEN and self._anyone_paged and not hurts:
+            return UNCONFIRMED_AFTER_S
+        if (
+            not hurts
+            and condition.code != "intermittent"
+            and _is_service_fault(cause)
+            and _answers_again(self._status, cause)
+        ):
+            return RECOVERY_S
+        if condition is cause.lead:
+            return (
+                NEXT_ATTEMPT_S
+                if self._sent and _is_service_fault(cause) and not self._is_lost(cause)
+                else 0.0
+            )
+        if is_cluster_outage(cause.lead) and not self._sent:
+            return UNCONFIRMED_AFTER_S  # the loss pages when it is confirmed or overdue
+        return NEXT_ATTEMPT_S if self._sent else 0.0
+
+    def _stays_open(self, page: PagingAlert) -> bool:
+        """A page lasts as long as its incident, unless its own part is over while another page remains."""
+        others = [one for one in self._sent if one is not page]
+        if _is_decision(page.code):
+            return page.code not in DECISION_CODES and not others and self._row["failed_from"] is not None
+        if self._row["hurts"] or any(
+            _is_about(page, one)
+            for one in self._causes
+            if one.severity is Severity.PAGE or one.lead.kind.part in REQUESTS_FAIL
+        ):
+            return True
+        return not any(_is_about(one, cause) for one in others for cause in self._paging)
+
+    def _refreshed(self, page: PagingAlert) -> PagingAlert:
+        """Return an open page with the present facts. It gains the applications that it covers, so their teams get it too."""
+        covered = [one for one in self._paging if _is_about(page, one)]
+        covered += [
+            one
+            for one in self._paging
+            if _is_service_fault(one)
+            and _covers(page, one)
+            and not any(_is_about(other, one) for other in self._sent)
+        ]
+        if not covered:
+            notes = (CLEARING_NOTE,) if self._row["quiet_since"] else (who_is_hurt(self._row), CHANGED_NOTE)
+            return as_outdated(page, *filter(None, notes))
+        present = {one.key for cause in covered for one in _paging_conditions(cause)}
+        holds = self._is_lost(covered[0]) if page.code == INCIDENT else (page.code, page.subject) in present
+        page = replace(page, applications=tuple(sorted({*page.applications, *self._applications(covered)})))
+        page = worded(page, self._status, self._row, covered[0], self._causes)
+        return page if holds else replace(page, details=(*page.details, CHANGED_NOTE))
+
+    def _applications(self, causes: Iterable[IncidentCause]) -> tuple[str, ...]:
+        scopes = Scopes(self._status)
+        conditions = (one for cause in causes for one in _paging_conditions(cause))
+        return tuple(sorted({name for one in conditions for name in scopes.of(one).applications}))
+
+
+def _paging_conditions(cause: IncidentCause) -> list[Condition]:
+    """A run that is under way needs nobody."""
+    return [one for one in cause.conditions if one.severity is Severity.PAGE and one.code != "moving"]
+
+
+def _is_decision(code: str) -> bool:
+    return kind_of(code).person is PersonNeeded.SEPARATELY
+
+
+def _is_service_fault(cause: IncidentCause) -> bool:
+    return cause.lead.kind.part in SERVICE_PARTS
+
+
+def _part(page: PagingAlert) -> CausePart:
+    return CausePart.LOSS if page.code == INCIDENT else kind_of(page.code).part
+
+
+def _regions(pages: Iterable[PagingAlert]) -> set[str]:
+    return {region for one in pages for region in one.regions}
+
+
+def _is_about(page: PagingAlert, cause: IncidentCause) -> bool:
+    if page.cause or page.code == INCIDENT:
+        return cause.key == (page.cause or page.subject)
+    return any(one.key == (page.code, page.subject) for one in cause.conditions)
+
+
+def _covers(page: PagingAlert, cause: IncidentCause) -> bool:
+    """Whether the page tells of failing requests of the same applications."""
+    shared = _part(page) in SERVICE_PARTS and not set(page.applications).isdisjoint(cause.applications)
+    return not _is_decision(page.code) and (shared or _is_about(page, cause))
+
+
+def _concerns(page: PagingAlert, row: IncidentRow, causes: Sequence[IncidentCause]) -> bool:
+    """Whether the incident takes over a page from before an upgrade or a restore."""
+    if any(_is_about(page, one) for one in causes):
+        return True
+    shared = _part(page) in SERVICE_PARTS and not set(page.applications).isdisjoint(row["applications"])
+    return shared and not row["quiet_since"]
+
+
+def _answers_again(status: Status, cause: IncidentCause) -> bool:
+    """Whether a vantage has begun to count successes for each of the cause's clusters."""
+    answering = {
+        cluster["name"]
+        for cluster in status["clusters"]
+        for signal in cluster["signals"]
+        if signal["signal"] == Signal.DATA_PLANE
+        for vote in signal["votes"]
+        if vote["vote"] != Vote.UP and vote["successes"]
+        if seconds_of(vote["seen_at"])
+        > max(seconds_of(cluster["since"]), seconds_of(status["at"]) - NEXT_ATTEMPT_S)
+    }
+    return bool(cause.clusters) and answering.issuperset(cause.clusters)
+
+
+def _has_failed_back(status: Status, page: PagingAlert, *, hurts: bool) -> bool:
+    """Whether a person has ended the region's page by a failback, so that its next loss pages again."""
+    run = _last_failback(status, page.regions[0])
+    if run is None or run["id"] == page.after_failback or run["actor"] == "automation":
+        return False
+    at = seconds_of(run["closed_at"])
+    away = {name for move in status.get("moves", ()) for name in move["clusters"]}
+    clusters = [one for one in status["clusters"] if one["region"] == page.regions[0]]
+    return (
+        at > seconds_of(page.since)
+        and not (hurts and all(one["serves"] for one in clusters))
+        and all(
+            one["name"] not in away and (one["serves"] or seconds_of(one["since"]) > at) for one in clusters
+        )
+    )
+
+
+def _last_failback(status: Status, region: str) -> RunRow | None:
+    domains = {name for one in status["clusters"] if one["region"] == region for name in domains_of(one)}
+    done = (
+        run for run in reversed(status["runs"]) if (run["run_kind"], run["state"]) == ("failback", "done")
+    )
+    return next((run for run in done if run["domain"] in domains), None)

@@ -1,0 +1,97 @@
+"""Words a page: who is hurt, why, what automation does, one command, and the runbook of the cause."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from failover.model.text import capitalised, join_abbreviated, one_line
+from failover.paging.alert import SENTENCE_MAX, TITLE_MAX, PagingAlert
+from failover.status.causes import IncidentCause
+from failover.status.condition import Condition, Severity
+from failover.status.document import Status
+from failover.status.incident_rows import IncidentRow
+from failover.status.kind import CausePart
+from failover.status.outages import automation_hold
+
+NAMED = 3
+
+
+def worded(
+    page: PagingAlert,
+    status: Status,
+    incident: IncidentRow,
+    cause: IncidentCause,
+    causes: Sequence[IncidentCause],
+) -> PagingAlert:
+    """Return the page with the present facts of its `cause`, which is one of the incident's `causes`."""
+    others = [one for one in causes if one is not cause and one.severity is Severity.PAGE]
+    evidence = list(_evidence(status, cause, page))
+    details = (
+        who_is_hurt(incident),
+        *evidence,
+        "" if any(cause.doing in one for one in evidence) else cause.doing,
+        *_expected_moves(status, cause),
+        *(f"Also: {one.summary}." for one in others[:NAMED]),
+    )
+    is_name = cause.summary.startswith((*cause.applications, *cause.clusters))
+    command = "" if cause.lead.code == "loss" and _needs_nobody(status, cause) else cause.command
+    return replace(
+        page,
+        title=one_line(cause.summary if is_name else capitalised(cause.summary), TITLE_MAX),
+        details=tuple(one_line(one, SENTENCE_MAX) for one in details if one),
+        commands=(command or "failover status",),
+        runbook=cause.runbook,
+    )
+
+
+def who_is_hurt(incident: IncidentRow) -> str:
+    names = join_abbreviated(one["application"] for one in incident["clients"] if one["until"] is None)
+    if not names:
+        earlier = join_abbreviated(one["application"] for one in incident["clients"])
+        return f"Clients of {earlier} failed earlier in this incident." if earlier else ""
+    if incident["moved"]:
+        return f"Clients of {names} were moved, but some fail until their cached DNS answers expire."
+    return f"Clients of {names} fail."
+
+
+def _evidence(status: Status, cause: IncidentCause, page: PagingAlert) -> Iterator[str]:
+    if is_cluster_outage(cause.lead):
+        if cause.lead.summary not in cause.summary:
+            yield f"{cause.lead.summary}."
+        clusters = [one for one in status["clusters"] if one["name"] in cause.clusters]
+        yield from (f"{one['name']}: {one['sentence']}." for one in clusters[:NAMED])
+    for one in cause.conditions:
+        if (one is cause.lead or one.key == (page.code, page.subject)) and not is_cluster_outage(one):
+            yield one.sentence
+
+
+def is_cluster_outage(condition: Condition) -> bool:
+    return condition.kind.part is CausePart.LOSS and "@" not in condition.subject
+
+
+def _needs_nobody(status: Status, cause: IncidentCause) -> bool:
+    modes = {one["mode"] for one in status["applications"] if one["name"] in cause.applications}
+    confirmed = any(one["confirmed"] for one in status["clusters"] if one["name"] in cause.clusters)
+    return confirmed and modes <= {"auto", "approve"} and not cause.decision and not automation_hold(status)
+
+
+def left_to_people(status: Status, cause: IncidentCause) -> list[str]:
+    """The applications of the cause that automation does not move."""
+    held = status["pause"] or status["freeze"] or status["doubt"]
+    return [
+        one["name"]
+        for one in status["applications"]
+        if one["name"] in cause.applications and (held or one["mode"] in ("recommend", "observe"))
+    ]
+
+
+def _expected_moves(status: Status, cause: IncidentCause) -> Iterator[str]:
+    """Says what automation will not do by itself. It promises no move, because a guard may yet refuse one."""
+    if cause.lead.code == "clients-fail" and not cause.doing:
+        yield "Automation has not moved these clients."
+    if not is_cluster_outage(cause.lead):
+        return
+    if names := left_to_people(status, cause):
+        yield f"Automation does not move {join_abbreviated(names)}: you must start the failover manually."
+    for one in status.get("databases", ()):
+        if one["writer"] in cause.clusters and one["applications"]:
+            yield f"Database {one['name']}, used by {join_abbreviated(one['applications'])}, has its writer there."
