@@ -143,6 +143,7 @@ SLOWEST = (
     "paging/test_replicas.py",
     "paging/test_screens.py",
     "paging/test_three_vantages.py",
+    "paging/test_upgrade.py",
     "planner/test_names.py",
     "planner/test_properties.py",
     "planner/whole/test_stories.py",

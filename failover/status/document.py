@@ -339,6 +339,8 @@ class ApplicationRow(TypedDict):
     """Automation may suspend and restore its addresses."""
     stopped: NotRequired[bool]
     """The application was deployed with `replicas: 0`. Also true during the deploys that stop and restart it."""
+    first_deploy: NotRequired[bool]
+    """Its first deploy is under way, so it has served nobody yet."""
     starting: NotRequired[list[str]]
     """Clusters in which a deploy has just started the application, and whose verdict dates from before."""
 

@@ -60,10 +60,12 @@ def drift_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condi
             dead.setdefault(cluster, []).append(one)
     failures = (one for row in status["applications"] for one in row.get("failures", ()))
     long_empty = {one["cluster"] for one in failures if one["cause"] == "no-replica" and one["lasting"]}
+    new = {one["name"] for one in status["applications"] if one.get("first_deploy")}
     for cluster, (first, *others) in dead.items():
         outage = lost.get(cluster)
         lasting = outage is not None or seconds_of(status["at"]) - seconds_of(first["since"]) >= FAILING_S
         lasting |= cluster in long_empty
+        lasting &= not new.issuperset(one["application"] for one in (first, *others))
         moving = outage is not None and outage.run is not None and outage.run["state"] in UNFINISHED_STATES
         own = outage is None or (outage.run is not None and not moving and not status["refusals"])
         sentence = first["sentence"] + (

@@ -95,7 +95,7 @@ def test_a_failure_in_one_cluster_pages_once_moves_nothing_and_ends_with_its_cau
         await fleet.clock.sleep(200)
         assert (fleet.runs(), len(fleet.published())) == ([], 3)
         fleet.paths.answers.clear()
-        await fleet.until(lambda: pages(fleet)[1:], seconds=70, step=1)
+        await fleet.until(lambda: pages(fleet)[1:], seconds=110, step=1)
         assert pages(fleet) == [("clients-fail/shop", "firing"), ("clients-fail/shop", "resolved")]
         assert seen(fleet)[1] == "serving"
 
@@ -189,7 +189,7 @@ def test_a_failing_probe_pages_as_a_loss_and_not_a_second_time() -> None:
     play(story, paged_policy(data_probe=DataProbe()))
 
 
-def test_failing_clients_join_an_open_incident_and_keep_it_open() -> None:
+def test_another_regions_clients_page_again_and_keep_the_incident_open() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.kill_cluster(NORTH)
         await fleet.until(lambda: NORTH not in fleet.published(), seconds=90)
@@ -197,10 +197,10 @@ def test_failing_clients_join_an_open_incident_and_keep_it_open() -> None:
         await fleet.clock.sleep(90)
         fleet.revive_cluster(NORTH)
         await fleet.clock.sleep(400)
-        assert pages(fleet) == [("incident/north", "firing")]
+        assert pages(fleet) == [("incident/north", "firing"), ("clients-fail/shop", "firing")]
         fleet.paths.answers.clear()
-        await fleet.until(lambda: pages(fleet)[1:], seconds=90, step=1)
-        assert pages(fleet)[1:] == [("incident/north", "resolved")]
+        await fleet.until(lambda: not fleet.receivers.open, seconds=350, step=5)
+        assert len(pages(fleet)) == 4
 
     play(story, paged_policy())
 

@@ -71,12 +71,13 @@ class Failing:
 
 @dataclass(frozen=True, kw_only=True)
 class ShopStory:
-    """`pages` and `runs`: all from the fault until the fleet was calm again."""
+    """`traffic`, `pages` and `runs`: all from the fault until the fleet was calm again."""
 
     fault: ShopFault
     records_before: list[str]
     failing: Failing
     repaired_at: float
+    traffic: Traffic
     pages: list[Notification]
     runs: list[str]
 
@@ -104,6 +105,7 @@ def break_and_repair(fleet: Fleet, fault: ShopFault) -> ShopStory:
         records_before=records,
         failing=failing,
         repaired_at=repaired_at,
+        traffic=fleet.traffic(began),
         pages=fleet.pages(began),
         runs=[run for run in fleet.runs() if run not in runs],
     )

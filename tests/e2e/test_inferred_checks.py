@@ -7,7 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from failover.cli import exit_codes as exits
+from failover.status.times import seconds_of
 from tests.e2e.fleet import Fleet
+from tests.e2e.pages import broken_rules
 from tests.e2e.shop_faults import (
     SHOP_FAULTS,
     ShopStory,
@@ -76,6 +78,11 @@ def test_one_page_comes_within_two_minutes_and_is_resolved_after_the_repair(stor
     assert "shop" in firing.title
     assert resolved.key == firing.key
     assert resolved.at > story.repaired_at
+
+
+def test_the_page_is_open_while_clients_fail(story: ShopStory) -> None:
+    since = min(seconds_of(one["since"]) for one in application_row(story.failing.status, "shop")["failures"])
+    assert broken_rules(story.pages, story.traffic, (since, story.repaired_at)) == []
 
 
 def test_nothing_moves(story: ShopStory) -> None:

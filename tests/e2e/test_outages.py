@@ -6,6 +6,7 @@ import pytest
 
 from tests.e2e.fleet import REPLICAS, Fleet
 from tests.e2e.outages import FAULTS, Failback, Outage, fail_back, lose_region
+from tests.e2e.pages import broken_rules
 from tests.e2e.rig.rig import REGIONS
 
 
@@ -46,6 +47,12 @@ def test_the_report_is_within_a_tenth_of_the_clients_time(story: Story) -> None:
 def test_one_page_is_sent_and_resolved(story: Story) -> None:
     key = f"incident/{story.outage.region}"
     assert [(page.event, page.key) for page in story.failback.pages] == [("firing", key), ("resolved", key)]
+
+
+def test_the_page_is_open_while_clients_fail(fleet: Fleet, story: Story) -> None:
+    traffic = story.outage.traffic
+    unmoved = (traffic.failed[0].at, traffic.failed[-1].at - fleet.ttl_s)
+    assert broken_rules(story.failback.pages, traffic, unmoved) == []
 
 
 def test_return_and_failback_fail_no_request_and_restore_the_start(story: Story) -> None:

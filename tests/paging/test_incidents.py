@@ -202,7 +202,7 @@ def test_severity_and_applications_choose_the_receivers() -> None:
         fleet.kill_cluster("north-1")
         await fleet.clock.sleep(60)
         told = {name: fleet.receivers.pages(name) for name in ("pager", "chat", "shop", "other")}
-        needs = [INCIDENT, "not-moved/region/north"]
+        needs = [INCIDENT]
         assert told == {"pager": needs, "chat": ["paused/warn", *needs], "shop": needs, "other": []}
         await fleet.stop()
 

@@ -139,6 +139,16 @@ def test_a_member_that_its_owner_switches_on_during_the_failback_pages_nobody() 
     assert pages(run(healthy_fleet(), "running", kind="failback") | found) == set()
 
 
+@pytest.mark.parametrize("first", [True, False])
+def test_an_empty_cluster_in_dns_pages_except_during_the_first_deploy(first: bool) -> None:
+    row = {"code": "name-holds", "subject": "shop.example.com", "application": "shop", "since": at(50)}
+    status = healthy_fleet() | {
+        "differences": [row | {"sentence": "north-1 is empty", "command": "", "failing": ["north-1"]}]
+    }
+    status["applications"][1]["first_deploy"] = first
+    assert pages(status) == (set() if first else {"dead-address"})
+
+
 def test_an_incomplete_failback_is_forgotten_once_another_has_brought_the_rest_home() -> None:
     status = run(healthy_fleet(), "partial", kind="failback")
     status["runs"][0]["applications"] = ["ledger"]

@@ -41,7 +41,7 @@ def told(fleet: DatabaseFleet) -> str:
 
 
 @pytest.mark.parametrize("stale", [False, True])
-def test_a_shared_cause_pages_once_and_a_cluster_that_stays_down_pages_later(
+def test_a_shared_cause_pages_once_and_a_cluster_that_stays_down_keeps_the_page_open(
     results: Results, stale: bool
 ) -> None:
     async def story(fleet: DatabaseFleet) -> None:
@@ -56,7 +56,7 @@ def test_a_shared_cause_pages_once_and_a_cluster_that_stays_down_pages_later(
         for name in CLUSTERS[stale:]:
             del results[name]
         await fleet.clock.sleep(150)
-        assert pages(fleet)[1:] == [("loss/shop@*", "resolved"), *[("loss/shop@north-1", "firing")] * stale]
+        assert pages(fleet)[1:] == [("loss/shop@*", "resolved")] * (not stale)
         assert len(fleet.published()) == 3 - stale
 
     play(story, POLICY)

@@ -22,3 +22,22 @@ def starting_clusters(
     rows = [row for part in parts for row in part.placements]
     started = {row.cluster for row in rows if row.after} - {row.cluster for row in rows if row.before}
     return sorted((started & failing).difference(published))
+
+
+def is_first_deploy(context: Context, application: Application) -> bool:
+    """Whether a deploy is starting an application that has no replica and no earlier run."""
+    if not any(run.plan.run_kind is RunKind.DEPLOY for run in context.open_runs()):
+        return False
+    own = [
+        (run, part)
+        for run in context.runs.values()
+        for part in run.plan.applications
+        if part.application == application.name
+    ]
+    return bool(own) and all(
+        run.plan.run_kind is RunKind.DEPLOY
+        and not run.state.final
+        and part.placements
+        and not any(row.before for row in part.placements)
+        for run, part in own
+    )

@@ -13,7 +13,7 @@ from typing import Any
 
 from failover.controller.state.context import Context
 from failover.controller.state.observed import ObservedFleet
-from failover.controller.state.starting import starting_clusters
+from failover.controller.state.starting import is_first_deploy, starting_clusters
 from failover.controller.status.addresses import dead_address_rows
 from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows
 from failover.controller.status.not_returned import not_returned
@@ -370,6 +370,7 @@ def _application_rows(
             "intended": desired.get(item.name),
             "adaptive": why_not_adaptive(item, single_writers) is None,
             "stopped": comparison.is_stopped(item),
+            "first_deploy": is_first_deploy(context, item),
             "starting": sorted(
                 {
                     *starting_clusters(context, item, published[item.name]),
