@@ -17,11 +17,6 @@ from failover.status.controller_rows import ControllerRow
 from failover.status.of_controllers import name_of
 
 Row = dict[str, Any]
-NO_TARGET = re.compile("cannot receive replicas: |can be no target: ")
-"""Marks a row about a cluster's verdict or free capacity, rather than about access to the cluster.
-
-Controllers before version 0.3.0 send the second phrase.
-"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -98,7 +93,7 @@ def live_problems(context: ClientContext) -> list[Row]:
         for row, names in alike.values()
     ]
     found += [
-        _controller_problem(name, f"was not checked: {stop.sentence}")
+        _controller_problem(name, f"was not checked: {stop.sentence}") | {"unchecked": True}
         for name, stop in answers.failures.items()
     ]
     for one in answers.unasked:

@@ -104,7 +104,7 @@ def without_hidden(
 ) -> tuple[VantageVoter, ...]:
     """Returns the voters for a control plane, with the `hidden` vantages marked as abstaining."""
     return tuple(
-        replace(seat, abstains=HIDDEN) if seat.vantage in hidden and not seat.abstains else seat
+        replace(seat, abstains=HIDDEN, hidden=True) if seat.vantage in hidden and not seat.abstains else seat
         for seat in seats
     )
 
@@ -114,7 +114,7 @@ def with_controller_read(counted: Tally, seats: tuple[VantageVoter, ...], read_u
     `read_until`.
     """
     view = counted.view
-    instead = sum(seat.abstains == HIDDEN for seat in seats)
+    instead = sum(seat.hidden for seat in seats)
     if view.state is not SignalState.DOWN and counted.up_votes + instead >= view.quorum:
         view = replace(view, state=SignalState.UP)
     return structs.replace(counted, view=view, read=True, fresh_until=min(counted.fresh_until, read_until))

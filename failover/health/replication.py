@@ -36,7 +36,7 @@ CLOCK_SKEW_MAX_S = 30.0
 
 def after_failure(seen: Replication, cluster: ClusterName, error: str, *, our_fault: bool) -> Replication:
     """Records a failed query of a database member, and keeps the member's last answer."""
-    return _with_member(seen, replace(seen.member(cluster), error=error, our_fault=our_fault))
+    return _with_member(seen, replace(seen.member(cluster), error=error, our_fault=our_fault, restored=False))
 
 
 def after_answer(
@@ -60,7 +60,13 @@ def after_answer(
     if look.detached and was_member:
         look = replace(look, configured=MemberRole.WRITER, role=MemberRole.WRITER, obstacle="", detail="")
     member = replace(
-        before, look=look, asked_mono=asked_mono, error="", our_fault=False, was_member=was_member
+        before,
+        look=look,
+        asked_mono=asked_mono,
+        error="",
+        our_fault=False,
+        restored=False,
+        was_member=was_member,
     )
     # A member that is cloned anew replays before it has settings, and falls silent again while it starts.
     no_role = MemberRole.WRITER not in (look.configured, look.role)

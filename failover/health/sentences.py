@@ -2,7 +2,6 @@
 
 from failover.health.confirm import Confirmation
 from failover.health.quorum import Tally
-from failover.health.votes import HIDDEN
 from failover.model.ids import Subject
 from failover.model.observation import Outcome
 from failover.model.verdict import SignalState, SignalView, VerdictKind, Vote
@@ -58,7 +57,7 @@ def _describe_controller_read(control: SignalView) -> str:
 
 
 def _count_hidden(control: SignalView) -> int:
-    return sum(item.reason == HIDDEN for item in control.votes)
+    return sum(item.hidden for item in control.votes)
 
 
 def _describe_outage(

@@ -29,6 +29,8 @@ class VantageVoter:
     outside: bool
     abstains: str = ""
     cordoned: bool = False
+    hidden: bool = False
+    """It abstains because it has no access to the API server."""
 
 
 def voters_for(
@@ -84,9 +86,11 @@ def vote_of(
                 if series is None
                 else "all probes so far failed on the vantage's own side"
             )
-        return VoteView(vantage=seat.vantage, vote=Vote.UNKNOWN, reason=reason, blocked=blocked)
+        return VoteView(
+            vantage=seat.vantage, vote=Vote.UNKNOWN, reason=reason, blocked=blocked, hidden=seat.hidden
+        )
     vote = Vote.UNKNOWN if reason else series.vote(now_mono, timing)
-    if not reason and vote is Vote.UNKNOWN:
+    if undecided := not reason and vote is Vote.UNKNOWN:
         reason = _why_undecided(series, now_mono, timing)
     return VoteView(
         vantage=seat.vantage,
@@ -98,6 +102,8 @@ def vote_of(
         successes=series.successes,
         reason=reason,
         blocked=blocked,
+        hidden=seat.hidden,
+        rising=undecided and not series.failures and series.fresh(now_mono, timing),
     )
 
 

@@ -12,6 +12,7 @@ FailoverError
 ├── NotLeader                   somebody else acts; carries who
 └── TargetError                 something outside answered, or did not
     ├── LocalFault              our fault: name, certificate, token, 401, 403, exec plugin (never counts as down)
+    │   └── Unauthorized        an API server refuses the credential itself (401)
     ├── Throttled               429 or the provider's word for it; carries retry_after_s
     ├── Conflict                the precondition did not hold: re-read and decide again (409, NXRRSET)
     ├── FencedOff               the resource refuses our epoch: a newer leader has been there
@@ -107,6 +108,10 @@ class LocalFault(TargetError):
     """The fault is on failover's side (credentials, certificate, host name, plugin), so it is never evidence that the target is
     down (I5).
     """
+
+
+class Unauthorized(LocalFault):
+    """An API server answered 401: the credential has expired or was revoked."""
 
 
 class Throttled(TargetError):

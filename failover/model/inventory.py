@@ -236,14 +236,14 @@ class NodeState:
         return self.free if self.whole is None else self.whole
 
 
-MISSING_PERMISSION = "failover lacks permission to "
-"""Begins every sentence of `missing_permission`."""
+def lacks_permission(right: str) -> str:
+    return f"failover lacks permission to {right}"
 
 
 def missing_permission(right: str, application: str = "") -> str:
     """Return a sentence that names a missing permission and how to grant it. Pass `application` only if it has manifests."""
     deploy = f"`failover deploy {application} --grant` or " if application else ""
-    return f"{MISSING_PERMISSION}{right}; {deploy}`failover join` grants it"
+    return f"{lacks_permission(right)}; {deploy}`failover join` grants it"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -270,6 +270,8 @@ class ClusterInventory:
     odd: tuple[str, ...] = ()
     unread: tuple[tuple[WorkloadRef, str], ...] = later(())
     """Workloads that could not be read, each with the cause and its remedy. They are unknown, and not among `workloads`."""
+    forbidden: tuple[tuple[WorkloadRef, str], ...] = later(())
+    """Those of `unread` that failover may not read, each with the missing permission."""
 
     zones: int = later(0)
     """The number of availability zones in which the cluster has ready nodes."""
@@ -359,6 +361,8 @@ class PermissionProblem:
     sentence: str
     warning: bool = False
     snippet: str = later("")
+    about_placement: bool = later(False)
+    """failover has access to the cluster, but its verdict or capacity keeps replicas away."""
 
 
 def describe_unknown_capacity(clusters: tuple[ClusterName, ...]) -> str:

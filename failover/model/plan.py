@@ -170,6 +170,8 @@ class ObjectRow:
     """failover does not manage the object, but it already matches its manifest."""
     readiness: Readiness | None = later(None)
     """The object's readiness, if a deploy has read it."""
+    replaceable: bool = later(False)
+    """An immutable field changes, and `--replace` may recreate the object."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

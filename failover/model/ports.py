@@ -427,6 +427,11 @@ class ReplicatedStore(Protocol):
         """Keep the local copy up to date. Returns once `store attach` has replaced the store; the controller must then restart."""
         ...
 
+    @property
+    def has_left(self) -> bool:
+        """Whether `leave` was called."""
+        ...
+
     def leave(self, why: str) -> None:
         """Stop updating the local copy, and deny this process any lease. `trouble` then returns `why`."""
         ...

@@ -26,6 +26,8 @@ class MissingPermissions(PermissionProblem):
     """A cluster has answered, and denies these permissions. `rights`: the permissions in words."""
 
     rights: str
+    namespace: str = ""
+    """Empty for permissions in the whole cluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -144,6 +144,13 @@ class MemberState:
     """It was seen inside the replication. Only then do its own writes count once it is `detached`."""
     blocked_mono: float | None = later(None)
     """Since when its answers have had a `commit_obstacle`."""
+    restored: bool = later(False)
+    """This state comes from the store, and this controller has not asked the member yet."""
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether this controller's latest request to the member failed."""
+        return bool(self.error) and not self.restored
 
     def answers(self, now: Now) -> bool:
         return not self.error and self.asked_mono is not None and now.mono - self.asked_mono <= FRESH_S

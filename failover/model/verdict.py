@@ -84,6 +84,10 @@ class VoteView:
     detail: str = ""
     blocked: int = later(0)
     """The HTTP status with which the endpoint turns this vantage's probes away, if that is why it has no vote."""
+    hidden: bool = later(False)
+    """It has no vote because it has no access to the API server."""
+    rising: bool = later(False)
+    """Its probes pass, but too few yet for a vote."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,7 +3,7 @@
 A "member" is the part of a database at one cluster, and the "writer" is the member that is the primary.
 """
 
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 
 class MemberRow(TypedDict):
@@ -23,6 +23,8 @@ class MemberRow(TypedDict):
     lag_s: float | None
     position: int | None
     detail: str
+    by_hand: NotRequired[bool]
+    """A former writer that a person has to clone again."""
 
 
 class FindingRow(TypedDict):

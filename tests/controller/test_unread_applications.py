@@ -30,7 +30,7 @@ def hide_nginx(site: SiteFleet) -> None:
 
     async def inventory(refs: Sequence[WorkloadRef], **_: float) -> ClusterInventory:
         seen = await whole([ref for ref in refs if ref != NGINX])
-        return replace(seen, unread=((NGINX, missing_permission(RIGHT)),))
+        return replace(seen, unread=((NGINX, missing_permission(RIGHT)),), forbidden=((NGINX, RIGHT),))
 
     port.inventory = inventory
 

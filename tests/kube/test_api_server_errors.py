@@ -26,6 +26,7 @@ from failover.model.errors import (
     Rejected,
     TargetError,
     Throttled,
+    Unauthorized,
     Unavailable,
 )
 from failover.model.ids import Epoch
@@ -77,7 +78,7 @@ async def cluster(script: Script, tmp_path: Path) -> AsyncIterator[KubeCluster]:
 # -- statuses ----------------------------------------------------------------------------------------------------------
 
 READS: list[tuple[str, Answer, type[TargetError], str]] = [
-    ("401", failure(401, "Unauthorized", "Unauthorized"), LocalFault, "401 Unauthorized"),
+    ("401", failure(401, "Unauthorized", "Unauthorized"), Unauthorized, "401 Unauthorized"),
     ("403", failure(403, "Forbidden", 'cannot get resource "namespaces"'), Forbidden, "cannot get resource"),
     ("404", failure(404, "NotFound", "not found"), NotFound, "not found"),
     ("429", failure(429, "TooManyRequests", "slow down", Retry_After="7"), Throttled, "slow down"),

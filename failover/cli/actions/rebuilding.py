@@ -10,6 +10,7 @@ from failover.cli import exit_codes, render
 from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.older_controllers import needs_clone_by_hand
 from failover.cli.views.databases import database_named
 from failover.status.database_rows import DatabaseRow, MemberRow
 from failover.status.database_texts import role_text
@@ -19,9 +20,10 @@ EVERY_S = 2.0
 
 
 def is_cloned_by_hand(place: Place, name: str, cluster: str) -> bool:
-    findings = database_named(read_status(place), name)["findings"]
-    commands = (line for one in findings if cluster in ("", one["member"]) for line in one["commands"])
-    return any("--print-commands" in line for line in commands)
+    database = database_named(read_status(place), name)
+    return any(
+        needs_clone_by_hand(database, one) for one in database["members"] if cluster in ("", one["cluster"])
+    )
 
 
 def watch_member(place: Place, name: str, cluster: str) -> int:

@@ -104,7 +104,10 @@ def await_verdicts(remote: Place) -> None:
     ends = time.monotonic() + VERDICTS_WITHIN_S
     while time.monotonic() < ends:
         status = read_status(remote)
-        if not status["warm_up"] and not any("successes" in one["sentence"] for one in status["clusters"]):
+        signals = (
+            signal for one in status["clusters"] if one["verdict"] == "UNKNOWN" for signal in one["signals"]
+        )
+        if not status["warm_up"] and not any(vote.get("rising") for one in signals for vote in one["votes"]):
             return
         time.sleep(0.5)
 

@@ -8,13 +8,14 @@ from failover.cli import render
 from failover.cli.actions.status import status
 from failover.cli.client.client_file import ClientContext
 from failover.cli.directories import STATE_VARIABLE, Place
-from failover.cli.every_controller import NO_TARGET, Row, live_problems
+from failover.cli.every_controller import Row, live_problems
 from failover.cli.exit_codes import Stop
 from failover.cli.install import access, ca_file, checks
 from failover.cli.install.options import InstallOptions
 from failover.cli.install.record import installation_folder, uninstall_command
 from failover.cli.install.site import host_and_port
 from failover.cli.install.survey import Layout, context_of
+from failover.cli.older_controllers import is_about_placement
 from failover.cli.policy_source import fetch_policy
 from failover.model.policy import Policy
 from failover.model.text import without_name
@@ -69,11 +70,7 @@ def unusable_targets(problems: Sequence[Row], policy: Policy, lost: Collection[s
     names |= {str(one.name): f"zone {one.name}" for one in policy.zones}
     names |= {f"notifier {one.name}": f"notifier {one.name}" for one in policy.notifiers}
     return sorted(
-        {
-            names[one["target"]]
-            for one in problems
-            if one["target"] in names and not NO_TARGET.search(one["sentence"])
-        }
+        {names[one["target"]] for one in problems if one["target"] in names and not is_about_placement(one)}
     )
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from failover.model.connections import why_connection_failed
-from failover.model.errors import FailoverError
+from failover.model.errors import FailoverError, Unauthorized
 
 TLS = Path("/etc/failover/tls")
 CONNECT_TIMEOUT_S = 8.0
@@ -59,7 +59,7 @@ async def _check_api_server(name: str, access: dict[str, Any]) -> str:
     except FailoverError as error:
         remedy = (
             "run `failover join` with that cluster's context to create a new token"
-            if "401 Unauthorized" in str(error)
+            if isinstance(error, Unauthorized)
             else "allow connections from the controller's cluster to the API server address in the kubeconfig"
         )
         return (

@@ -375,7 +375,7 @@ class Installer:
                     api.Pushing(bundle=to_plain(bundle), base=held.revision, reason="failover install"),
                 )
             except Stop as stop:
-                if "missing-file" not in stop.sentence:
+                if "missing-file" not in stop.rules:
                     raise
                 yield "the kubelet has not yet delivered the new files to the leader's pod"
             else:

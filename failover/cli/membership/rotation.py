@@ -11,7 +11,7 @@ import yaml
 from failover.cli import exit_codes, render
 from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
-from failover.cli.every_controller import NO_TARGET, live_problems
+from failover.cli.every_controller import live_problems
 from failover.cli.exit_codes import Stop
 from failover.cli.install import files, incidents
 from failover.cli.install.access import ClientFile
@@ -20,6 +20,7 @@ from failover.cli.install.site import Site, wait
 from failover.cli.install.survey import context_of, controller_clusters, identify
 from failover.cli.install.waiting import until
 from failover.cli.membership.files import write_private
+from failover.cli.older_controllers import is_about_placement
 from failover.cli.run_plan import confirm
 from failover.kube.connection.config import token_claims
 from failover.kube.joining.tokens import SUBJECT, is_answered_with_401, lifetime_s, make_token, renew_account
@@ -190,7 +191,7 @@ def _access_problems(remote: Place, cluster: str) -> Iterator[str]:
         yield stop.sentence
         return
     for one in (one for one in rows if not one["warning"]):
-        if one["target"] == cluster and not NO_TARGET.search(one["sentence"]):
+        if one["target"] == cluster and not is_about_placement(one):
             yield f"{cluster}: {one['sentence']}"
-        elif one["sentence"].startswith("was not checked"):
+        elif one.get("unchecked"):
             yield f"{one['target']} {one['sentence']}"

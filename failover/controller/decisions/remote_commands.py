@@ -14,7 +14,6 @@ from failover.model import api
 from failover.model.codec import digest
 from failover.model.errors import Conflict, NotLeader, Refused, StandsBy, StoreError, UsageError
 from failover.model.journal import RequestAnswered
-from failover.model.store_member import LEFT_BEHIND
 from failover.model.user import User
 
 ExecuteRequest = Callable[[api.Route[Any], api.Request, Caller], Awaitable[api.Data]]
@@ -113,7 +112,7 @@ def store_outage_text(context: Context) -> str:
     """The reason and the remedy while this controller cannot use etcd; "" while it can."""
     if context.ports.shared_store is None or not (trouble := context.ports.shared_store.trouble):
         return ""
-    if trouble == LEFT_BEHIND:
+    if context.ports.shared_store.has_left:
         return f"cannot make changes: {trouble} (runbooks/store-without-quorum.md)"
     return (
         f"cannot make changes: {trouble}. Bring etcd back, or see `failover "

@@ -156,15 +156,22 @@ async def _cluster_problems(
 
     found, seen = await asyncio.gather(check_cluster(policy, name, cluster, manifests), read())
     if isinstance(seen, str):
-        problems, warnings = [seen], []
+        problems, warnings = [PermissionProblem(target=name, sentence=seen)], []
     else:
         refusal = no_capacity(policy.fleet.cluster(name), seen)
-        problems = [f"cannot receive replicas: {refusal.sentence}"] if refusal is not None else []
-        problems += [f"the state of {ref} is unknown: {why}" for ref, why in seen.unread]
+        problems = [_no_target(name, refusal.sentence)] if refusal is not None else []
+        problems += [
+            PermissionProblem(target=name, sentence=f"the state of {ref} is unknown: {why}")
+            for ref, why in seen.unread
+        ]
         warnings = [*workload_warnings(policy, seen), *await growth_warnings(policy, name, cluster.config)]
     if any(not item.warning for item in found):
         problems = []  # the check of the permissions has named the cause
-    return [*found, *(PermissionProblem(target=name, sentence=one) for one in problems), *warnings]
+    return [*found, *problems, *warnings]
+
+
+def _no_target(cluster: str, why: str) -> PermissionProblem:
+    return PermissionProblem(target=cluster, sentence=f"cannot receive replicas: {why}", about_placement=True)
 
 
 async def growth_warnings(
@@ -223,8 +230,7 @@ def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[str]:
 def _unready_api_servers(answers: dict[ClusterName, ProbeResult]) -> Iterator[PermissionProblem]:
     for name, result in answers.items():
         if result.outcome is Outcome.SERVER_ERROR:
-            sentence = f"cannot receive replicas: its API server says that it is not ready ({result.detail})"
-            yield PermissionProblem(target=name, sentence=sentence)
+            yield _no_target(name, f"its API server says that it is not ready ({result.detail})")
 
 
 def _local_readyz_warnings(answers: dict[ClusterName, ProbeResult]) -> Iterator[PermissionProblem]:
@@ -291,9 +297,7 @@ def problems_from_vantages(status: Status) -> Iterator[PermissionProblem]:
         )
     for cluster in status["clusters"]:
         if cluster["verdict"] != "HEALTHY" and not cluster.get("witness"):
-            yield PermissionProblem(
-                target=cluster["name"], sentence=f"cannot receive replicas: {cluster['sentence']}"
-            )
+            yield _no_target(cluster["name"], cluster["sentence"])
     yield from _unreachable_endpoints(status["clusters"], {item["name"] for item in away})
     if hidden := [item["name"] for item in status["clusters"] if _lacks_api_quorum(item)]:
         yield _unprobed_api_warning(

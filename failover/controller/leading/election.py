@@ -59,7 +59,8 @@ class Election:
                 context.note_store_error(error)
                 acts = any(one["state"] == "acts" for one in self.peers.rows())
                 led = acts or self.inbox.hears_of_leader(context.now())
-                self.notifications.unled = "" if led and str(error) != LEFT_BEHIND else str(error)
+                left = ports.shared_store is not None and ports.shared_store.has_left
+                self.notifications.unled = "" if led and not left else str(error)
             await ports.clock.sleep(TRY_EVERY_S)
 
     def knows_leader(self) -> bool:

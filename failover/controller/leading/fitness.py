@@ -12,7 +12,6 @@ from datetime import datetime
 from functools import partial
 
 from failover.controller.state.context import Context
-from failover.controller.state.databases import NOT_ASKED
 from failover.controller.state.observed import NEVER, workloads_at, zone_names
 from failover.controller.watches.cause import Cause
 from failover.model.errors import TargetError
@@ -154,7 +153,7 @@ class Fitness:
         for database in context.policy.databases:
             for member in context.databases.state(database, now).seen.members:
                 silent = member.asked_mono is None or now.mono - member.asked_mono > FRESH_S
-                if silent and member.error not in ("", NOT_ASKED) and member.cluster in usable:
+                if silent and member.has_failed and member.cluster in usable:
                     why = without_name(member.error, member.cluster)
                     yield (
                         (DATABASE, database.name),
@@ -230,11 +229,11 @@ class Fitness:
         releases, found = self._context.releases, set[str]()
         undeployed = {*releases.manifests, *releases.unrendered}.difference(releases.not_deleted())
         for error in errors:
-            rights = error.rights if isinstance(error, MissingPermissions) else ""
+            namespace = error.namespace if isinstance(error, MissingPermissions) else ""
             affected = {
                 one.name
                 for one in self._context.policy.applications
-                if any(rights.endswith(f" in namespace {ref.namespace}") for ref in one.workloads_at(cluster))
+                if any(ref.namespace == namespace for ref in one.workloads_at(cluster))
             }
             if not affected or not affected <= undeployed:
                 return ()

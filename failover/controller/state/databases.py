@@ -160,7 +160,7 @@ class DatabaseWatch:
     async def poll_all_members(self, database: Database, *, silent_too: bool) -> None:
         """Polls the database's members. `silent_too`: also wait for those whose last poll failed."""
         seen = self._replication_of(database)
-        names = [one for one in database.clusters if silent_too or seen.member(one).error in ("", NOT_ASKED)]
+        names = [one for one in database.clusters if silent_too or not seen.member(one).has_failed]
         await asyncio.gather(
             *(self.look(database.name, one) for one in names if database.driver is not Driver.MANUAL)
         )
@@ -240,6 +240,7 @@ class DatabaseWatch:
                 quiet_mono=shifted(one.quiet_mono),
                 safe=safe,
                 error=NOT_ASKED,
+                restored=True,
                 follows=False,
                 baseline=None,
                 grew_mono=None,

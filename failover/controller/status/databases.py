@@ -13,7 +13,7 @@ from failover.model.journal import RunState, StepState
 from failover.model.replication import MemberRole
 from failover.model.steps import ChangeRecordsStep
 from failover.planner.databases.deciding import situations_of
-from failover.planner.databases.deposed import pending_fences
+from failover.planner.databases.deposed import needs_new_clone, pending_fences
 from failover.planner.databases.findings import findings_of
 from failover.planner.databases.situation import DatabaseSituation
 from failover.status import database_rows as rows
@@ -124,6 +124,7 @@ def _member_row(found: DatabaseSituation, cluster: ClusterName) -> rows.MemberRo
         cluster=cluster,
         role=role,
         deposed=state.record.deposal(cluster) is not None,
+        by_hand=needs_new_clone(found, cluster),
         follows=answers and role == MemberRole.COPY and member.follows,
         safe_until=to_plain(found.safe_until(cluster)) if cluster != state.writer else None,
         estimated=member.safe is None and member.look.estimate is not None,

@@ -34,7 +34,6 @@ from failover.controller.watches.pending_changes import (
 )
 from failover.execution.runs.external_changes import OverwrittenScale, find_overwritten_scales
 from failover.health.sentences import commonest_failure
-from failover.health.votes import HIDDEN
 from failover.model.baseline_records import Spares
 from failover.model.codec import to_plain
 from failover.model.endpoints import is_reachable
@@ -267,7 +266,8 @@ def _signals(verdict: Verdict | None, now: Now) -> list[dict[str, Any]]:
                     "failures": vote.failures,
                     "successes": vote.successes,
                     "reason": vote.reason,
-                    "hidden": vote.reason == HIDDEN,
+                    "hidden": vote.hidden,
+                    "rising": vote.rising,
                 }
                 for vote in view.votes
             ],

@@ -14,7 +14,7 @@ from failover.controller.watches.cause import Cause
 from failover.health.sentences import duration
 from failover.model.expiry import PAGES_BEFORE, ExpiryStage, expiry_stage, expiry_warnings
 from failover.model.ids import ApplicationName, ClusterName, RegionName, Subject, VantageName
-from failover.model.inventory import MISSING_PERMISSION
+from failover.model.inventory import lacks_permission
 from failover.model.policy import FenceMode, Policy, VantageEntry
 from failover.model.reasons import Problem
 from failover.model.text import join_abbreviated
@@ -138,7 +138,13 @@ def _application_causes(context: Context, judged: dict[ClusterName, Verdict]) ->
                     "unknown, so failover cannot scale these workloads up in that cluster"
                 )
                 yield _unreadable_application(
-                    context, name, application.name, what, seen.why_unread(unread[0]), at_once=True
+                    context,
+                    name,
+                    application.name,
+                    what,
+                    seen.why_unread(unread[0]),
+                    right=dict(seen.forbidden).get(unread[0], ""),
+                    at_once=True,
                 )
             elif trouble is not None and application.name in deployed and name in application.clusters:
                 what = (
@@ -146,7 +152,12 @@ def _application_causes(context: Context, judged: dict[ClusterName, Verdict]) ->
                     "read, so failover does not create any that are missing"
                 )
                 yield _unreadable_application(
-                    context, name, application.name, what, _without_name(trouble.sentence, name)
+                    context,
+                    name,
+                    application.name,
+                    what,
+                    _without_name(trouble.sentence, name),
+                    right=trouble.right,
                 )
 
 
@@ -157,14 +168,15 @@ def _unreadable_application(
     what: str,
     why: str,
     *,
+    right: str,
     at_once: bool = False,
 ) -> Cause:
-    """Describes an unreadable application. A missing permission pages, unless the application still awaits its first deploy."""
-    releases, forbidden = context.releases, why.startswith(MISSING_PERMISSION)
+    """Describes an unreadable application. A missing permission (`right`) pages, unless the application still awaits its first deploy."""
+    releases, forbidden = context.releases, bool(right)
     has_manifests = application in releases.wanted
     remedy, commands = "Other applications are not affected.", ("failover validate --live",)
     if forbidden:
-        why = why.rpartition("; ")[0]
+        why = lacks_permission(right)
         remedy = (
             "Grant the permission with an administrator's kubeconfig: run `failover join CONTEXT`, "
             "or apply the output of the suggested `failover rbac` command."

@@ -6,7 +6,6 @@ that are left out or held back, objects that are not applied, replicas that fit 
 succeeded. A `part` is one application's share of the plan, and an object's `standing` says how it compares with its manifest.
 """
 
-import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
@@ -14,6 +13,7 @@ from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.interrupted_deploys import UNREACHABLE_CODES
 from failover.execution.runs.next_command import command_line, connection_options, override_options
 from failover.execution.runs.step_gate import TARGET_ERROR
+from failover.model.codec import later
 from failover.model.ids import StepId
 from failover.model.inventory import describe_unknown_capacity
 from failover.model.journal import Run, RunState, StepState
@@ -77,8 +77,6 @@ REMEDIES = {
 """The step that a person takes before the next command, by the code of a shortfall."""
 TO_OVERRIDE = ("conflict", "not-ours", "single-writer", STARTS_EMPTY)
 """Rules that hold until a person overrides them. The causes of all others can be removed."""
-_TO_REPLACE = re.compile(r"--replace ([\w.]+(?:/[\w.:-]*\w){1,2})")
-"""The refusal of an immutable field names this option where the object may be replaced."""
 ONE_TIME_OVERRIDES = ("busy", "job-unknown", "job-unproven")
 """Overrides about one run or Job, which the next command must not repeat."""
 
@@ -92,6 +90,8 @@ class Shortfall:
     application: str
     code: str
     sentence: str
+    to_replace: str = later("")
+    """The `KIND/NAME` with which `--replace` would end it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -285,7 +285,9 @@ def _deploy_shortfalls(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]
     for row, clusters in _by_object(causes if explained else rows):
         detail = f": {row.detail}" if row.detail else ""
         sentence = f"{row.object} {NOT_APPLIED[row.standing]} {join_abbreviated(clusters, 3)}{detail}"
-        yield _shortfall(part.application, row.standing.value, sentence)
+        found = _shortfall(part.application, row.standing.value, sentence)
+        replaceable = row.replaceable and row.standing is ObjectSyncStatus.REFUSED
+        yield replace(found, to_replace=f"{row.object.kind}/{row.object.name}") if replaceable else found
     told = {f"cluster={row.cluster}" for row in causes}
     others = [one for one in part.held_back if told.isdisjoint(one.evidence)]
     others.sort(key=lambda one: one.code == "earlier-cluster")  # causes before their consequences
@@ -422,13 +424,9 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     options += connection_options(plan)
     if first.code == "missing-rights":
         options.append("--grant")
-    if objects := dict.fromkeys(name for one in missing for name in _TO_REPLACE.findall(one.sentence)):
+    if objects := dict.fromkeys(one.to_replace for one in missing if one.to_replace):
         options += (word for name in objects for word in ("--replace", name))
-        remedy = (
-            "accept that the object is deleted and created again"
-            if _TO_REPLACE.search(first.sentence)
-            else remedy
-        )
+        remedy = "accept that the object is deleted and created again" if first.to_replace else remedy
     if plan.previous and run is not None:  # this run has changed which version is the one before the last
         remedy = f"{remedy + ', ' if remedy else ''}put the earlier manifests back into the folder"
     if first.code == "unproven":

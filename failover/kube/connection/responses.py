@@ -26,6 +26,7 @@ from failover.model.errors import (
     Rejected,
     TargetError,
     Throttled,
+    Unauthorized,
     Unavailable,
 )
 from failover.model.objects import FieldConflict
@@ -121,7 +122,7 @@ def error_of_response(
     `text`: the body, normally a Status object. `credential`: what the request went out with, for a person who has to renew it.
     """
     if status == 401:
-        return LocalFault(
+        return Unauthorized(
             f"{target}: the API server refuses {credential}: renew it (401 Unauthorized)", target=target
         )
     reason, message, conflicts = _parse_status(text)

@@ -13,13 +13,12 @@ from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAMESPACE
 from failover.kube.joining.owner import ACCOUNT_PATH, FLEET_ANNOTATION, TOKEN, TOKEN_SECRET, OwnedCluster
 from failover.kube.permissions.rbac import ACCOUNT
-from failover.model.errors import LocalFault, TargetError
+from failover.model.errors import LocalFault, TargetError, Unauthorized
 
 TOKEN_WITHIN_S = 10.0
 SECRET_PATH = f"/api/v1/namespaces/{FENCE_NAMESPACE}/secrets/{TOKEN}"
 SECRET_CLAIM = "kubernetes.io/serviceaccount/secret.name"  # noqa: S105 - the name of a claim
 SUBJECT = f"system:serviceaccount:{FENCE_NAMESPACE}:{ACCOUNT}"
-UNAUTHORIZED = "401 Unauthorized"
 
 
 async def make_token(cluster: OwnedCluster, lasting_s: int | None) -> str:
@@ -102,7 +101,7 @@ async def is_answered_with_401(cluster: OwnedCluster, token: str) -> bool:
     try:
         await transport.get("/api")
     except TargetError as error:
-        return UNAUTHORIZED in str(error)
+        return isinstance(error, Unauthorized)
     finally:
         await transport.close()
     return False

@@ -10,7 +10,12 @@ from enum import StrEnum
 from failover.kube.connection.responses import FenceUnreadable
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAME
-from failover.kube.permissions.access import GrantedPermissions, describe_permission, describe_permissions
+from failover.kube.permissions.access import (
+    GrantedPermissions,
+    describe_by_namespace,
+    describe_permission,
+    describe_permissions,
+)
 from failover.kube.permissions.table import optional_permissions, required_permissions
 from failover.kube.reading.reader import Reader
 from failover.kube.workloads.argo_rollouts import workload_ref_of
@@ -84,9 +89,15 @@ def missing_permission_problems(
     name: ClusterName, permissions: Iterable[RbacPermission], remedy: str
 ) -> list[PermissionProblem]:
     """One problem for each namespace in which permissions are missing."""
+    missing = tuple(permissions)
     return [
-        MissingPermissions(target=name, sentence=f"does not allow failover to {what}: {remedy}", rights=what)
-        for what in describe_permissions(permissions)
+        MissingPermissions(
+            target=name,
+            sentence=f"does not allow failover to {what}: {remedy}",
+            rights=what,
+            namespace=namespace,
+        )
+        for namespace, what in zip(describe_by_namespace(missing), describe_permissions(missing), strict=True)
     ]
 
 

@@ -109,6 +109,7 @@ def assemble(
         workloads=tuple(one for ref in workloads if isinstance(one := found[ref], WorkloadState)),
         fence_epoch=answers.fence_epoch,
         odd=(*tables.nodes.odd(), *tables.pods.odd(), *uncounted, *tables.notes),
+        forbidden=tuple((ref, one.right) for ref in workloads if isinstance(one := found[ref], Forbidden)),
         unread=tuple(
             (ref, _describe_read_error(one))
             for ref in workloads

@@ -23,12 +23,12 @@ from failover.model.cron_jobs import CronJobState
 from failover.model.errors import (
     Conflict,
     FencedOff,
-    LocalFault,
     NotFound,
     OutcomeUnknown,
     Rejected,
     TargetError,
     Throttled,
+    Unauthorized,
     Unavailable,
 )
 from failover.model.fence_copies import CopyKey
@@ -337,7 +337,7 @@ class InMemoryCluster:
         if faults.down:
             raise Unavailable("connection refused", target=self.name)
         if faults.revoked:
-            raise LocalFault(f"{self.name}: 401 Unauthorized: renew the token", target=self.name)
+            raise Unauthorized(f"{self.name}: 401 Unauthorized: renew the token", target=self.name)
         if faults.throttle:
             faults.throttle -= 1
             raise Throttled("too many requests", target=self.name, retry_after_s=1.0)

@@ -32,6 +32,10 @@ class SimReplica:
         """`SimStorePort` reads the store itself, so there is no copy to keep."""
         await asyncio.Event().wait()
 
+    @property
+    def has_left(self) -> bool:
+        return bool(self._left)
+
     def leave(self, why: str) -> None:
         self._left = why
 

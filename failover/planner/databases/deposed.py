@@ -144,6 +144,20 @@ def _plan(
     )
 
 
+def needs_new_clone(found: DatabaseSituation, cluster: ClusterName) -> bool:
+    """Whether the member is an old writer that a person can, and must, clone from the present one."""
+    if found.state.record.deposal(cluster) is None or not found.writes(found.state.writer):
+        return False
+    return bool(why_by_hand(found, cluster)) and not _is_rebuilt_by_aws(found, cluster)
+
+
+def _is_rebuilt_by_aws(found: DatabaseSituation, cluster: ClusterName) -> bool:
+    return (
+        found.database.driver is Driver.AURORA_GLOBAL
+        and found.member(cluster).look.configured is MemberRole.COPY
+    )
+
+
 def rejoin_advice(found: DatabaseSituation, cluster: ClusterName) -> tuple[str, str]:
     """Return advice and a command for making this old writer a standby database. If the driver cannot rewind, the command only
     prints or waits.
@@ -151,7 +165,7 @@ def rejoin_advice(found: DatabaseSituation, cluster: ClusterName) -> tuple[str, 
     member, rejoin = found.member(cluster), found.rejoin_command(cluster)
     if not why_by_hand(found, cluster):
         return "To make the old writer a standby database again:", rejoin
-    if found.database.driver is Driver.AURORA_GLOBAL and member.look.configured is MemberRole.COPY:
+    if _is_rebuilt_by_aws(found, cluster):
         return "AWS rebuilds the old writer. To wait for the rebuild:", found.watch_command(cluster)
     sentence = "The old writer must be re-cloned. To print the commands for that, run:"
     if member.look.configured is MemberRole.COPY:

@@ -8,6 +8,7 @@ managed by failover. `OWED` means that the object could not be read and its appl
 from collections.abc import Iterable
 from dataclasses import replace
 
+from failover.model.deletion import holds_data, is_namespace_or_crd
 from failover.model.ids import ApplicationName
 from failover.model.objects import (
     ClusterObjects,
@@ -74,6 +75,13 @@ def is_applied(wanted: WantedObject, owned: OwnedObject | None) -> bool:
     )
 
 
+def is_replaceable(item: WantedObject, state: ObjectState) -> bool:
+    """Whether an immutable field changes, and recreating the object would lose no data or webhook."""
+    if not state.immutable or state.deletes_claims or item.traits.serves:
+        return False
+    return not (holds_data(item.ref) or is_namespace_or_crd(item.ref) or item.ref.kind == "PersistentVolume")
+
+
 def rows_of(
     application: ApplicationName, wanted: Iterable[WantedObject], seen: ClusterObjects
 ) -> tuple[ObjectRow, ...]:
@@ -113,6 +121,7 @@ def rows_of(
                 standing=standing,
                 digest=item.digest,
                 detail=detail,
+                replaceable=state is not None and is_replaceable(item, state),
             )
         )
     left = sorted(owned.values(), key=lambda row: row.ref.rank)

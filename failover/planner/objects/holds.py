@@ -7,7 +7,6 @@ A `Release` holds the version's objects, a `reading` those found in a cluster, a
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from failover.model.deletion import holds_data, is_namespace_or_crd
 from failover.model.ids import ClusterName
 from failover.model.objects import (
     WEBHOOK_CALL_FAILED,
@@ -24,7 +23,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
-from failover.planner.objects.comparison import rows_of
+from failover.planner.objects.comparison import is_replaceable, rows_of
 from failover.planner.objects.creation import ADOPT
 from failover.planner.objects.rollout import waves_of
 from failover.planner.objects.webhook_workloads import webhook_servers
@@ -44,14 +43,8 @@ def is_named(ref: ObjectRef, names: Sequence[str]) -> bool:
 
 
 def may_replace(fleet: FleetView, item: WantedObject, state: ObjectState) -> bool:
-    """Whether the object may be deleted and recreated: `--replace` names it, an immutable field changes, and no data or webhook is
-    lost.
-    """
-    ref = item.ref
-    data = (
-        holds_data(ref) or is_namespace_or_crd(ref) or ref.kind == "PersistentVolume" or state.deletes_claims
-    )
-    return bool(state.immutable) and is_named(ref, fleet.request.replace) and not (data or item.traits.serves)
+    """Whether the object may be deleted and recreated, and `--replace` names it."""
+    return is_replaceable(item, state) and is_named(item.ref, fleet.request.replace)
 
 
 def with_servers_down(fleet: FleetView, release: Release, reading: ClusterObjects) -> ClusterObjects:

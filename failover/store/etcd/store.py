@@ -419,6 +419,10 @@ class EtcdStore:
             self._follows = False
             await cancel_and_wait(*beside)
 
+    @property
+    def has_left(self) -> bool:
+        return bool(self._follower.left)
+
     def leave(self, why: str) -> None:
         self._follower.left = why
 

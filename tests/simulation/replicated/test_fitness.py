@@ -240,8 +240,11 @@ def test_a_new_application_without_permissions_is_offered_a_grant(
     clusters = tuple(one.name for one in policy().fleet.clusters)
 
     async def denied(*_: Any, **__: Any) -> Any:
-        rights = (f"create events in namespace {one}" for one in namespaces)
-        return [MissingPermissions(target="south-1", sentence=one, rights=one) for one in rights]
+        rights = {one: f"create events in namespace {one}" for one in namespaces}
+        return [
+            MissingPermissions(target="south-1", sentence=one, rights=one, namespace=name)
+            for name, one in rights.items()
+        ]
 
     async def story(world: ThreeControllers) -> None:
         for region in REGIONS:
