@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from failover.cli.older_controllers import needs_clone_by_hand
 from failover.controller.decisions.override_hints import override_command
 from failover.model import api
 from failover.model.databases import Driver, Promote
@@ -108,6 +109,9 @@ def test_status_offers_a_rewind_only_where_it_can_work(seen: dict[str, int], wor
         fleet.orders.look = lambda at: replace(look(at), **seen)
         await fleet.type(f"{PROMOTE} --override writer-answers")
         assert fleet.conditions()["unfenced"].commands == (REJOIN + " --print-commands" * bool(words),)
+        (row,) = fleet.controller.status()["databases"]
+        older = {key: value for key, value in row["members"][0].items() if key != "by_hand"}
+        assert row["members"][0]["by_hand"] == needs_clone_by_hand(row, older) == bool(words)
         if words:
             with pytest.raises(Refused, match=words):
                 await fleet.type(REJOIN)

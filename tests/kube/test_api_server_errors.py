@@ -125,7 +125,7 @@ async def test_a_read_says_what_was_wrong_and_returns_nothing(
 
 
 WRITES: list[tuple[str, Answer, type[TargetError]]] = [
-    ("401", failure(401, "Unauthorized", "Unauthorized"), LocalFault),
+    ("401", failure(401, "Unauthorized", "Unauthorized"), Unauthorized),
     ("404", failure(404, "NotFound", "not found"), NotFound),
     ("409", failure(409, "Conflict", "the object has been modified"), Conflict),
     ("422", failure(422, "Invalid", "must be less than 10"), Rejected),

@@ -99,6 +99,7 @@ def test_a_replaced_workload_gets_its_replicas_back_and_its_service_follows_it()
     world = everywhere(3, 3, 3)
     for name in THREE:
         with_states(world, name, CHANGED, IMMUTABLE)
+    assert f"--replace Deployment/{WEB.name}" in outcome_of(deploy(world)).next_command
     made = deploy(world, replace=(f"deployment/{WEB.name}",))
     replaced = [
         step for step in made.steps if isinstance(step, ObjectStep) and step.action is ObjectAction.REPLACE
@@ -111,6 +112,7 @@ def test_a_replaced_workload_gets_its_replicas_back_and_its_service_follows_it()
 
 def test_an_object_with_data_is_never_replaced() -> None:
     world = with_states(everywhere(3, 3, 3), "east", replace(IMMUTABLE, deletes_claims=True))
+    assert "--replace" not in outcome_of(deploy(world)).next_command
     assert deploy(world, replace=(f"Deployment/{WEB.name}",)).is_empty
 
 

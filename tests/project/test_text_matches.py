@@ -17,10 +17,55 @@ SENTENCE = re.compile(r"(\b(sentence|summary|why|title|note|detail)('\])?|^str\(
 SEARCHES = {"startswith", "endswith", "partition", "rpartition", "split", "rsplit", "find", "index"}
 PATTERNS = {"search", "match", "fullmatch", "findall", "finditer"}
 
-STATE_WORDS = {"stands by", "suspects itself", "never seen"}
-"""Promised values of JSON fields."""
-FOREIGN_TEXT = ()
-ALLOWED = {}
+STATE_WORDS = {"stands by", "suspects itself", "never seen", "cloudflare API", "alias of "}
+"""Fixed values of fields, which only look like phrases."""
+FOREIGN_TEXT = (
+    *("kube/apply/", "kube/connection/", "databases/", "dnszones/azure/client.py", "dnszones/route53/"),
+    *("lab/kubeapi/", "lab/providers/", "policy/manifests/render_errors.py", "policy/yaml_mistakes.py"),
+    *("probes/classify.py", "rendering/", "web/clocks.py"),
+)
+"""Adapters whose job is to read what Kubernetes, vendors and libraries say."""
+ALLOWED = {
+    # Single phrases of Kubernetes and etcd.
+    "cli/install/pod_progress.py": ("BOOTSTRAPPED", "unbound immediate"),
+    "cli/install/pods.py": ("exceeded quota",),
+    "controller/runs/dry_runs.py": ("exceeded quota",),
+    "kube/joining/owner.py": ("ESCALATION",),
+    "kube/permissions/permission_checks.py": ("NO_DRY_RUN",),
+    "kube/workloads/pods.py": ("QUOTA",),
+    "planner/objects/holds.py": ("WEBHOOK_CALL_FAILED",),
+    # The readers of what older releases send.
+    "cli/older_controllers.py": ("cannot receive replicas: ", "can be no target: "),
+    "controller/diagnostics/live_check.py": ("_RELEASED_HIDDEN_REASONS",),
+    "web/reports.py": ("_STATUS_OF_OLDER_VANTAGE",),
+    # These only choose how a sentence reads.
+    "cli/membership/application_probe.py": ("HTTP ",),
+    "execution/drills/wording.py": ("(DrillOutcome.PASSED, PLANNED)",),
+    "execution/guards/rules.py": ("_OVERRIDE",),
+    "health/checks/passes.py": ("BY_HTTPS",),
+    "planner/placement/result.py": ("('keeps', 'takes', 'gives')",),
+    "status/failback_readiness.py": ("f\"failover ack {one['name']}\"",),
+    "status/headline.py": (" is ",),
+    "store/etcd/client.py": ("no leader", "HANGS_UP"),
+    # The lab plays a person who reads the output.
+    "lab/director.py": ("older-vantage:", "unmeasured:"),
+    "lab/simulation/databases/people.py": ("f' at {name} is '", "f'{name}: stop it by hand'"),
+    "lab/simulation/liveness.py": (" defect ",),
+    "lab/simulation/oracles/objects.py": ("ORDER_MAY_BE_STORED",),
+    "lab/simulation/oracles/true_pages.py": ("CLEARING_NOTE", "again and again"),
+    "lab/simulation/player.py": (" is ",),
+    # These decide by a sentence and need a typed field. Add none.
+    "controller/notifications/courier.py": ("CLEARING_NOTE",),
+    "paging/alerts.py": ("NO_RUN_YET", "CLEARING_NOTE"),
+    "paging/without_leader.py": ("LEFT_BEHIND", "etcd"),
+    "status/of_applications.py": (
+        "RELEASE_COMMAND",
+        "unknown (missed)",
+        "('unknown (failed)', 'unknown (missed)')",
+        "('unknown (refused)', 'unknown (waits)')",
+    ),
+    "status/of_etcd.py": ("LEFT_BEHIND",),
+}
 
 
 def text_of(node: ast.AST, constants: Mapping[str, str]) -> str:

@@ -120,6 +120,8 @@ class _Survey:
         ]
         existing = {name for name, kind in listed if kind in WIRE_TYPES and not is_scratch(name, self._apex)}
         self._marks = owner_sentences(existing, self._values, ())
+        self._create_only = self._marks.keys() - owner_sentences(existing, self._values, self._marks).keys()
+        """The marked names that `create-only` would free."""
         servers = {
             endpoint_key(value) for key, values in self._values.items() if key[1] == "NS" for value in values
         }
@@ -172,7 +174,7 @@ class _Survey:
             record_type=RecordType.STEERED,
             ttl=records[0].ttl,
             clusters=self._clusters(records),
-            create_only=CREATE_ONLY in self._marks.get(name, ""),
+            create_only=name in self._create_only,
         )
         if any(one.routing or one.other or (one.alias and proposal.clusters) for one in records):
             yield proposal

@@ -23,6 +23,7 @@ from failover.dnszones.http.provider_records import LISTED, ProviderRecords, Rec
 from failover.dnszones.http.rereading import ProviderRows, RereadingZone, old_and_new_rows, txt_value
 from failover.dnszones.http.zone import MALFORMED, RECORD_SETS
 from failover.dnszones.live_check import as_zone_problems
+from failover.dnszones.neighbours import ALIAS
 from failover.dnszones.wire.names import absolute_name
 from failover.model.dns_names import canonical_value
 from failover.model.errors import Conflict, FencedOff, OutcomeUnknown, TargetError, Unavailable
@@ -118,7 +119,7 @@ class AzureZone(RereadingZone):
             )
             target = one.get("target_resource", {}).get("id")
             if kind in WIRE_TYPES and (target or not rows.values):
-                what = f"alias of {target}" if target else "empty record set"
+                what = f"{ALIAS}{target}" if target else "empty record set"
                 why = f"the DNS name is an {what}, which failover never replaces: replace it with plain records yourself"
                 found[name, kind] = replace(rows.listed(), values=(what,), unwritable=why)
             elif rows.values:

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from failover.dnszones.http.provider_records import ProviderRecords, RecordKey
+from failover.dnszones.neighbours import ALIAS
 from failover.dnszones.steering.routing_records import ALIAS_TTL_S, RoutingRecord
 from failover.dnszones.wire.names import absolute_name
 from failover.model.codec import digest
@@ -59,9 +60,7 @@ def records_of(key: RecordKey, items: Sequence[Item], hosted_zone: str) -> Provi
         tuple(int(one["Weight"]) for one in items if "Weight" in one),
     )
     if not routed and not values:
-        described = tuple(
-            f"alias of {one['AliasTarget']['DNSName']}" for one in items if "AliasTarget" in one
-        )
+        described = tuple(f"{ALIAS}{one['AliasTarget']['DNSName']}" for one in items if "AliasTarget" in one)
     return ProviderRecords(
         name=name,
         kind=kind,
@@ -111,7 +110,7 @@ def _describe_unwritable(items: Sequence[Item], routed: Sequence[RoutingRecord])
         if instance := item.get("TrafficPolicyInstanceId"):
             yield f"record managed by the Route 53 traffic policy instance {instance}"
         elif record.alias:
-            yield f"alias of {record.targets[0]}"
+            yield f"{ALIAS}{record.targets[0]}"
         elif record.other or record.routing not in (None, Routing.WEIGHTED):
             yield f"{record.routing or next(field for field in _UNSUPPORTED_ROUTINGS if field in item)} record {record.identifier}"
         elif record.routing is None and record.check:

@@ -38,7 +38,8 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
         for command, request in sorted(offered, key=lambda one: typed.count(one[0])):  # untried ones first
             answer = await world.command(**request)
             said = f"{answer.get('error')} {answer.get('expected_outcome')}"
-            if "By hand" in said:
+            missing = answer.get("expected_outcome", {}).get("missing", ())
+            if "by-hand" in (*answer.get("refused", ()), *(one["code"] for one in missing)):
                 clone_by_hand(world, request["cluster"])
             if rule := next((one for one in SUGGESTED_OVERRIDES if _names_rule(said, one)), ""):
                 command = f"{command} --override {rule}"

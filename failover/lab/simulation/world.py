@@ -345,7 +345,8 @@ class SimulatedWorld(TrueState):
         try:
             answer = await controller.command(asked)
         except Refused as error:
-            answer, refusals = {"error": str(error)}, error.refusals
+            refusals = error.refusals
+            answer = {"error": str(error), "refused": [one.code for one in refusals]}
         except FailoverError as error:
             answer = {"error": f"{type(error).__name__}: {error}"}
         self.log(f"person {verb} {request} -> {str(answer)[:100]}")

@@ -332,7 +332,7 @@ def person_answers_pages(world: SimulatedWorld) -> Undo:
             )
             for request in [one for one in offered if one.get("kind") in ("switch", "rejoin")][:1]:
                 said = await world.command(**request | {"reason": "paged"})
-                if "By hand" in said.get("error", ""):
+                if "by-hand" in said.get("refused", ()):
                     clone_by_hand(world, request["cluster"])
 
     task = asyncio.ensure_future(answer())
