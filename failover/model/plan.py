@@ -216,7 +216,7 @@ class ApplicationPlan:
     addresses: tuple[AddressChange, ...] = later(())
     """Set if this part only suspends or restores addresses."""
     unknown_capacity: tuple[ClusterName, ...] = later(())
-    """If replicas find no place: the clusters that may have room for them, but have no recent inventory."""
+    """If replicas find no place: the clusters that may have capacity for them, but have no recent inventory."""
 
     def zoned_records(self) -> tuple[tuple[ZoneName | None, RecordChange], ...]:
         """Each change with its zone; None in plans of older versions."""

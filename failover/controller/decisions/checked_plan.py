@@ -106,7 +106,7 @@ def loss_to_accept(plan: Plan, request: api.Planning) -> api.Data:
 def require_accepted_loss(plan: Plan, request: api.Starting) -> None:
     """Raises Refused if a promotion may lose more than the one that was confirmed."""
     try:
-        accepted = [from_plain(DatabaseMove, one) for one in request.accepted_loss]
+        accepted: list[DatabaseMove] = [from_plain(DatabaseMove, one) for one in request.accepted_loss]
     except DecodeError as error:
         raise UsageError(f"accepted_loss is not the value that came with a plan: {error}") from None
     if accepted:

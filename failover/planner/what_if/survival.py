@@ -6,7 +6,7 @@ cluster where an application fails its check cannot serve that application.
 
 A loss counts as survived only if automation can repair it alone. A lost single writer (a workload that must never run twice)
 waits for a person, and a loss that too few vantages would see starts no run. A cluster without a recent inventory may run more
-than is known, so its loss never counts as survived. It may also have room, so a shortage that it could end is unknown.
+than is known, so its loss never counts as survived. It may also have capacity, so a shortage that it could end is unknown.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -65,7 +65,7 @@ class LossOutcome:
     `lost`, `replaced`, `waiting`, `unplaced` and `shed` count replicas. `waiting`: single writers that fit elsewhere but that
     only a person moves. `tightest`: the resource with the least headroom afterwards, which is `headroom_percent`. `short`:
     workloads that end with fewer replicas. `waits`: applications that wait for a person. `unseen`: clusters without a
-    recent inventory: lost ones may run more than is counted, and others may have room for replicas that count as neither
+    recent inventory: lost ones may run more than is counted, and others may have capacity for replicas that count as neither
     replaced nor unplaced. `broken`: applications that miss their `survives` objective;
     `unshown`: those that cannot be checked because of `unseen`. `witnessed`: enough vantages would see this loss.
     """
