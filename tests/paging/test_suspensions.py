@@ -112,7 +112,7 @@ def test_a_short_suspension_is_shown_everywhere_and_pages_nobody(capsys: pytest.
         explain(status, "shop", render.Format.WIDE)
         explain(status, "west", render.Format.WIDE)
         text = " ".join(capsys.readouterr().out.split())
-        assert text.startswith(f"WARNING: {WEST} is suspended from DNS for shop")
+        assert text.startswith(f"WARNING: shop fails in {WEST}: server-error. Clients are served.")
         assert (text.count(told), f"({WEST} suspended)" in text, "suspend the address of" in text) == (
             3,
             True,
