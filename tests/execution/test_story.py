@@ -9,6 +9,7 @@ from failover.cli.views.report import write_report
 from failover.dashboard.pages import offline_report
 from failover.dashboard.run_view import run_view
 from failover.execution.runs.fold import fold
+from failover.execution.runs.outcome import outcome_of
 from failover.execution.runs.step_machine import describe_failed_steps
 from failover.execution.runs.story import RunStory
 from failover.model.changes import EffectResult
@@ -80,3 +81,9 @@ def test_an_error_of_several_steps_is_shown_once(capsys: pytest.CaptureFixture[s
     ):
         assert text.count(ERROR) == 1, text
         assert not any(step in text for step in run.steps)
+
+
+def test_the_remedy_for_a_refused_dns_change_names_the_zone() -> None:
+    failed = StepFailed(step=RECORDS.id, refusal=Refusal(code="target-rejects", sentence="REFUSED"))
+    (run,) = fold(journal([*events()[:-4], failed, RunClosed(state=RunState.PARTIAL, sentence="")])).values()
+    assert outcome_of(run.plan, run).remedy == f"make zone {RECORDS.zone} accept changes"

@@ -29,7 +29,7 @@ from failover.model.reasons import (
     Refusal,
 )
 from failover.model.step_names import steps_name
-from failover.model.steps import Step, WaitObjectStep, is_change
+from failover.model.steps import ChangeRecordsStep, Step, WaitObjectStep, is_change
 from failover.model.text import counted, join_abbreviated, one_line
 
 PENDING_CODE, UNPLACED = "owed", "unplaced"
@@ -406,6 +406,11 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
         return "", ""  # automation decides again, on newer evidence
     first = missing[0]
     remedy = _remedy(plan, first)
+    if run is not None and first.code == "target-rejects":
+        failed = next((plan.by_id[step] for step, _ in _root_failures(run)), None)
+        remedy = (
+            f"make zone {failed.zone} accept changes" if isinstance(failed, ChangeRecordsStep) else remedy
+        )
     if first.code == KEEPS_WRITER:  # only a drain that stops replicas would move it, and none was asked for
         return "", ""
     if first.code == WORKLOAD_MISSING:
