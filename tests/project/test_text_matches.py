@@ -55,8 +55,6 @@ ALLOWED = {
     "lab/simulation/oracles/true_pages.py": ("CLEARING_NOTE", "again and again"),
     "lab/simulation/player.py": (" is ",),
     # These decide by a sentence and need a typed field. Add none.
-    "controller/notifications/courier.py": ("CLEARING_NOTE",),
-    "paging/alerts.py": ("NO_RUN_YET", "CLEARING_NOTE"),
     "paging/without_leader.py": ("LEFT_BEHIND", "etcd"),
     "status/of_applications.py": (
         "RELEASE_COMMAND",
