@@ -7,8 +7,9 @@ from failover.model.user import User
 from failover.status.causes import IncidentCause
 from failover.status.condition import Condition, Shown
 from failover.status.document import Status
+from failover.status.failback_readiness import ack_reasons
 from failover.status.kind import CausePart
-from failover.status.suggested_commands import Task, ack_reasons, suggest_commands, tasks_of
+from failover.status.suggested_commands import Task, suggest_commands, tasks_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
