@@ -84,7 +84,7 @@ def test_an_incident_without_a_run_is_reported_from_its_first_failure_to_its_las
     assert made["estimated_failing_s"] == pytest.approx(110, abs=30)
     (shop,) = made["applications"]
     assert (shop["estimated_peak_share"], len(shop["clusters"])) == (1, 3)
-    assert {"clients", "verdict", "command"} <= {one["kind"] for one in made["timeline"]}
+    assert {"clients", "verdict", "page", "command"} <= {one["kind"] for one in made["timeline"]}
     assert [one["text"] for one in made["still_open"]] == ["region/west is still cordoned by ada"]
 
 
