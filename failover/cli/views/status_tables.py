@@ -96,8 +96,8 @@ def show_wide(status: Status, user: User | None) -> None:
     errors = QuotedErrors(status)
     _summary(status, user, errors)
     tables = [_cluster_table(status), _application_table(status), *_other_tables(status)]
-    if members := databases.member_rows(status, status.get("databases", ())):
-        tables.insert(2, Table(headings=databases.HEADINGS, rows=members))
+    if instances := databases.member_rows(status, status.get("databases", ())):
+        tables.insert(2, Table(headings=databases.HEADINGS, rows=instances))
     for table in tables:
         render.line()
         rows = [[*cells, errors.once(str(note or ""))] for *cells, note in table.rows]
