@@ -146,7 +146,7 @@ def follow_tutorial(reader: Reader, request: pytest.FixtureRequest) -> None:
     said = reader.follow("docs/tutorial.md", before=before, shows=shows)
     for word in (
         "OK: ",
-        "   failover failback region/north",
+        "   failover resume",
         "PAUSED: ",
         "evacuation of region/north",
     ):  # which the pages explain
