@@ -52,7 +52,7 @@ def incident_pages(
     known = {one["id"] for one in status.get("incidents", ()) if not one["ended_at"]}
     for row in (one for one in status.get("incidents", ()) if not one["ended_at"]):
         keys = {one["key"] for one in row["causes"]}
-        own = [one for one in causes if one.key in keys]
+        own = [_led_by_what_pages(one) for one in causes if one.key in keys]
         sent = [
             one
             for one in pages
@@ -251,6 +251,21 @@ class IncidentPager:
         scopes = Scopes(self._status)
         conditions = (one for cause in causes for one in _paging_conditions(cause))
         return tuple(sorted({name for one in conditions for name in scopes.of(one).applications}))
+
+
+def _led_by_what_pages(cause: IncidentCause) -> IncidentCause:
+    """A lost API server only warns. If requests fail beside it, the page is about them."""
+    lead = next((one for one in _paging_conditions(cause) if one.kind.part in REQUESTS_FAIL), None)
+    if lead is None or cause.lead.kind.part is not CausePart.API_SERVER:
+        return cause
+    return replace(
+        cause,
+        lead=lead,
+        symptoms=tuple(one for one in cause.conditions if one is not lead),
+        summary=f"{lead.summary}; {cause.summary}",
+        doing=lead.doing,
+        runbook=lead.runbook,
+    )
 
 
 def _paging_conditions(cause: IncidentCause) -> list[Condition]:

@@ -24,10 +24,10 @@ def worded(
 ) -> PagingAlert:
     """Return the page with the present facts of its `cause`, which is one of the incident's `causes`."""
     others = [one for one in causes if one is not cause and one.severity is Severity.PAGE]
-    evidence = list(_evidence(status, cause, page))
+    hurt, evidence = who_is_hurt(incident), list(_evidence(status, cause, page))
     details = (
-        who_is_hurt(incident),
-        *evidence,
+        hurt,
+        *(one.removeprefix(hurt).strip() for one in evidence),
         "" if any(cause.doing in one for one in evidence) else cause.doing,
         *_expected_moves(status, cause),
         *(f"Also: {one.summary}." for one in others[:NAMED]),

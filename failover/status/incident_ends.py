@@ -3,7 +3,9 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from failover.model.observation import Signal
 from failover.model.service import ServiceState
+from failover.model.verdict import Vote
 from failover.status.causes import IncidentCause
 from failover.status.condition import Severity
 from failover.status.document import ApplicationRow, FailureRow, Status
@@ -45,7 +47,9 @@ def with_end(
             "relapses": row["relapses"] + relapsed,
             "calm_s": min(calm_s, CALM_MAX_S),
         }
-    if status["warm_up"] or _is_being_handled(row, status) or not _is_served(row, status):
+    if status["warm_up"] or _awaits_verdict(row, status):
+        return row
+    if _is_being_handled(row, status) or not _is_served(row, status):
         return {**row, "quiet_since": None}
     quiet_since = row["quiet_since"] or at
     calm_s = CALM_MIN_S if _has_failed_back(row, status) else row["calm_s"]
@@ -85,6 +89,21 @@ def _is_rare(hurt: ClientFailure) -> bool:
         (one["failure"]["share"] or 1.0) < RARE_SHARE
         for one in hurt.application["clusters"]
         if one["cluster"] == hurt.failure["cluster"] and "failure" in one
+    )
+
+
+def _awaits_verdict(row: IncidentRow, status: Status) -> bool:
+    """Whether a region answers again, while a vantage still counts the successes for its vote. A silent one delays nothing."""
+    return any(
+        vote["vote"] == Vote.UNKNOWN
+        and vote["successes"]
+        and seconds_of(status["at"]) - seconds_of(vote["seen_at"]) < CALM_MIN_S
+        for cluster in status["clusters"]
+        if cluster.get("reached") and cluster["region"] in row["regions"]
+        if seconds_of(status["at"]) - seconds_of(cluster["since"]) < CALM_MAX_S
+        for signal in cluster["signals"]
+        if signal["signal"] == Signal.DATA_PLANE
+        for vote in signal["votes"]
     )
 
 

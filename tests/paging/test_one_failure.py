@@ -56,8 +56,9 @@ def test_an_application_that_fails_everywhere_pages_once_with_the_cause() -> Non
         answer_everywhere(fleet, Answer.SERVER_ERROR)
         await fleet.clock.sleep(100)
         assert pages(fleet) == ONE_PAGE
-        page = str(fleet.receivers.received[0].message)
-        assert ("fail in every cluster" in page, page.count("HTTP 50")) == (True, 1)
+        page = fleet.receivers.received[0].message
+        assert page.title.startswith("shop fails in every cluster")
+        assert (page.title.count("HTTP 50"), str(page.details).count("HTTP 50")) == (1, 1)
 
     play(story, paged_policy())
 

@@ -64,7 +64,14 @@ class IncidentLog:
         status["incidents"] = self._rows = fold_incidents(self.rows(), causes, status)
         self.outline = (
             *(
-                (one["id"], one["began_at"], one["ended_at"], one["hurts"], len(one["causes"]))
+                (
+                    one["id"],
+                    one["began_at"],
+                    one["quiet_since"],
+                    one["ended_at"],
+                    one["hurts"],
+                    len(one["causes"]),
+                )
                 for one in self._rows
             ),
             *((name, one.rang) for name, one in self._context.services.clocks.items()),
@@ -105,8 +112,8 @@ class IncidentLog:
 
 
 def _unobserved(row: IncidentRow, at: str) -> IncidentRow:
-    """The time after `at` counts neither as failing nor as served."""
-    return row if row["ended_at"] else {**without_harm(row, at), "quiet_since": None}
+    """The time after `at` does not count as failing. A wait for the end goes on, so that restarts cannot keep a page open."""
+    return row if row["ended_at"] else without_harm(row, at)
 
 
 def _is_news(own: IncidentRow, stored: Sequence[IncidentRow]) -> bool:
