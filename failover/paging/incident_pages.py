@@ -143,17 +143,22 @@ class IncidentPager:
             return first if self._row["lasting"] or not _regions(related).issuperset(cause.regions) else None
         if not cause.decision or any(_is_decision(one.code) for one in _paging_conditions(cause)):
             return None
-        return next(
-            (
+        asking = (
+            *filter(_asks_for_help, conditions),
+            *(
                 one
                 for one in conditions
-                if one.kind.person is PersonNeeded.ALWAYS and one.shown is not Shown.NOWHERE
+                if one.kind.person is PersonNeeded.ALWAYS and one.shown is Shown.NOTE
             ),
-            None,
-        ) or next((one for one in conditions if one.code == "clients-fail" and self._row["lasting"]), None)
+            *(one for one in conditions if one.code == "clients-fail" and self._row["lasting"]),
+        )
+        return next(iter(asking), None)
 
     def _has_spread(self, cause: IncidentCause, related: Sequence[PagingAlert]) -> bool:
         """Whether the fault has reached another region. A page about several regions has already said that it spreads."""
+        lost = {one.key for one in self._paging if self._is_lost(one)}
+        if any(_part(one) is CausePart.RESPONSE and one.cause not in lost for one in related):
+            return False  # the overload after an incomplete failover outlasts the loss
         return all(len(one.regions) == 1 for one in related) and not _regions(related).issuperset(
             cause.regions
         )
@@ -186,7 +191,9 @@ class IncidentPager:
                 subject=f"region/{region}",
                 regions=(region,),
                 left_to_automation=condition.code == "loss"
-                and not (cause.decision or left_to_people(status, cause)),
+                and not (
+                    any(map(_asks_for_help, _paging_conditions(cause))) or left_to_people(status, cause)
+                ),
                 ends_after_s=min(max(status.get("stable_s", 0.0), RESOLVE_AFTER_S), RESOLVE_AFTER_MAX_S),
                 after_failback=run["id"] if (run := _last_failback(status, region)) else "",
             )
@@ -194,13 +201,14 @@ class IncidentPager:
 
     def _delay_s(self, cause: IncidentCause, condition: Condition) -> float:
         hurts = self._row["lasting"]
-        if hurts and not self._sent:
+        if hurts and not any(_covers(one, cause) for one in self._sent):
             return 0.0
         if condition.kind.part is CausePart.UNSEEN and self._anyone_paged and not hurts:
             return UNCONFIRMED_AFTER_S
         if (
             not hurts
             and condition.code != "intermittent"
+            and condition.runbook != "address-suspended"
             and _is_service_fault(cause)
             and _answers_again(self._status, cause)
         ):
@@ -271,6 +279,10 @@ def _led_by_what_pages(cause: IncidentCause) -> IncidentCause:
 def _paging_conditions(cause: IncidentCause) -> list[Condition]:
     """A run that is under way needs nobody."""
     return [one for one in cause.conditions if one.severity is Severity.PAGE and one.code != "moving"]
+
+
+def _asks_for_help(condition: Condition) -> bool:
+    return condition.kind.person is PersonNeeded.ALWAYS and condition.shown is Shown.TASK
 
 
 def _is_decision(code: str) -> bool:

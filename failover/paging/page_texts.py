@@ -9,7 +9,7 @@ from failover.status.causes import IncidentCause
 from failover.status.condition import Condition, Severity
 from failover.status.document import Status
 from failover.status.incident_rows import IncidentRow
-from failover.status.kind import CausePart
+from failover.status.kind import CausePart, PersonNeeded
 from failover.status.outages import automation_hold
 
 NAMED = 3
@@ -60,7 +60,12 @@ def _evidence(status: Status, cause: IncidentCause, page: PagingAlert) -> Iterat
         clusters = [one for one in status["clusters"] if one["name"] in cause.clusters]
         yield from (f"{one['name']}: {one['sentence']}." for one in clusters[:NAMED])
     for one in cause.conditions:
-        if (one is cause.lead or one.key == (page.code, page.subject)) and not is_cluster_outage(one):
+        asks = one.kind.person is PersonNeeded.ALWAYS and cause.command in one.commands
+        if (
+            one is cause.lead
+            or (asks and one.code != cause.lead.code)
+            or one.key == (page.code, page.subject)
+        ) and not is_cluster_outage(one):
             yield one.sentence
 
 
