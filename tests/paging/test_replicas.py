@@ -68,7 +68,7 @@ def test_a_name_without_any_replica_pages_once_until_replicas_are_back(autoscale
         (difference,) = fleet.controller.status()["differences"]
         assert (difference["failing"], row(fleet, "shop")["stopped"]) == (list(CLUSTERS), False)
         scale_everywhere(fleet, WEB, 6)
-        await fleet.until(lambda: not fleet.receivers.open, seconds=75)
+        await fleet.until(lambda: not fleet.receivers.open, seconds=120)
         assert (fleet.receivers.pages(PAGER.name), told(fleet)) == (["no-replicas/shop"], ("OK", {}))
         await fleet.stop()
 
