@@ -182,10 +182,11 @@ def test_elsewhere_the_page_has_a_command_that_moves_the_clients(
     async def story(outage: Outage) -> None:
         await outage.until(outage.pages, 90)
         (page,) = outage.pages().values()
-        _, kind, domain, flag, name = page.commands[0].split()
-        assert (flag, "west" in outage.in_dns()) == ("--application", True)
+        _, kind, domain, *only = page.commands[0].split()
+        assert only == ([] if fault["kind"] == "network" else ["--application", "shop"])
+        assert "west" in outage.in_dns()
         await outage.leader.command(
-            {"actor": "ada@desk", "verb": "start", "kind": kind, "domain": domain, "applications": [name]}
+            {"actor": "ada@desk", "verb": "start", "kind": kind, "domain": domain, "applications": only[1:]}
         )
         await outage.until(lambda: outage.in_dns() == ["north", "south"], 120)
 
