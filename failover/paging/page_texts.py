@@ -90,7 +90,7 @@ def left_to_people(status: Status, cause: IncidentCause) -> list[str]:
 
 
 def _expected_moves(status: Status, cause: IncidentCause) -> Iterator[str]:
-    """Says what automation will not do by itself. It promises no move, because a guard may yet refuse one."""
+    """Says what automation will not do by itself. It announces no move, because a guard may yet refuse one."""
     if cause.lead.code == "clients-fail" and not cause.doing:
         yield "Automation has not moved these clients."
     if not is_cluster_outage(cause.lead):
