@@ -3,7 +3,7 @@
 A plan's hash cannot tell: it covers verdicts and replica counts, which change during an outage, and not the recovery point.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from failover.model.database_steps import DatabaseMove, PromotionMethod
 from failover.model.errors import Refused
@@ -17,11 +17,18 @@ def database_moves(plan: Plan) -> tuple[DatabaseMove, ...]:
 
 def require_no_further_loss(accepted: Iterable[DatabaseMove], plan: Plan) -> None:
     """Raises Refused if the plan risks writes that the accepted moves did not."""
+    if refusals := tuple(further_loss_refusals(accepted, database_moves(plan), "Review a new plan")):
+        raise Refused(refusals)
+
+
+def further_loss_refusals(
+    accepted: Iterable[DatabaseMove], moves: Iterable[DatabaseMove], remedy: str
+) -> Iterator[Refusal]:
     by_name = {one.database: one for one in accepted}
-    for move in database_moves(plan):
+    for move in moves:
         if why := further_loss(by_name.get(move.database), move):
-            sentence = f"database {move.database} may lose more than you accepted: {why}. Review a new plan"
-            raise Refused([Refusal(code="more-loss", sentence=sentence)])
+            sentence = f"database {move.database} may lose more than you accepted: {why}. {remedy}"
+            yield Refusal(code="more-loss", sentence=sentence)
 
 
 def further_loss(accepted: DatabaseMove | None, move: DatabaseMove) -> str:

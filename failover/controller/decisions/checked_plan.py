@@ -17,7 +17,7 @@ from failover.execution.guards.admission import check_applications, check_run, w
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.runs.outcome import outcome_of
 from failover.model import api
-from failover.model.accepted_loss import database_moves, require_no_further_loss
+from failover.model.accepted_loss import database_moves, further_loss_refusals, require_no_further_loss
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.database_steps import DatabaseMove
 from failover.model.errors import Refused, UsageError
@@ -79,7 +79,14 @@ def approval_refusals(context: Context, run: Run) -> tuple[Refusal, ...]:
     """The rules that keep a waiting run from being approved. A pause stops automation, and never a person (I23)."""
     if stale := check_assumptions(run.plan, context.snapshot(), context.policy):
         return (with_last_run(stale, context, run.plan),)
-    found = check_run(run.plan, context.guard_context(), actor=run.actor)
+    situation, shown = context.guard_context(), database_moves(run.plan)
+    current = (
+        replace(one, safe_until=situation.databases[one.database].safe_until(one.target, situation.now))
+        for one in shown
+        if one.target is not None and one.database in situation.databases
+    )
+    remedy = f"Run `failover abort {run.id}`, and review a new plan with `failover database promote`"
+    found = (*check_run(run.plan, situation, actor=run.actor), *further_loss_refusals(shown, current, remedy))
     return tuple(one for one in found if one.code not in ("busy", "paused"))
 
 

@@ -82,6 +82,7 @@ from failover.execution.guards.rules import override_error, refuse
 from failover.execution.runs.outcome import differs
 from failover.execution.runs.step_gate import is_superseded
 from failover.model import api
+from failover.model.accepted_loss import database_moves, require_no_further_loss
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.errors import Refused, UsageError
 from failover.model.ids import ClusterName, RunId
@@ -279,6 +280,7 @@ class Commands:
             raise Refused(
                 [refuse("stale-plan", sentence, f"plan={plan.short_hash}", f"now={fresh.short_hash}")]
             )
+        require_no_further_loss(database_moves(plan), fresh)
         if lacking := (await check_deploy_permissions(context, request_of(plan))).refusal:
             raise Refused([lacking])
         if refusals := (
