@@ -142,3 +142,26 @@ def test_which_promotions_lose_more(
         database=ORDERS, source=NORTH, target=SOUTH, way=PromotionMethod.FENCED, safe_until=POINT
     )
     assert bool(further_loss(replace(move, **accepted), replace(move, **planned))) is worse
+
+
+@pytest.mark.parametrize("slow_s", [6.0, 12.0])
+def test_an_evacuation_goes_through_or_keeps_saying_why_it_waits(slow_s: float) -> None:
+    """A permit lasts at most 10 s, and the fence is read under it."""
+
+    async def story(fleet: DatabaseFleet) -> None:
+        for name in (NORTH, SOUTH):
+            fleet.clusters[name].faults.slow_s = slow_s
+        fleet.kill_cluster(WEST)
+
+        def says_why() -> bool:
+            return any("the cluster's fence" in one.sentence for one in fleet.conditions().values())
+
+        if slow_s > 10:
+            await fleet.until(says_why, seconds=90, step=2)
+            for _ in range(10):
+                await fleet.clock.sleep(3)
+                assert says_why()
+            recover(fleet)
+        await fleet.until(lambda: WEST not in fleet.published(), seconds=60, step=1)
+
+    play(story, database_policy(beside=False, shop={"on_shortage": OnShortage.HOLD}))

@@ -4,7 +4,7 @@ Each leader has a higher number (epoch) than the one before. The fence is a mark
 is raised to 8, the cluster's admission policy rejects changes from the leader of epoch 7.
 """
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 
 from failover.controller.runs.apply_changes import apply_changes
 from failover.controller.runs.send import Effect
@@ -26,8 +26,9 @@ class FenceRaiser:
         self._context = context
         self._fenced: set[tuple[ClusterName, Epoch]] = set()
         self._tries: dict[tuple[RunId, ClusterName], int] = {}
+        self._failures: dict[tuple[RunId, ClusterName], Refusal] = {}
 
-    async def raise_fence(self, run: Run, cluster: ClusterName, blocked: Iterable[StepId]) -> bool:
+    async def raise_fence(self, run: Run, cluster: ClusterName, blocked: Sequence[StepId]) -> bool:
         """Write this leader's epoch into the cluster's fence, and return whether changes may be sent there now.
 
         If the write fails, the steps in `blocked` are marked as waiting. Returns True for a cluster that uses no fence.
@@ -50,12 +51,22 @@ class FenceRaiser:
             landed.append(True)
             return []
 
+        self._block(
+            run, cluster, blocked
+        )  # a successful read has cleared the reason, and this attempt may take long
         missing = await apply_changes(context, run, [(step, change)], parallel=1, completed=completed)
         if not landed:
             why = f"could not update the cluster's fence, which locks out earlier leaders: {missing.get(step) or 'no answer'}"
-            for name in blocked:
-                context.block_step(run, name, Refusal(code=TARGET_ERROR, sentence=why))
+            self._failures[run.id, cluster] = Refusal(code=TARGET_ERROR, sentence=why)
+            self._block(run, cluster, blocked)
             await context.ports.clock.sleep(RETRY_S)
             return False
+        if self._failures.pop((run.id, cluster), None):
+            context.blocked_steps.target_answers(run.id, blocked)
         self._fenced.add((cluster, epoch))
         return True
+
+    def _block(self, run: Run, cluster: ClusterName, steps: Sequence[StepId]) -> None:
+        if failure := self._failures.get((run.id, cluster)):
+            for step in steps:
+                self._context.block_step(run, step, failure)
