@@ -42,6 +42,8 @@ class Refusal:
     application: str = ""
     overridable: bool = False
     causes: tuple[str, ...] = later(())
+    to_replace: str = later("")
+    """The `KIND/NAME` with which `--replace` would end it."""
 
     def __str__(self) -> str:
         return f"{self.code}: {self.sentence}"

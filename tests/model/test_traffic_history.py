@@ -1,6 +1,5 @@
 """The traffic history is bounded, and never looks better than what was measured."""
 
-import json
 import random
 from typing import Any
 
@@ -19,9 +18,6 @@ from failover.model.traffic_history import (
 )
 
 NORTH = ("shop", "north-1")
-FIRST_FORMAT = """{"schema": 1, "until": 30.0, "incidents": [["a", 3]],
-"series": [["shop", "north-1", [[10.0, 0.5, 0.0, false], [20.0, 0.0, null, true]]]],
-"marks": [[20.0, "verdict", "north-1 is DOWN", [], "north-1"]]}"""
 
 
 def test_a_steady_share_has_one_point_and_a_failure_dates_from_its_first_request() -> None:
@@ -47,11 +43,6 @@ def test_noise_is_thinned_but_a_short_failure_and_a_gap_stay(clusters: int, seco
 def test_the_first_and_the_last_marks_stay() -> None:
     marks = TrafficHistory().with_marks(TrafficMark(at, MarkKind.RUN, "") for at in range(1000)).marks
     assert (len(marks), marks[0].at, marks[-1].at) == (MARKS_MAX, 0, 999)
-
-
-def test_the_stored_format_opens_whole() -> None:
-    document = json.loads(FIRST_FORMAT)
-    assert json.loads(json.dumps(traffic_history_from(document).to_document())) == document
 
 
 @pytest.mark.parametrize("document", [None, [], {"schema": 2}, {"schema": 1, "until": 1, "series": [[1]]}])

@@ -5,6 +5,7 @@ from datetime import datetime
 from pathlib import Path
 
 from failover.model.checks import Answer
+from failover.model.traffic_history import traffic_history_from
 from tests.controller.test_checks import SHOP, paged_policy
 from tests.controller.test_incident_log import incident
 from tests.support.database_fleet import NORTH, DatabaseFleet, play
@@ -27,3 +28,8 @@ def test_an_open_incident_goes_on() -> None:
             assert incident(fleet)[key] == stored["incidents"][0][key]
 
     play(story, paged_policy())
+
+
+def test_the_traffic_history_opens_whole() -> None:
+    document = json.loads((Path(__file__).parent / "incidents/traffic-history.json").read_text())
+    assert json.loads(json.dumps(traffic_history_from(document).to_document())) == document

@@ -64,6 +64,7 @@ class Note:
     zones: tuple[str, ...] = ()
     reads_kept: bool = False
     reads_suspensions: bool = False
+    reads_advice: bool = False
     volume: Space | None = None
     backups: BackupState | None = None
     bursts: BurstOrder | None = later(None)
@@ -179,6 +180,7 @@ class Peers:
             zones=self._fitness.zones,
             reads_kept=True,
             reads_suspensions=True,
+            reads_advice=True,
             bursts=self.bursts,
             backups=context.backups if context.backups != BackupState() else None,
             volume=context.store_space.own,
@@ -296,6 +298,7 @@ class Peers:
             barred=note.unfit,
             reads_kept=note.reads_kept,
             reads_suspensions=note.reads_suspensions,
+            reads_advice=note.reads_advice,
         )
 
     def rows(self) -> list[ControllerRow]:

@@ -5,6 +5,7 @@ import json
 from collections.abc import Sequence
 
 from failover.controller.runs.object_rounds import ANSWER_MAX_S
+from failover.controller.runs.object_steps import replace_option
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import body_of
 from failover.execution.runs.step_gate import wait_began
@@ -83,7 +84,7 @@ class DryRuns:
             return Refusal(code=SILENT, sentence=sentence)
         early = any(isinstance(one, DryRunStep) and one.awaits_webhooks and one.id != step.id for one in left)
         found = (
-            _refusal(one, state)
+            _refusal(context, one, state)
             for (one, _, _), state in zip(tried, states, strict=True)
             if not (early and _is_unanswered(state.refused))
         )
@@ -117,12 +118,16 @@ def _object_for_dry_run(step: ObjectStep, body: str, *, replaced: bool) -> tuple
     return WantedObject(ref=ref, api_version=step.api_version, digest=step.digest), body
 
 
-def _refusal(step: ObjectStep, state: ObjectState) -> Refusal | None:
+def _refusal(context: Context, step: ObjectStep, state: ObjectState) -> Refusal | None:
     rest = f"; the rest of this version is not applied to {step.cluster}"
     renamed = state.ref != step.object
     if state.refused and not (renamed and "exceeded quota" in state.refused):  # its predecessor still counts
         why = state.refused.replace(state.ref.name, step.object.name)
-        return Refusal(code="target-rejects", sentence=f"{step.cluster} refuses {step.object}: {why}{rest}")
+        return Refusal(
+            code="target-rejects",
+            sentence=f"{step.cluster} refuses {step.object}: {why}{rest}",
+            to_replace=replace_option(context, step, state),
+        )
     if state.conflicts and not step.force:
         first = state.conflicts[0]
         sentence = f"{first.field} of {step.object} in {step.cluster} belongs to the field manager {first.manager}{rest}"

@@ -12,6 +12,7 @@ from failover.controller.runs.apply_changes import done, read_back_entry
 from failover.controller.runs.object_rounds import ANSWER_MAX_S, ObjectRounds, Wanted
 from failover.controller.runs.send import Effect
 from failover.controller.state.autoscalers import held_minimum
+from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import body_of
 from failover.model.changes import Intent, ObjectChange
 from failover.model.ids import ClusterName, StepId
@@ -20,6 +21,7 @@ from failover.model.objects import ObjectRef, ObjectState, WantedObject
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep
+from failover.planner.objects.comparison import is_replaceable
 from failover.planner.objects.creation import ADOPT
 
 
@@ -93,7 +95,7 @@ class ObjectSteps(ObjectRounds):
                 events.append(
                     read_back_entry(intent, landed=False, note="read back: the change had not been applied")
                 )
-            elif refusal := _why_impossible(step, state, ours=managed):
+            elif refusal := _why_impossible(self._context, step, state, ours=managed):
                 events.append(StepFailed(step=step.id, refusal=refusal))
             else:
                 wanted.append((step.id, self._change(run, step, state)))
@@ -141,11 +143,21 @@ def _was_created_by(step: ObjectStep, state: ObjectState) -> bool:
     return (state.application, state.digest) == (step.application, step.digest)
 
 
-def _why_impossible(step: ObjectStep, state: ObjectState, *, ours: bool) -> Refusal | None:
+def replace_option(context: Context, step: ObjectStep, state: ObjectState) -> str:
+    """The value of `--replace` that ends the object's refusal; "" if there is none."""
+    release = context.releases.intended().get(step.application)
+    wanted = release.clusters.get(step.cluster, ()) if release else ()
+    helps = any(one.ref == state.ref and is_replaceable(one, state) for one in wanted)
+    return f"{step.object.kind}/{step.object.name}" if helps else ""
+
+
+def _why_impossible(context: Context, step: ObjectStep, state: ObjectState, *, ours: bool) -> Refusal | None:
     """Return why a step cannot be done as planned, or None. `ours` says whether `failover` manages the object."""
     if state.refused:
         return Refusal(
-            code="target-rejects", sentence=f"{step.cluster} refuses {step.object}: {state.refused}"
+            code="target-rejects",
+            sentence=f"{step.cluster} refuses {step.object}: {state.refused}",
+            to_replace=replace_option(context, step, state),
         )
     if step.uid and not state.exists:
         sentence = (

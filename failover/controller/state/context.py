@@ -49,6 +49,7 @@ from failover.model.ids import ApplicationName, ClusterName, Domain, Epoch, RunI
 from failover.model.journal import ClockJumped, Entry, JournalEntry, LeaderChanged, Run, RunState
 from failover.model.objects import ClusterObjects, ObjectRef
 from failover.model.observation import ProbeDefinition
+from failover.model.older_readers import WITH_ADVICE, without_advice
 from failover.model.operator_state import OPERATOR_STATE_KEY, OperatorState
 from failover.model.plan import RunKind
 from failover.model.policy import Policy
@@ -192,6 +193,10 @@ class Context:
         epoch = self.leadership.epoch
         if epoch is None:
             raise StoreError("this controller is not the leader: it must not write to the journal")
+        if any(isinstance(one, WITH_ADVICE) for _, one in entries) and not all(
+            one.reads_advice for one in self.controllers()
+        ):
+            entries = [(run, without_advice(entry)) for run, entry in entries]
         if not self._unjournaled_jump():
             return await self._append(epoch, entries)  # those that wait share the store's next transaction
         async with self._append_lock:

@@ -237,7 +237,9 @@ def _failed_steps(run: Run) -> Iterator[Shortfall]:
     for step, refusal in failures:
         code = refusal.code if refusal.code != "single-writer" else "step-failed"
         sentence = f"{names[refusal.sentence]} failed: {refusal.sentence}"
-        yield _shortfall(run.plan.by_id[step].application, code, sentence)
+        yield replace(
+            _shortfall(run.plan.by_id[step].application, code, sentence), to_replace=refusal.to_replace
+        )
 
 
 def changes_made(run: Run) -> str:
@@ -429,7 +431,8 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     options += connection_options(plan)
     if first.code == "missing-rights":
         options.append("--grant")
-    if objects := dict.fromkeys(one.to_replace for one in missing if one.to_replace):
+    objects = dict.fromkeys(one.to_replace for one in missing if one.to_replace)
+    if objects and plan.run_kind is RunKind.DEPLOY:
         options += (word for name in objects for word in ("--replace", name))
         remedy = "accept that the object is deleted and created again" if first.to_replace else remedy
     if plan.previous and run is not None:  # this run has changed which version is the one before the last

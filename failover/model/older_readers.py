@@ -1,0 +1,24 @@
+"""Journal entries for a rolling upgrade. A controller that meets an unknown field in the journal cannot lead."""
+
+from dataclasses import replace
+
+from failover.model.journal import Entry, RunOpened, RunWidened, StepFailed
+
+WITH_ADVICE = (RunOpened, RunWidened, StepFailed)
+
+
+def without_advice(entry: Entry) -> Entry:
+    """The entry without the fields that only improve a run's advice. Neither a step nor the plan's hash depends on them."""
+    if isinstance(entry, StepFailed):
+        return replace(entry, refusal=replace(entry.refusal, to_replace=""))
+    if isinstance(entry, RunOpened | RunWidened):
+        parts = tuple(
+            replace(
+                part,
+                unknown_capacity=(),
+                objects=tuple(replace(row, replaceable=False) for row in part.objects),
+            )
+            for part in entry.plan.applications
+        )
+        return replace(entry, plan=replace(entry.plan, applications=parts))
+    return entry

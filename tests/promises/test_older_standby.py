@@ -1,0 +1,78 @@
+"""During a rolling upgrade, the leader journals only fields that a standby of the release before can read."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from failover.controller.leading.peers import Note
+from failover.execution.runs.outcome import outcome_of
+from failover.lab.virtual import run_virtual
+from failover.model.codec import canonical_json
+from tests.controller.test_slow_api_servers import slow_down
+from tests.promises.journal_fields import journal_fields
+from tests.support.database_fleet import NORTH, SOUTH, WEST, DatabaseFleet, database_policy, play
+from tests.support.fake_fleet import FakeFleet
+from tests.support.manifests import a_site
+
+KNOWN = set((Path(__file__).parent / "before-incidents/journal-fields.txt").read_text().split())
+ADVICE = {"ApplicationPlan.unknown_capacity", "ObjectRow.replaceable", "Refusal.to_replace"}
+
+
+def add_standby(fleet: FakeFleet, *, upgraded: bool) -> None:
+    note = Note(holder="standby", turn=1, heard=(), acting=False, vantages=0, clusters=0)
+    fleet.controller.peers._notes["standby"] = replace(note, reads_advice=True) if upgraded else note
+    fleet.controller.peers._alive_at["standby"] = float("inf")
+
+
+async def journaled_advice(fleet: FakeFleet) -> set[str]:
+    text = canonical_json(await fleet.controller.context.ports.store.entries(after=0, limit=10_000))
+    return {name for one in ADVICE if f'"{(name := one.split(".")[1])}":' in text}
+
+
+def test_every_new_field_is_kept_from_an_older_standby() -> None:
+    assert journal_fields() - KNOWN == ADVICE
+
+
+@pytest.mark.parametrize("upgraded", [False, True])
+def test_an_evacuation_with_unknown_capacity(*, upgraded: bool) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        add_standby(fleet, upgraded=upgraded)
+        await slow_down(fleet, NORTH, SOUTH)
+        fleet.kill_cluster(WEST)
+        await fleet.until(lambda: WEST not in fleet.published(), seconds=120, step=1)
+        assert await journaled_advice(fleet) == ({"unknown_capacity"} if upgraded else set())
+
+    play(story, database_policy(beside=False))
+
+
+@pytest.mark.parametrize("upgraded", [False, True])
+@pytest.mark.parametrize("field", ["replaceable", "to_replace"])
+def test_an_immutable_field_in_the_plan_or_during_the_run(*, field: str, upgraded: bool) -> None:
+    async def story() -> None:
+        site = await a_site()
+        await site.deploy()
+        add_standby(site.fleet, upgraded=upgraded)
+        context = site.fleet.controller.context
+        cluster = context.ports.clusters[site.clusters[-1]]
+        compare = cluster.compare_objects
+
+        async def refusing(*given: Any) -> Any:
+            refuses = field == "replaceable" or context.open_runs()
+            return tuple(
+                replace(one, refused="data is immutable", immutable=("data",))
+                if refuses and one.ref.name == "pages"
+                else one
+                for one in await compare(*given)
+            )
+
+        cluster.compare_objects = refusing
+        await site.write(greeting="again")
+        answer = await site.deploy(overrides=["soak"])
+        run = context.runs[answer["run"]]
+        assert await journaled_advice(site.fleet) == ({field} if upgraded else set())
+        assert ("--replace ConfigMap/pages" in outcome_of(run.plan, run).next_command) is upgraded
+        await site.fleet.stop()
+
+    run_virtual(story())
