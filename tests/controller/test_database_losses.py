@@ -449,3 +449,32 @@ def test_a_fencing_that_failed_stops_paging_once_the_old_writer_is_stopped() -> 
         await fleet.until(lambda: not fleet.pages(), seconds=60, step=1.0)
 
     play(story, database_policy(**UNFENCED))
+
+
+@pytest.mark.parametrize("verb", ["approve", "apply"])
+def test_a_promotion_is_refused_once_the_shown_recovery_point_is_lost(verb: str) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.kill(NORTH)
+        await fleet.clock.sleep(150)
+        if verb == "approve":
+            (request,) = (
+                {"run": one.id} for one in fleet.runs() if not one.state.final and "shop" in one.applications
+            )
+        else:
+            shown = await fleet.ask("plan", "evacuation", "region/north")
+            request = {"plan": shown["plan"], "hash": shown["hash"]}
+        seen = fleet.controller.context.databases._seen
+        ((name, (identity, known)),) = seen.items()
+        seen[name] = (
+            identity,
+            replace(known, samples=(), members=tuple(replace(one, safe=None) for one in known.members)),
+        )
+        with pytest.raises(Refused, match="more-loss"):
+            await fleet.controller.command({**PERSON, "verb": verb, **request})
+        assert actions(fleet) == []
+        seen[name] = identity, known
+        await fleet.finish((await fleet.controller.command({**PERSON, "verb": verb, **request}))["run"])
+        assert fleet.orders.writers() == [SOUTH]
+
+    mode = Mode.APPROVE if verb == "approve" else Mode.RECOMMEND
+    play(story, with_cart(database_policy(**UNFENCED), beside=False, mode=mode))
