@@ -414,6 +414,8 @@ class ZoneRefusalRow(TypedDict):
     error: str
     applications: list[str]
     test_fails: bool
+    needed_by: NotRequired[list[str]]
+    """The applications whose DNS names have led to a failing cluster ever since their latest refused change."""
 
 
 class ZoneRow(TypedDict):

@@ -1,5 +1,6 @@
 """A cause lasts as long as its fault, over retries and a restart of the controller. In virtual time."""
 
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from failover.controller.state.zone_refusals import ZoneRefusals
@@ -93,3 +94,30 @@ def test_a_lost_writer_is_one_decision_with_or_without_its_region() -> None:
         assert both.decision == alone.decision
 
     play(story, database_policy())
+
+
+def test_an_http_provider_pages_only_while_a_needed_change_is_refused() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        faults = next(iter(fleet.zones.values())).primary.faults
+        faults.refuse_updates = True
+        fleet.kill_cluster(NORTH)
+        await fleet.until(lambda: ZONE in paging(fleet), seconds=120, step=1.0)
+        for _ in range(20):
+            await fleet.clock.sleep(3)
+            assert ZONE in paging(fleet)
+        fleet.revive_cluster(NORTH)
+        await fleet.until(lambda: ZONE not in paging(fleet), seconds=120, step=1.0)
+        await fleet.clock.sleep(10)
+
+        faults.refuse_updates = False
+        assert "refusal" in fleet.controller.status()["zones"][0], "no change has shown the repair"
+        fleet.kill_cluster(NORTH)
+
+        def has_moved() -> bool:
+            assert ZONE not in paging(fleet)
+            return NORTH not in fleet.published()
+
+        await fleet.until(has_moved, seconds=300, step=1.0)
+
+    policy = paged_policy()
+    play(story, replace(policy, zones=(replace(policy.zones[0], provider="route53"),)))

@@ -7,12 +7,13 @@ from failover.model.codec import to_plain
 from failover.model.errors import TargetError
 from failover.model.ports import DNSZone
 from failover.model.text import one_line, without_name
-from failover.status.document import ZoneRefusalRow, ZoneRow
+from failover.status.document import Status, ZoneRefusalRow, ZoneRow
+from failover.status.of_zone_refusals import names_failing_cluster, needed_by
 from failover.status.times import seconds_of
 
 ERROR_MAX = 300
 FORGET_AFTER_S = 3600.0
-"""Longer than automation waits between two attempts."""
+"""For a refusal that hurts no client. Longer than automation waits between two attempts."""
 
 
 class ZoneRefusals:
@@ -35,6 +36,7 @@ class ZoneRefusals:
             ),
             "applications": sorted({application, *(before["applications"] if before else ())}),
             "test_fails": bool(before and before["test_fails"]),
+            "needed_by": sorted({application, *(needed_by(before) if before else ())}),
         }
 
     def note_accepted(self, zone: str, application: str) -> None:
@@ -42,6 +44,19 @@ class ZoneRefusals:
             rest := [one for one in row["applications"] if one != application]
         ):
             self.rows[zone] = {**row, "applications": rest}
+
+    def drop_ended_needs(self, status: Status) -> None:
+        """A refusal says nothing about a later failure: the zone may have been repaired, and the next change will tell."""
+        for zone in status["zones"] if self.rows and not status["warm_up"] else ():
+            if zone["readable"] and (row := self.rows.get(zone["name"])):
+                before = needed_by(row)
+                left = sorted(
+                    one["name"]
+                    for one in status["applications"]
+                    if one["name"] in before and names_failing_cluster(one)
+                )
+                if left != before:
+                    self.rows[zone["name"]] = {**row, "needed_by": left}
 
     async def test(self, zone: DNSZone, names: Sequence[tuple[str, str]], now: datetime) -> None:
         """Sends a refusing zone an update that changes nothing. HTTP APIs have none.
@@ -58,5 +73,7 @@ class ZoneRefusals:
             return
         if any(not one.warning for one in problems):
             self.rows[zone.name] = {**row, "test_fails": True}
-        elif row["test_fails"] or now.timestamp() - seconds_of(row["last_at"]) > FORGET_AFTER_S:
+        elif row["test_fails"] or (
+            not needed_by(row) and now.timestamp() - seconds_of(row["last_at"]) > FORGET_AFTER_S
+        ):
             del self.rows[zone.name]

@@ -139,6 +139,7 @@ def build_status(
     }
     service.add_to(status, values)
     add_suspensions(context, status)
+    observed.zone_health.refusals.drop_ended_needs(status)
     return status
 
 
