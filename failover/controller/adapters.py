@@ -140,6 +140,7 @@ async def open_ports(
             holder=f"{name or f'{socket.gethostname()}-{os.getpid()}'}-{secrets.token_hex(2)}",
             boot_id=boot_id(),
             process=os.getpid(),
+            pod=_own_pod(),
         ),
     )
     return OpenPorts(ports=ports, prober=prober, databases=databases, metrics=metrics)
@@ -179,3 +180,8 @@ def _report_unopened(telemetry: Telemetry, at: datetime, problems: Mapping[Clust
     for reason, names in reasons.items():
         who = f"cluster {names[0]}" if len(names) == 1 else f"clusters {', '.join(names)}"
         telemetry.emit(TelemetryEvent(name="target.closed", at=at, sentence=f"{who}: {reason}"))
+
+
+def _own_pod() -> str:
+    host = socket.gethostname()
+    return host if "KUBERNETES_SERVICE_HOST" in os.environ and host.startswith("failover-controller-") else ""

@@ -43,6 +43,8 @@ class Identity:
     holder: str
     boot_id: str
     process: int
+    pod: str = ""
+    """The name of its pod, if the Helm chart runs it."""
 
 
 @dataclass(slots=True, kw_only=True)

@@ -24,6 +24,7 @@ class Leader(TypedDict):
     disk: NotRequired[str]
     journal_head: NotRequired[int]
     copy: NotRequired[Copy]
+    pod: NotRequired[str]
 
 
 class LackRow(TypedDict):

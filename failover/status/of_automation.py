@@ -56,6 +56,8 @@ def stale_sentence(status: Status, now: float) -> str:
     old = f"this status is {ago(status['at'], now)} old"
     if status.get("controller", "").startswith("acting"):
         return f"{old}. {status['leader'].get('holder')} is the leader, but is not updating the status."
+    if pod := status["leader"].get("pod"):
+        return f"{old} and no leader is known; inspect the pod {pod}."
     return f"{old} and no leader is known; start a controller with `failover run`."
 
 
@@ -63,11 +65,12 @@ def controller_conditions(status: Status, now: float) -> Iterator[Condition]:
     """Yields the conditions that hold automation back, such as a missing leader, a freeze or a pause."""
     if not is_current(status):
         sentence = stale_sentence(status, now)
+        command = "failover runbook controller-dead" if status["leader"].get("pod") else "failover run"
         yield Condition.of(
             "no-controller",
             sentence=sentence,
             since=status["at"],
-            commands=() if local_copy_problem(status, now) else ("failover run",),
+            commands=() if local_copy_problem(status, now) else (command,),
         )
     if status["doubt"]:
         yield Condition.of("doubt", sentence=f"JOURNAL UNVERIFIED: {status['doubt']}", commands=RESUME)

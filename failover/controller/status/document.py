@@ -164,6 +164,7 @@ def _leader_row(context: Context) -> Leader:
         "trouble": context.journal_trouble or leadership.trouble,
         "disk": context.ports.store.disk_warning,
         "journal_head": context.journal.head,
+        "pod": context.ports.identity.pod,
     }
 
 
