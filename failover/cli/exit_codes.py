@@ -17,5 +17,13 @@ class Stop(Exception):
     def __init__(self, code: int, sentence: str = "", *, rules: tuple[str, ...] = ()) -> None:
         self.rules = rules
         self.code = code
-        self.sentence = sentence
+        self.sentence = self.reason = sentence
         super().__init__(sentence)
+
+
+class RefusedUnchanged(Stop):
+    """A request was refused for `reason`."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(REFUSED, f"refused, nothing was changed: {reason}")
+        self.reason = reason

@@ -188,7 +188,7 @@ def secrets_for(
             f"application {join_abbreviated(changed)}: {remedy}"
         )
         if not only_warn:
-            raise Stop(exit_codes.REFUSED, f"refused, nothing was changed: {sentence}")
+            raise exit_codes.RefusedUnchanged(sentence)
         render.print_message(f"{sentence}. Using the controller's policy.")
         return []
     teams = {push.application for push in held.teams}

@@ -67,9 +67,9 @@ def _follow(place: Place, drill: str, after: int) -> None:
                     )
                 time.sleep(follow_run.REMOTE_EVERY_S)
     except Stop as stop:
-        why = stop.sentence.removeprefix(follow_run.UNCHANGED)
         raise Stop(
-            exit_codes.PARTIAL, f"drill {drill} was started, but its progress cannot be followed: {why}"
+            exit_codes.PARTIAL,
+            f"drill {drill} was started, but its progress cannot be followed: {stop.reason}",
         ) from None
     except KeyboardInterrupt:
         raise Stop(exit_codes.INTERRUPTED, f"\ndrill {drill} continues. {NEXT_STEPS}") from None

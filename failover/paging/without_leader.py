@@ -12,13 +12,19 @@ from failover.status.condition import Condition, Severity
 
 
 def alerts_without_leader(
-    alerts: Iterable[PagingAlert], holder: str, why: str, after_s: float
+    alerts: Iterable[PagingAlert],
+    holder: str,
+    why: str,
+    after_s: float,
+    *,
+    left_behind: bool,
+    etcd_fails: bool,
 ) -> list[PagingAlert]:
     """Return the alerts of a standby controller that cannot lead and knows of no leader: the missing leader, and the unhandled
     incidents.
     """
-    if why == LEFT_BEHIND:
-        sentence = f"Controller {holder} has come back, but {why}."
+    if left_behind:
+        sentence = f"Controller {holder} has come back, but {LEFT_BEHIND}."
         return [
             alert_for_condition(
                 Condition(
@@ -35,7 +41,7 @@ def alerts_without_leader(
         summary="No controller is the leader",
         sentence=f"Controller {holder} cannot become the leader, and knows of no other leader: {why}. Failover is not possible until there is a leader.",
     )
-    runbook = "store-without-quorum" if "etcd" in why else condition.kind.runbook
+    runbook = "store-without-quorum" if etcd_fails else condition.kind.runbook
     unhandled = ("Automation cannot fail over any application, because no controller is the leader.",)
     incidents = (one for one in alerts if one.code == INCIDENT)
     return [

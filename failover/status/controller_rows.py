@@ -13,6 +13,8 @@ class Copy(TypedDict):
     at: NotRequired[float]
     trouble: str
     quorum: bool
+    left_behind: NotRequired[bool]
+    """Another controller has run `store detach`."""
 
 
 class Leader(TypedDict):

@@ -4,6 +4,7 @@
 are RFC 3339 strings. A status written by an earlier `failover` version lacks the keys that are `NotRequired`.
 """
 
+from enum import StrEnum
 from typing import Any, NotRequired, TypedDict
 
 from failover.status.controller_rows import (
@@ -355,6 +356,7 @@ class DifferenceRow(TypedDict):
     command: str
     failing: list[str]
     since: str
+    dropped: NotRequired[bool]
 
 
 class UnlistedRow(TypedDict):
@@ -465,6 +467,15 @@ class RunRow(TypedDict):
     applications: list[str]
     plan: str
     silent_servers: list[str]
+
+
+class UnknownJobResult(StrEnum):
+    """The values of a schedule's `result` by which conditions decide. They are part of the JSON output."""
+
+    FAILED = "unknown (failed)"
+    MISSED = "unknown (missed)"
+    REFUSED = "unknown (refused)"
+    WAITS = "unknown (waits)"
 
 
 class ScheduleRow(TypedDict):

@@ -9,12 +9,18 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from failover.model.dropped_names import RELEASE_COMMAND
 from failover.model.owned_names import no_dns_warning
 from failover.model.schedule import CHECKS
 from failover.model.text import counted
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
-from failover.status.document import ApplicationRow, DifferenceRow, ScheduleRow, StarvedRow, Status
+from failover.status.document import (
+    ApplicationRow,
+    DifferenceRow,
+    ScheduleRow,
+    StarvedRow,
+    Status,
+    UnknownJobResult,
+)
 from failover.status.of_controllers import grant_commands
 from failover.status.outages import UNFINISHED_STATES, OutagePlace
 from failover.status.suspension_rows import (
@@ -146,7 +152,7 @@ def _delayed_page_condition(status: Status, difference: DifferenceRow) -> Condit
 
 def _is_dropped(difference: DifferenceRow) -> bool:
     """Whether the DNS name has left the policy. No run removes its dead addresses, so the outage condition does not cover it."""
-    return difference["command"].startswith(RELEASE_COMMAND)
+    return difference.get("dropped", False)
 
 
 def unmanaged_traffic_conditions(status: Status) -> Iterator[Condition]:
@@ -297,9 +303,9 @@ def _is_result_outdated(status: Status, job: ScheduleRow) -> bool:
     The scheduler repeats a check until it passes, so a missed check needs no operator. Suspended jobs and jobs that change the
     fleet are not repeated.
     """
-    if job["next"] == "suspended" or (job["job"] in CHECKS and job["result"] == "unknown (missed)"):
+    if job["next"] == "suspended" or (job["job"] in CHECKS and job["result"] == UnknownJobResult.MISSED):
         return True
-    changes = job["job"] not in CHECKS and job["result"] in ("unknown (failed)", "unknown (missed)")
+    changes = job["job"] not in CHECKS and job["result"] in (UnknownJobResult.FAILED, UnknownJobResult.MISSED)
     return changes and abs(seconds_of(status["at"]) - seconds_of(job.get("at"))) >= MISSED_JOB_PAGES_S
 
 
@@ -332,7 +338,7 @@ def survival_and_job_conditions(status: Status, found: list[OutagePlace]) -> Ite
             )
             away = bool(found or status.get("moves")) or _failed_back_since(status, item.get("at"))
             # A guard has refused it, a time window tries again by itself, or a region was away.
-            excused = result in ("unknown (refused)", "unknown (waits)") or away
+            excused = result in (UnknownJobResult.REFUSED, UnknownJobResult.WAITS) or away
             excused |= _is_result_outdated(status, item)
             severity = INFO if not result.startswith("unknown") else WARN if excused else DEFAULT
             yield Condition.of(

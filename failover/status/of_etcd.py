@@ -37,7 +37,8 @@ def etcd_conditions(status: Status, now: float) -> Iterator[Condition]:
             f"store attach` to return to etcd ({RUNBOOK}).{failed}"
         )
         yield Condition.of("detached", sentence=sentence)
-    if (trouble := local_copy_problem(status, now)).startswith(LEFT_BEHIND):
+    trouble = local_copy_problem(status, now)
+    if trouble and status["leader"]["copy"].get("left_behind"):
         yield Condition.of("left-by-detach", sentence=f"{capitalised(LEFT_BEHIND)} ({RUNBOOK}).")
         return
     if trouble:

@@ -50,19 +50,9 @@ ALLOWED = {
     # The lab plays a person who reads the output.
     "lab/director.py": ("older-vantage:", "unmeasured:"),
     "lab/simulation/databases/people.py": ("f' at {name} is '", "f'{name}: stop it by hand'"),
-    "lab/simulation/liveness.py": (" defect ",),
     "lab/simulation/oracles/objects.py": ("ORDER_MAY_BE_STORED",),
     "lab/simulation/oracles/true_pages.py": ("CLEARING_NOTE", "again and again"),
     "lab/simulation/player.py": (" is ",),
-    # These decide by a sentence and need a typed field. Add none.
-    "paging/without_leader.py": ("LEFT_BEHIND", "etcd"),
-    "status/of_applications.py": (
-        "RELEASE_COMMAND",
-        "unknown (missed)",
-        "('unknown (failed)', 'unknown (missed)')",
-        "('unknown (refused)', 'unknown (waits)')",
-    ),
-    "status/of_etcd.py": ("LEFT_BEHIND",),
 }
 
 

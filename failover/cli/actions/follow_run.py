@@ -24,7 +24,6 @@ LEADER_WAIT_S = 5.0
 """Seconds that a standby controller, or a restart, may take to continue a run."""
 REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S = 40.0, 0.3
 """A remote client cannot go on without a controller, so it waits for the next one."""
-UNCHANGED = "refused, nothing was changed: "
 
 
 class RunFollower:
@@ -106,7 +105,7 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
         except Stop as stop:
             raise Stop(
                 exit_codes.PARTIAL,
-                f"run {run} was started, but its progress cannot be shown: {stop.sentence.removeprefix(UNCHANGED)}",
+                f"run {run} was started, but its progress cannot be shown: {stop.reason}",
             ) from None
         except KeyboardInterrupt:
             print_message(

@@ -396,7 +396,7 @@ def _error_for_response(status: int, answer: dict[str, Any], route: api.Route[An
             f"the server does not support `{route.name}`: it is older than this client, or is not a failover controller",
         )
     if status == 403 or answer.get("token") is False:
-        return Stop(exit_codes.REFUSED, f"refused, nothing was changed: {one_line(answer.get('error'))}")
+        return exit_codes.RefusedUnchanged(one_line(answer.get("error")))
     return stop_for(answer)
 
 

@@ -20,7 +20,7 @@ from failover.controller.status.service import ServiceRows
 from failover.controller.storage.journal_reader import JournalReader
 from failover.controller.storage.persistence import StatePersistence
 from failover.health import restart_warm_up
-from failover.model.errors import StoreDoubt, StoreError
+from failover.model.errors import StoreDoubt, StoreError, StoreUnavailable
 from failover.model.store_member import LEFT_BEHIND
 
 TRY_EVERY_S = 1.0
@@ -61,6 +61,7 @@ class Election:
                 led = acts or self.inbox.hears_of_leader(context.now())
                 left = ports.shared_store is not None and ports.shared_store.has_left
                 self.notifications.unled = "" if led and not left else str(error)
+                self.notifications.store_unavailable = isinstance(error, StoreUnavailable)
             await ports.clock.sleep(TRY_EVERY_S)
 
     def knows_leader(self) -> bool:

@@ -107,6 +107,7 @@ class Dispatcher:
         self._lost: set[str] = set()
         self._extra_turn: asyncio.Task[None] | None = None
         self.unled = ""
+        self.store_unavailable = False
 
     def observe(
         self, status: Status, conditions: Sequence[Condition], causes: Sequence[IncidentCause]
@@ -175,8 +176,14 @@ class Dispatcher:
         opened = {one.key: one for one in outbox.open_alerts}
         alerts = active_alerts(status, conditions, causes, opened.values())
         if not acting:
+            shared = self._context.ports.shared_store
             alerts = alerts_without_leader(
-                alerts, self._context.ports.identity.holder, self.unled, NO_LEADER_PAGE_S
+                alerts,
+                self._context.ports.identity.holder,
+                self.unled,
+                NO_LEADER_PAGE_S,
+                left_behind=shared is not None and shared.has_left,
+                etcd_fails=shared is not None and (self.store_unavailable or bool(shared.trouble)),
             )
         self._holding = {one.key: one for one in alerts}
         new = {

@@ -193,7 +193,7 @@ class Windows:
             due = None
         result = None
         if holds:
-            result = "applied" if done else "unknown (waits)"
+            result = "applied" if done else document.UnknownJobResult.WAITS.value
         return {
             "name": schedule_of(application.name, name),
             "job": "window",

@@ -60,6 +60,7 @@ class DriftRows:
                 sentence=one.sentence,
                 command=one.command,
                 failing=list(one.failing),
+                dropped=one.dropped,
                 since=self._since[one.code, one.subject, one.application].text(now),
             )
             for one in differences

@@ -43,7 +43,7 @@ def check_liveness(world: SimulatedWorld) -> list[Violation]:
 
 
 def _defects(world: SimulatedWorld) -> Iterator[str]:
-    for defect in [line for line in world.lines if " defect " in line][:3]:
+    for defect in world.defects[:3]:
         yield f"the controller reported a defect: {defect}"
     for process in world.processes:
         task = process.task

@@ -79,6 +79,7 @@ class TrueState(PolicyState):
         self.watchers: list[Callable[[trace.Event], None]] = []
         self.observation_watchers: list[Callable[[trace.ObservationReceived], None]] = []
         self.lines: list[str] = []
+        self.defects: list[str] = []
         self.durable_upto = 0
         self.durable_intents: set[str] = set()
         self.processes: list[SimProcess] = []
@@ -230,6 +231,10 @@ class TrueState(PolicyState):
         """Pass an observation that a controller received to the observation log of the oracles."""
         for watcher in self.observation_watchers:
             watcher(event)
+
+    def log_defect(self, holder: str, sentence: str) -> None:
+        self.log(f"{holder} defect {sentence}")
+        self.defects.append(self.lines[-1])
 
     def log(self, sentence: str) -> None:
         """Add a line to the log. The same seed must always produce the same lines."""

@@ -64,7 +64,10 @@ class ProcessLog:
     def emit(self, event: TelemetryEvent) -> None:
         if event.name == FIGURES:
             return
-        self._world.log(f"{self._holder} {event.name} {event.sentence}")
+        if event.name == "defect":
+            self._world.log_defect(self._holder, event.sentence)
+        else:
+            self._world.log(f"{self._holder} {event.name} {event.sentence}")
         if event.name in ("defect", "verdict.changed"):
             self._world.note(
                 trace.ControllerEvent(
@@ -240,7 +243,7 @@ class SimulatedWorld(TrueState):
         if self.to_push is not None:
             process.task = start_task(
                 lambda: self._serve(process, ports, host),
-                lambda error: self.log(f"{process.holder} defect {error!r}"),
+                lambda error: self.log_defect(process.holder, repr(error)),
             )
         else:
             process.controller = controller = assemble(ports, self.policy, host)

@@ -15,3 +15,5 @@ class DriftItem:
     sentence: str
     command: str
     failing: tuple[ClusterName, ...] = ()
+    dropped: bool = False
+    """It concerns a DNS name that has left the policy."""

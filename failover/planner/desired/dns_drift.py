@@ -322,6 +322,7 @@ def _dropped_name_drift(fleet: FleetView, key: NameKey, owner: ApplicationName) 
             application=owner,
             sentence=f"{held.label} is no longer in the policy, but still sends clients to {join_abbreviated(dead or clusters)}; {remedy}",
             command=release_command(key[1]),
+            dropped=True,
             failing=dead,
         )
 
@@ -340,4 +341,5 @@ def _dropped_routing_drift(owner: ApplicationName, key: NameKey, held: RecordSet
             "again until the failback, or restore the settings saved in the TXT record "
             f"{baseline_txt_name(*held.key)}. To keep them, release the name from failover's management",
             command=release_command(key[1]),
+            dropped=True,
         )

@@ -76,7 +76,11 @@ class EtcdFollower:
             except StoreError as error:
                 self.trouble, self.revision = self.left or str(error), 0
                 with suppress(StoreError):
-                    state = {"trouble": self.trouble, "quorum": not isinstance(error, NoQuorum)}
+                    state = {
+                        "trouble": self.trouble,
+                        "quorum": not isinstance(error, NoQuorum),
+                        "left_behind": bool(self.left),
+                    }
                     await self._copy.record_sync_state(state)
                 if self.left:
                     raise StoreDoubt(self.left) from None
