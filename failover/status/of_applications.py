@@ -22,6 +22,7 @@ from failover.status.document import (
     UnknownJobResult,
 )
 from failover.status.of_controllers import grant_commands
+from failover.status.older_statuses import is_dropped
 from failover.status.outages import UNFINISHED_STATES, OutagePlace
 from failover.status.suspension_rows import (
     ADDRESS_RUN_KINDS,
@@ -61,7 +62,7 @@ def drift_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condi
     )
     differences = [one for one in differences if one["code"] not in PAGE_WHEN_LASTING]
     dead: dict[str, list[DifferenceRow]] = {}
-    for one in sorted(differences, key=lambda one: not _is_dropped(one)):
+    for one in sorted(differences, key=lambda one: not is_dropped(one)):
         for cluster in one["failing"]:
             dead.setdefault(cluster, []).append(one)
     failures = (one for row in status["applications"] for one in row.get("failures", ()))
@@ -86,7 +87,7 @@ def drift_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condi
             sentence=f"{sentence}.",
             since=first["since"],
             commands=tuple(dict.fromkeys(one["command"] for one in (first, *others)))[:DRIFT_SHOWN_MAX],
-            shown=DEFAULT if own or _is_dropped(first) else Shown.NOWHERE,
+            shown=DEFAULT if own or is_dropped(first) else Shown.NOWHERE,
             rank=Rank.NONE if outage is not None else DEFAULT,
             summary=sentence,
         )
@@ -148,11 +149,6 @@ def _delayed_page_condition(status: Status, difference: DifferenceRow) -> Condit
         commands=(difference["command"],),
         summary=_FIRST_CLAUSE_ENDS.split(difference["sentence"])[0],
     )
-
-
-def _is_dropped(difference: DifferenceRow) -> bool:
-    """Whether the DNS name has left the policy. No run removes its dead addresses, so the outage condition does not cover it."""
-    return difference.get("dropped", False)
 
 
 def unmanaged_traffic_conditions(status: Status) -> Iterator[Condition]:

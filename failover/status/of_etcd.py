@@ -8,6 +8,7 @@ from failover.status.condition import DEFAULT, Condition, Rank
 from failover.status.controller_rows import EtcdMemberRow
 from failover.status.document import ClusterRow, Status
 from failover.status.of_space import QUOTA_REMEDY, quota_of
+from failover.status.older_statuses import is_left_behind
 from failover.status.outages import reachable
 
 RUNBOOK = "runbooks/store-without-quorum.md"
@@ -38,7 +39,7 @@ def etcd_conditions(status: Status, now: float) -> Iterator[Condition]:
         )
         yield Condition.of("detached", sentence=sentence)
     trouble = local_copy_problem(status, now)
-    if trouble and status["leader"]["copy"].get("left_behind"):
+    if trouble and is_left_behind(status["leader"]["copy"]):
         yield Condition.of("left-by-detach", sentence=f"{capitalised(LEFT_BEHIND)} ({RUNBOOK}).")
         return
     if trouble:

@@ -9,6 +9,7 @@ import pytest
 
 from failover.cli import render
 from failover.cli.views.status_entries import ScreenEntry, wrap_text
+from failover.status.of_etcd import etcd_conditions
 from tests.cli.statuses import at, blind, healthy_fleet, leave, lose, run
 from tests.cli.test_service_screens import explained
 from tests.cli.test_status_screen import paused, screen, serving
@@ -107,3 +108,21 @@ def test_a_long_command_can_be_pasted_and_one_in_a_text_is_whole_or_absent() -> 
     assert max(map(len, lines)) <= 80
     assert shlex.split("\n".join(lines).replace("\\\n", "")) == shlex.split(command)
     assert wrap_text(f"To move it, run `{command}`.", 80, 1) == ["To move it, run …"]
+
+
+@pytest.mark.parametrize("pod", ["", "failover-controller-0"])
+def test_a_dead_controller_in_kubernetes_is_not_started_by_hand(pod: str) -> None:
+    status = leave(healthy_fleet())
+    status["leader"]["pod"] = pod
+    shown = " ".join(fitted(status).split())
+    assert bool(re.search(r"failover run\b", shown)) is not bool(pod)
+    assert not pod or "failover runbook controller-dead" in shown
+
+
+@pytest.mark.parametrize(
+    "copy", [{"trouble": "any words", "left_behind": True}, {"trouble": "this controller was left behind by"}]
+)
+def test_a_controller_that_a_detach_left_behind_is_not_told_to_detach(copy: Row) -> None:
+    status = leave(healthy_fleet()) | {"controller": "no word from any leader without etcd"}
+    status["leader"]["copy"] = {"quorum": True, **copy}
+    assert [one.code for one in etcd_conditions(status, 0.0)] == ["left-by-detach"]

@@ -37,6 +37,7 @@ ALLOWED = {
     # The readers of what older releases send.
     "cli/older_controllers.py": ("cannot receive replicas: ", "can be no target: "),
     "controller/diagnostics/live_check.py": ("_RELEASED_HIDDEN_REASONS",),
+    "status/older_statuses.py": ("this controller was left behind", "failover dns release"),
     "web/reports.py": ("_STATUS_OF_OLDER_VANTAGE",),
     # These only choose how a sentence reads.
     "cli/membership/application_probe.py": ("HTTP ",),

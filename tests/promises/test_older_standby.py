@@ -10,6 +10,7 @@ from failover.controller.leading.peers import Note
 from failover.execution.runs.outcome import outcome_of
 from failover.lab.virtual import run_virtual
 from failover.model.codec import canonical_json
+from failover.model.policy import OnShortage
 from tests.controller.test_slow_api_servers import slow_down
 from tests.promises.journal_fields import journal_fields
 from tests.support.database_fleet import NORTH, SOUTH, WEST, DatabaseFleet, database_policy, play
@@ -22,8 +23,9 @@ ADVICE = {"ApplicationPlan.unknown_capacity", "ObjectRow.replaceable", "Refusal.
 
 def add_standby(fleet: FakeFleet, *, upgraded: bool) -> None:
     note = Note(holder="standby", turn=1, heard=(), acting=False, vantages=0, clusters=0)
-    fleet.controller.peers._notes["standby"] = replace(note, reads_advice=True) if upgraded else note
-    fleet.controller.peers._alive_at["standby"] = float("inf")
+    peers = fleet.controller.peers
+    standby = peers._describe_controller(peers._own_note() if upgraded else note)
+    fleet.controller.context.controllers = lambda: [standby]
 
 
 async def journaled_advice(fleet: FakeFleet) -> set[str]:
@@ -44,7 +46,7 @@ def test_an_evacuation_with_unknown_capacity(*, upgraded: bool) -> None:
         await fleet.until(lambda: WEST not in fleet.published(), seconds=120, step=1)
         assert await journaled_advice(fleet) == ({"unknown_capacity"} if upgraded else set())
 
-    play(story, database_policy(beside=False))
+    play(story, database_policy(beside=False, shop={"on_shortage": OnShortage.PARTIAL}))
 
 
 @pytest.mark.parametrize("upgraded", [False, True])

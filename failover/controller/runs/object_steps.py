@@ -145,8 +145,8 @@ def _was_created_by(step: ObjectStep, state: ObjectState) -> bool:
 
 def replace_option(context: Context, step: ObjectStep, state: ObjectState) -> str:
     """The value of `--replace` that ends the object's refusal; "" if there is none."""
-    release = context.releases.intended().get(step.application)
-    wanted = release.clusters.get(step.cluster, ()) if release else ()
+    deployed = context.releases.not_deleted().get(step.application)
+    wanted = deployed.release.clusters.get(step.cluster, ()) if deployed else ()
     helps = any(one.ref == state.ref and is_replaceable(one, state) for one in wanted)
     return f"{step.object.kind}/{step.object.name}" if helps else ""
 
