@@ -451,30 +451,35 @@ def test_a_fencing_that_failed_stops_paging_once_the_old_writer_is_stopped() -> 
     play(story, database_policy(**UNFENCED))
 
 
-@pytest.mark.parametrize("verb", ["approve", "apply"])
-def test_a_promotion_is_refused_once_the_shown_recovery_point_is_lost(verb: str) -> None:
+def test_an_approval_is_refused_once_the_shown_recovery_point_is_lost() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.kill(NORTH)
         await fleet.clock.sleep(150)
-        if verb == "approve":
-            (request,) = (
-                {"run": one.id} for one in fleet.runs() if not one.state.final and "shop" in one.applications
-            )
-        else:
-            shown = await fleet.ask("plan", "evacuation", "region/north")
-            request = {"plan": shown["plan"], "hash": shown["hash"]}
-        seen = fleet.controller.context.databases._seen
+        (run,) = (one for one in fleet.runs() if not one.state.final and "shop" in one.applications)
+        approve, seen = {**PERSON, "verb": "approve", "run": run.id}, fleet.controller.context.databases._seen
         ((name, (identity, known)),) = seen.items()
-        seen[name] = (
-            identity,
-            replace(known, samples=(), members=tuple(replace(one, safe=None) for one in known.members)),
-        )
+        members = tuple(replace(one, safe=None) for one in known.members)
+        seen[name] = identity, replace(known, samples=(), members=members)
         with pytest.raises(Refused, match="more-loss"):
-            await fleet.controller.command({**PERSON, "verb": verb, **request})
+            await fleet.controller.command(approve)
         assert actions(fleet) == []
         seen[name] = identity, known
-        await fleet.finish((await fleet.controller.command({**PERSON, "verb": verb, **request}))["run"])
+        await fleet.controller.command(approve)
+        await fleet.finish(run.id)
         assert fleet.orders.writers() == [SOUTH]
 
-    mode = Mode.APPROVE if verb == "approve" else Mode.RECOMMEND
-    play(story, with_cart(database_policy(**UNFENCED), beside=False, mode=mode))
+    play(story, with_cart(database_policy(**UNFENCED), beside=False, mode=Mode.APPROVE))
+
+
+def test_a_saved_plan_does_not_stand_for_accept_loss() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.kill(NORTH)
+        await fleet.clock.sleep(60)
+        shown = await fleet.ask("plan", "switch", "orders", cluster=SOUTH, accept_loss=True)
+        with pytest.raises(Refused, match="stale-plan"):
+            await fleet.controller.command(
+                {**PERSON, "verb": "apply", "plan": shown["plan"], "hash": shown["hash"]}
+            )
+        assert actions(fleet) == []
+
+    play(story, database_policy(shop={"mode": Mode.RECOMMEND}))

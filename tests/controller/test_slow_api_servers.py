@@ -154,7 +154,7 @@ def test_an_evacuation_goes_through_or_keeps_saying_why_it_waits(slow_s: float) 
         fleet.kill_cluster(WEST)
 
         def says_why() -> bool:
-            return any("the cluster's fence" in one.sentence for one in fleet.conditions().values())
+            return any("the cluster's fence" in one["waits_for"] for one in fleet.controller.status()["runs"])
 
         if slow_s > 10:
             await fleet.until(says_why, seconds=90, step=2)

@@ -50,7 +50,7 @@ ALLOWED = {
     "store/etcd/client.py": ("no leader", "HANGS_UP"),
     # The lab plays a person who reads the output.
     "lab/director.py": ("older-vantage:", "unmeasured:"),
-    "lab/simulation/databases/people.py": ("f' at {name} is '", "f'{name}: stop it by hand'"),
+    "lab/simulation/databases/people.py": ("f'{name}: stop it by hand'",),
     "lab/simulation/oracles/objects.py": ("ORDER_MAY_BE_STORED",),
     "lab/simulation/oracles/true_pages.py": ("CLEARING_NOTE", "again and again"),
     "lab/simulation/player.py": (" is ",),

@@ -40,5 +40,5 @@ def reclone_broken_standbys(world: SimulatedWorld, conditions: Iterable[Conditio
     for one in conditions:
         if one.code in ("copy-diverged", "copy-behind", "two-writers") and not one.commands:
             for name in world.clusters:
-                if f" at {name} is " in one.summary or f"{name}: stop it by hand" in one.sentence:
+                if one.subject.partition("@")[2] == name or f"{name}: stop it by hand" in one.sentence:
                     clone_by_hand(world, name)
