@@ -22,6 +22,7 @@ from failover.model.journal import (
     RunState,
     StepDone,
 )
+from failover.model.plan import RunKind
 from failover.model.text import join_abbreviated
 from failover.model.traffic_history import MarkKind, TrafficHistory, point_at
 from failover.status.causes import causes_of
@@ -140,7 +141,7 @@ def incident_report(
                 id=one.id,
                 name=run_name(one.plan),
                 actor=one.actor,
-                outcome=(outcome_of(one.plan, one).state if one.state is RunState.DONE else one.state).value,
+                outcome=_outcome_word(one),
                 progress=changes_made(one),
             )
             for one in runs
@@ -201,6 +202,14 @@ def _marked_events(history: TrafficHistory) -> Iterator[IncidentEvent]:
             yield IncidentEvent(at=at, kind=IncidentEventKind.DNS, text=text)
         elif mark.kind is not MarkKind.RUN:
             yield IncidentEvent(at=at, kind=IncidentEventKind(mark.kind), text=mark.text)
+
+
+def _outcome_word(run: Run) -> str:
+    """Automation ends a pre-scaling when a failover takes its replicas over, or the cluster recovers. That is no failure."""
+    by_automation = run.state is RunState.ABORTED and run.abort is not None and run.abort.actor == AUTOMATION
+    if by_automation and run.plan.run_kind is RunKind.PREPARATION:
+        return "no longer needed"
+    return (outcome_of(run.plan, run).state if run.state is RunState.DONE else run.state).value
 
 
 def _journal_events(entries: Sequence[JournalEntry], runs: Sequence[Run]) -> Iterator[IncidentEvent]:

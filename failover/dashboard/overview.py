@@ -123,7 +123,7 @@ def charts(status: Status, causes: Sequence[IncidentCause], history: TrafficHist
     fails = {one["name"]: service_texts.is_failing(one) for one in status["applications"]}
     names = sorted((name for name in worst_first(part) if name in fails), key=lambda name: not fails[name])
     hurt = (next((name for name in names if fails[name] and name in one.applications), "") for one in causes)
-    shown = list(dict.fromkeys(filter(None, hurt)))[:CHARTS_MAX] or names[:1]
+    shown = sorted(set(filter(None, hurt)), key=names.index)[:CHARTS_MAX] or names[:1]
     return [made for name in shown if (made := traffic_chart(part, name))]
 
 

@@ -102,6 +102,8 @@ class CheckFinding:
     """Some requests pass between those that fail, so one more pass does not show that the failure is over."""
     cause: FailureCause | None = None
     """An unverified finding has a cause if the last requests failed."""
+    error: str = ""
+    """What the last failed request got, such as `HTTP 503`."""
     share: float | None = None
     """The share of requests that fail, from 0 to 1."""
     source: FindingSource | None = None

@@ -46,7 +46,7 @@ class Refusal:
     """The `KIND/NAME` with which `--replace` would end it."""
 
     def __str__(self) -> str:
-        return f"{self.code}: {self.sentence}"
+        return f"{self.code}: {self.sentence}" if self.code else self.sentence
 
     @property
     def to_override(self) -> tuple[str, ...]:

@@ -35,6 +35,7 @@ class FailureEvidence:
     cause: FailureCause
     strength: Strength
     sentence: str
+    error: str = ""
     share: float | None = None
     since_mono: float | None = None
     lasting: bool = False
@@ -132,6 +133,8 @@ class ServiceHealth:
     sentence: str
     cause: FailureCause | None = None
     strength: Strength = Strength.NONE
+    error: str = ""
+    """What failed checks get, such as `HTTP 503`; "" if other evidence explains the failure."""
     share: float | None = None
     """The share of requests that fail, from 0 to 1; None if nothing has measured it."""
     since_mono: float | None = None

@@ -28,7 +28,7 @@ def worded(
     details = (
         hurt,
         *(one.removeprefix(hurt).strip() for one in evidence),
-        "" if any(cause.doing in one for one in evidence) else cause.doing,
+        "" if any(cause.doing.lower() in one.lower() for one in evidence) else cause.doing,
         *_expected_moves(status, cause),
         *(f"Also: {one.summary}." for one in others[:NAMED]),
     )

@@ -135,7 +135,7 @@ class FaultAttribution:
             case CausePart.LOSS | CausePart.VERDICT | CausePart.CLIENTS:
                 return self._of_clients(scope)
             case CausePart.DATABASE:
-                return self._of_database(condition)
+                return self._of_writer_name(condition) or self._of_database(condition)
             case CausePart.API_SERVER:
                 return self._region_among(scope.clusters, self._regions)
             case CausePart.MEMBER:
@@ -170,6 +170,15 @@ class FaultAttribution:
             one["writer"] or "" for one in self._status.get("databases", ()) if one["name"] == name
         )
         return self._region_among((member, writer), self._failing_regions)
+
+    def _of_writer_name(self, condition: Condition) -> str:
+        """The DNS zone that keeps the writer's name from following the writer."""
+        keys = (
+            f"zone/{one.get('zone')}"
+            for one in self._status.get("databases", ())
+            if condition.key == ("writer-name", one["name"])
+        )
+        return _first(key for key in keys if key in self.blocked.values())
 
     def _of_member(self, name: str) -> str:
         regions = (f"region/{one['region']}" for one in self._status["vantages"] if one["name"] == name)

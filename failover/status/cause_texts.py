@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from failover.model.text import capitalised, join_abbreviated, one_line, without_name
 from failover.status.condition import Condition, Rank, Severity
-from failover.status.document import ApplicationRow, Status
+from failover.status.document import ApplicationRow, FailureRow, Status
 from failover.status.kind import CausePart, PersonNeeded
 
 SUMMARY_MAX, NAMED = 200, 3
@@ -47,12 +47,13 @@ def summary_of(status: Status, facts: CauseFacts) -> str:
         clauses += [_brief(one) for one in facts.symptoms if one.code == "rollout-stopped"][:1]
     if facts.overloaded:
         failures = (
-            one
+            _how_requests_fail(row, one)
             for row in status["applications"]
             if row["name"] in facts.overloaded
             for one in row.get("failures", ())
+            if one["cluster"] not in facts.clusters
         )
-        how = next((f": {one['sentence']}" for one in failures if one["cluster"] not in facts.clusters), "")
+        how = next((f": {one}" for one in failures), "")
         clauses.append(
             f"the remaining clusters of {join_abbreviated(facts.overloaded, NAMED)} seem overloaded{how}"
         )
@@ -109,13 +110,23 @@ def _evidence(application: ApplicationRow, facts: CauseFacts) -> str:
     found = (
         *(one.get("probe_failure") for one in places),
         *(
-            one["sentence"]
+            _how_requests_fail(application, one)
             for one in application.get("failures", ())
             if one["cluster"] in ("", *facts.clusters)
         ),
         *(one["suspension"]["evidence"] for one in places if "suspension" in one),
     )
     return next(filter(None, found), "")
+
+
+def _how_requests_fail(application: ApplicationRow, failure: FailureRow) -> str:
+    """`HTTP 503 for 45 % of requests`. Evidence other than a check keeps its own sentence."""
+    places = (one for one in application["clusters"] if one["cluster"] == failure["cluster"])
+    found = next((one.get("failure") for one in places), None)
+    if found is None or not found.get("error"):
+        return failure["sentence"]
+    percent = round(100 * (found["share"] or 0))
+    return f"{found['error']} for {percent} % of requests" if 0 < percent < 100 else found["error"]
 
 
 def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:

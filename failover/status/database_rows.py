@@ -56,3 +56,7 @@ class DatabaseRow(TypedDict):
     returns_to: str | None
     members: list[MemberRow]
     findings: list[FindingRow]
+    zone: NotRequired[str]
+    """The DNS zone of the writer's name, or ""."""
+    writes_stopped_at: NotRequired[str | None]
+    """When a writer last took writes. Null while one does, or if this leader has never seen one."""

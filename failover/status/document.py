@@ -197,6 +197,8 @@ class PlaceFailure(TypedDict):
     since: str
     evidence: str
     outlier: bool
+    error: NotRequired[str]
+    """What failed checks get, such as `HTTP 503`."""
 
 
 class PlaceRow(TypedDict):
@@ -527,6 +529,8 @@ class Status(TypedDict):
     alerts: list[AlertRow]
     notices: NotRequired[list[Notice]]
     refusals: list[RefusalRow]
+    refusing_rules: NotRequired[dict[str, str]]
+    """For each of `refused_commands`, the rule that refuses it, or ""."""
     refused_commands: NotRequired[dict[str, str]]
     """The conditions' commands that the leader has tried and would refuse, each with the reason."""
     recommendations: list[Recommendation]

@@ -12,6 +12,7 @@ from failover.status.causes import IncidentCause, causes_of
 from failover.status.condition import Condition, Rank
 from failover.status.document import Status
 from failover.status.kind import CausePart
+from failover.status.of_databases import unable_to_write
 from failover.status.outages import reachable
 
 STATUS_WORDS = {
@@ -44,6 +45,8 @@ def effect_of(status: Status, causes: Sequence[IncidentCause]) -> str:
         effect = f"Clients of {failing[0]['name']} fail"
     elif failing:
         effect = f"{len(failing)} of {len(running)} applications fail"
+    elif names := unable_to_write(status):
+        effect = f"Writes of {join_abbreviated(sorted(names), 3)} fail"
     elif any(one.rank is Rank.OUTAGE and one.lead.kind.part is not CausePart.LOSS for one in causes) or any(
         one.kind.part is CausePart.DATABASE and one.rank is Rank.OUTAGE
         for cause in causes

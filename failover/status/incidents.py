@@ -130,7 +130,7 @@ def _earliest(*times: str | None) -> str:
 
 
 def _with_causes(row: IncidentRow, causes: Sequence[IncidentCause], at: str) -> IncidentRow:
-    """A summary stays once clients are safe, so that the record names the fault rather than its aftermath."""
+    """A summary never just shrinks, and stays once clients are safe, so that the record names the fault rather than its aftermath."""
     listed: dict[str, IncidentCauseRow] = {
         one["key"]: {**one, "until": one["until"] or at} for one in row["causes"]
     }
@@ -138,6 +138,7 @@ def _with_causes(row: IncidentRow, causes: Sequence[IncidentCause], at: str) -> 
     for one in causes:
         before = listed.get(one.key)
         telling = acute and one.severity is Severity.PAGE and one.lead.rank is not Rank.MOVED
+        telling = telling and not (before and before["summary"].startswith(one.summary))
         listed[one.key] = IncidentCauseRow(
             key=one.key,
             summary=one.summary if before is None or telling else before["summary"],

@@ -7,6 +7,18 @@ from collections.abc import Iterator
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
 from failover.status.document import Status
 
+NO_WRITER = "no-writer"
+
+
+def unable_to_write(status: Status) -> set[str]:
+    """The applications with a database that is known to take no writes."""
+    return {
+        name
+        for database in status.get("databases", ())
+        if any(one["code"] == NO_WRITER for one in database["findings"])
+        for name in database["applications"]
+    }
+
 
 def database_conditions(status: Status) -> Iterator[Condition]:
     for database in status.get("databases", ()):
@@ -16,6 +28,7 @@ def database_conditions(status: Status) -> Iterator[Condition]:
                 "@".join(filter(None, (database["name"], one["member"]))),
                 severity=Severity.PAGE if one["pages"] else Severity.WARN,
                 sentence=one["sentence"],
+                since=database.get("writes_stopped_at") if one["code"] == NO_WRITER else None,
                 commands=tuple(one["commands"]),
                 rank=Rank.OUTAGE if one["pages"] else DEFAULT,
                 summary=one["summary"],

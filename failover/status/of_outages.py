@@ -40,6 +40,10 @@ EXPLAINED_REFUSALS = frozenset({"busy", "mode", "no-writer"})
 OVERDUE_S = 30.0
 """A confirmation this late pages, because disagreeing or flapping vantages can delay it indefinitely."""
 NO_DRAIN = "A drain may not help: the other clusters fail too, or already carry a lost cluster's clients."
+PLAIN_VERDICTS = {
+    "DATA_PLANE_DOWN": "DOWN for clients (its ingress fails)",
+    "ISOLATED": "cut off from clients (it still sends heartbeats)",
+}
 COMMANDS = {"evacuation": "evacuate", "drain": "drain", "failback": "failback"}
 
 
@@ -57,7 +61,9 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
             details = describe_response(status, outage, _by_hand(status, outage))
         if outage.cause and not outage.idle:
             details = f"Its probe fails: {outage.cause}. {details}"
-        state = f"{outage.verdict} and {describe_outage_end(outage, now)}" if outage.over else outage.verdict
+        state = "DOWN" if outage.application else PLAIN_VERDICTS.get(outage.verdict, outage.verdict)
+        if outage.over:
+            state += f" and {describe_outage_end(outage, now)}"
         if outage.idle and outage.run is None:
             state = "not in use"
         if outage.starting:
@@ -180,16 +186,19 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
     if run is not None and _last_run_error(status, outage):
         return f"The {run['run_kind']} failed, and automation will try again."
     if refusals := refusals_of(status, outage):
-        return (
-            "Automation is not allowed to move "
-            f"{refusals[0]['application'] or 'the applications'}: blocked by rule "
-            f"`{refusals[0]['code']}`."
-        )
+        return _describe_refusal(status, refusals[0])
     if run is not None and not (adaptive and run["state"] == "done"):
         return f"The {run['run_kind']} ended as {run['state']}; not everything was moved."
     if not adaptive and waits_for_own_run(status, outage):
         return "Automation moves the traffic after the run that it has under way."
     return adaptive or f"{NO_RUN_YET} {by_hand}"
+
+
+def _describe_refusal(status: Status, refusal: RefusalRow) -> str:
+    name, rule = refusal["application"], refusal["code"]
+    mode = next((one["mode"] for one in status["applications"] if one["name"] == name), "auto")
+    why = f"its mode is `{mode}`" if rule == "mode" and mode != "auto" else f"blocked by rule `{rule}`"
+    return f"Automation is not allowed to move {name or 'the applications'}: {why}."
 
 
 def _last_run_error(status: Status, outage: OutagePlace) -> str:

@@ -33,6 +33,24 @@ def test_a_lost_writer_pages_with_the_time_and_the_command_and_is_resolved_by_th
     told(story)
 
 
+def test_a_promotion_while_dns_refuses_ends_its_page_and_sends_no_other() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        for zone in fleet.zones.values():
+            zone.primary.faults.refuse_updates = True
+        fleet.kill(NORTH)
+        await fleet.until(lambda: is_open(fleet, "no-writer/orders"), seconds=120, step=1.0)
+        await fleet.type("failover database promote orders --to south-1 --accept-loss")
+        await fleet.until(lambda: not is_open(fleet, "no-writer/orders"), seconds=90, step=1.0)
+        await fleet.clock.sleep(120)
+        assert sorted(fleet.receivers.pages("pager")) == [INCIDENT, "no-writer/orders", "zone-refuses/example-test"]
+        zone_page = next(one.message for one in fleet.receivers.received if one.message.code == "zone-refuses")
+        assert " ".join(zone_page.details).count("(REFUSED)") == 1
+        (incident,) = fleet.controller.conditions.fresh_status()["incidents"]
+        assert "has no writer" in incident["causes"][0]["summary"]
+
+    told(story)
+
+
 def test_a_promotion_by_automation_adds_no_page_to_the_incident() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.faults(NORTH).crashed, fleet.paths.data[NORTH] = True, Outcome.REFUSED

@@ -6,7 +6,14 @@ from failover.cli import clock, render
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.ages import age
 from failover.cli.views.status_applications import affected_applications, application_lines
-from failover.cli.views.status_entries import ScreenEntry, activity_entries, cause_entries, wrap_text
+from failover.cli.views.status_entries import (
+    ScreenEntry,
+    activity_entries,
+    cause_entries,
+    with_short_refusal,
+    without_restatements,
+    wrap_text,
+)
 from failover.cli.views.status_tables import headline_colour, show_wide
 from failover.model.text import counted, one_line
 from failover.model.user import User
@@ -15,6 +22,7 @@ from failover.status.condition import Condition, Rank, Shown
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.headline import effect_of, headline_of
+from failover.status.of_databases import NO_WRITER
 from failover.status.times import is_current, seconds_of
 
 NOTES_SHOWN = 3
@@ -44,7 +52,9 @@ def _screen_lines(status: Status, user: User | None, screen: render.Screen) -> l
     ]
     entries = cause_entries(status, causes, user)
     offered = {one.command for one in entries}
-    entries += (one for one in activity_entries(status, conditions, user) if one.command not in offered)
+    entries = [with_short_refusal(status, *pair, causes) for pair in zip(entries, causes, strict=True)]
+    activities = activity_entries(status, without_restatements(status, conditions, causes), user)
+    entries += (one for one in activities if one.command not in offered)
     told = {one.condition for one in entries}
     notes = [one for one in conditions if one.shown is not Shown.NOWHERE and one not in told]
     if not causes:
@@ -104,15 +114,16 @@ def _headlines(
             Coloured(f"STALE: this status is {old} old. What clients get now is unknown.", Colour.RED),
             Coloured(f"Last known: {word}: {sentence}", Colour.YELLOW),
         ]
-    if began := _failing_since(status):
+    if began := _failing_since(status, conditions):
         sentence += f" Began {age(began)} ago."
     return [Coloured(f"{word}: {sentence}", headline_colour(word, conditions))]
 
 
-def _failing_since(status: Status) -> str | None:
-    """The start of the oldest incident that hurts clients. Failures stand in where the leader has recorded no incident."""
+def _failing_since(status: Status, conditions: Sequence[Condition]) -> str | None:
+    """The start of the oldest incident that hurts clients. Without one, that of failed requests or writes."""
     starts = [one["failed_from"] or one["began_at"] for one in status.get("incidents", ()) if one["hurts"]]
-    failures = (one["since"] for row in status["applications"] for one in row.get("failures", ()))
+    failures = [one["since"] for row in status["applications"] for one in row.get("failures", ())]
+    failures += (one.since for one in conditions if one.code == NO_WRITER and one.since)
     return min(starts or failures, key=seconds_of, default=None)
 
 

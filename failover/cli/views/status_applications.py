@@ -10,6 +10,8 @@ from failover.cli.views.status_tables import UNKNOWN_PART, service_word
 from failover.model.checks import ServiceState
 from failover.status.causes import IncidentCause
 from failover.status.document import ApplicationRow, PlaceRow, Status
+from failover.status.kind import CausePart
+from failover.status.of_databases import unable_to_write
 from failover.status.outages import MOVED, NOT_SERVING, UNFINISHED_STATES
 from failover.status.service_texts import is_failing, service_of
 from failover.status.suspension_rows import SuspensionState
@@ -32,8 +34,18 @@ class _ApplicationLook(NamedTuple):
 
 
 def affected_applications(status: Status, causes: Sequence[IncidentCause]) -> list[ApplicationRow]:
-    """The applications that fail, or that a cause, a run or a drain concerns."""
-    names = {name for one in causes for name in one.applications}
+    """The applications that fail, or that a cause, a run or a drain concerns. An API server's fault spares those that serve in full."""
+    well = {
+        one["name"]
+        for one in status["applications"]
+        if service_of(one) == ServiceState.SERVING and one["ready"] >= one["wanted"]
+    }
+    names = {
+        name
+        for one in causes
+        for name in one.applications
+        if one.lead.kind.part is not CausePart.API_SERVER or name not in well
+    }
     names.update(name for one in status.get("moves", ()) for name in one["applications"])
     names.update(
         name for one in status["runs"] if one["state"] in UNFINISHED_STATES for name in one["applications"]
@@ -55,9 +67,12 @@ def application_lines(
     places = [_place_words(status, one) for one in applications]
     clusters = [one["name"] for one in status["clusters"] if any(one["name"] in found for found in places)]
     first = ["APPLICATION", "STATE" if is_current(status) else "WAS", "READY", *["CAUSE"] * bool(causes)]
+    unwritable = unable_to_write(status)
 
     def rows_of(cells: Sequence[tuple[str, ...]]) -> tuple[list[list[str]], int]:
-        looks = [(_look(one, causes, own), one) for one, own in zip(applications, cells, strict=True)]
+        looks = [
+            (_look(one, causes, own, unwritable), one) for one, own in zip(applications, cells, strict=True)
+        ]
         groups = _fold(looks, rows_max)
         rows = [
             [
@@ -79,7 +94,9 @@ def application_lines(
     return render.table_lines([*first, "CLUSTERS"], rows, optional=["READY"], to=screen), listed
 
 
-def _look(item: ApplicationRow, causes: Sequence[IncidentCause], cells: tuple[str, ...]) -> _ApplicationLook:
+def _look(
+    item: ApplicationRow, causes: Sequence[IncidentCause], cells: tuple[str, ...], unwritable: set[str]
+) -> _ApplicationLook:
     numbers = (
         str(number)
         for number, one in enumerate(causes, start=1)
@@ -87,6 +104,8 @@ def _look(item: ApplicationRow, causes: Sequence[IncidentCause], cells: tuple[st
         or (one.blocks_failover and not one.applications and is_failing(item))
     )
     state = "stopped" if item.get("stopped") and not is_failing(item) else service_of(item)
+    if item["name"] in unwritable and state in (ServiceState.SERVING, ServiceState.UNVERIFIED):
+        state = "no writes"
     return _ApplicationLook(state, ",".join(numbers), item["ready"] >= item["wanted"], cells)
 
 

@@ -10,15 +10,21 @@ from failover.cli.views.status_tables import leader_text
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.text import join_abbreviated, one_line
 from failover.model.user import User
+from failover.status.cause_texts import REQUESTS_FAIL
 from failover.status.causes import IncidentCause
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import Status
 from failover.status.failback_readiness import ack_reasons
+from failover.status.kind import CausePart
 from failover.status.of_automation import reason_suffix
-from failover.status.suggested_commands import suggest_commands
+from failover.status.scopes import Scopes
+from failover.status.suggested_commands import MOVE_COMMANDS, suggest_commands
 from failover.status.times import is_current
 
 INDENT = "   "
+LACK_OF_ROOM = ("capacity-floor", "no-target")
+"""The rules that refuse a move because the other clusters cannot take its replicas."""
+ABOUT_VOTES = (CausePart.VERDICT, CausePart.UNSEEN)
 _TEXT_WORD = re.compile(r"(?:`[^`]*`|\S)+")
 _SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
 
@@ -111,6 +117,53 @@ def cause_entries(status: Status, causes: Sequence[IncidentCause], user: User | 
         entries.append(replace(entry, details=tuple(one for one in entry.details if one not in said)))
         said.update(entry.details)
     return entries
+
+
+def with_short_refusal(
+    status: Status, entry: ScreenEntry, cause: IncidentCause, causes: Sequence[IncidentCause]
+) -> ScreenEntry:
+    """Replace a refused move by one line and a command that runs now. `explain` has the move and the whole reason."""
+    rule = status.get("refusing_rules", {}).get(entry.command)
+    if not rule or (verb := entry.command.split()[1]) not in MOVE_COMMANDS:
+        return entry
+    blockers = (
+        f": see cause {number}"
+        for number, one in enumerate(causes, start=1)
+        if one is not cause
+        and rule in LACK_OF_ROOM
+        and one.lead.kind.part in (CausePart.LOSS, CausePart.API_SERVER)
+        and set(one.clusters).difference(cause.clusters)
+        and set(one.applications).intersection(cause.applications)
+    )
+    why = "the other clusters lack known room" if rule in LACK_OF_ROOM else f"rule `{rule}`"
+    return replace(
+        entry,
+        details=(*entry.details, f"`{verb}` is refused ({why}){next(blockers, '')}."),
+        command=f"failover explain {cause.applications[0]}"
+        if cause.applications
+        else "failover status -o wide",
+        unless="",
+    )
+
+
+def without_restatements(
+    status: Status, conditions: Sequence[Condition], causes: Sequence[IncidentCause]
+) -> list[Condition]:
+    """Drop the notes on how vantages vote about a place for which a cause already reports failures or missing votes."""
+    scopes = Scopes(status)
+    faults = [one for one in causes if one.lead.kind.part in (*REQUESTS_FAIL, *ABOUT_VOTES)]
+
+    def restates(note: Condition) -> bool:
+        if note.severity is not Severity.INFO or note.kind.part not in ABOUT_VOTES:
+            return False
+        scope = scopes.of(note)
+        return any(
+            set(scope.clusters).intersection(one.clusters)
+            and set(scope.applications).issubset(one.applications)
+            for one in faults
+        )
+
+    return [one for one in conditions if not restates(one)]
 
 
 def _cause_texts(status: Status, cause: IncidentCause) -> tuple[str, str]:

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from failover.controller.decisions.offered_commands import dry_run, request_of_command
 from failover.controller.state.context import Context
 from failover.model.plan import RunKind
+from failover.model.reasons import Refusal
 from failover.status.condition import Condition
 from failover.status.document import Status
 from failover.status.suggested_commands import suggest_commands
@@ -22,12 +23,12 @@ class OfferChecks:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._results: dict[str, str] = {}
-        """Why each command is refused, or "". The oldest result comes first."""
+        self._results: dict[str, Refusal | None] = {}
+        """Why each command is refused, or None. The oldest result comes first."""
         self._basis: object = None
         self._tried_at = self._rests_until = float("-inf")
 
-    def refused(self, status: Status, conditions: Iterable[Condition]) -> dict[str, str]:
+    def refused(self, status: Status, conditions: Iterable[Condition]) -> dict[str, Refusal]:
         """Returns the reason for each offered command that would be refused, unless the status already tells."""
         context, now = self._context, self._context.now()
         offers = {(one.code, command): None for one in conditions for command in one.commands}
@@ -60,12 +61,12 @@ class OfferChecks:
         places = sum(len(one.workloads) * len(one.clusters) for one in self._context.policy.applications)
         return self._context.judgement.warm_up is None and places <= PLACES_MAX
 
-    def _try(self, command: str) -> str:
+    def _try(self, command: str) -> Refusal | None:
         message = request_of_command(command)
         if not message or message.get("kind") in NEED_LIVE_OBJECTS:
-            return ""
+            return None
         try:
-            return next(iter(dry_run(self._context, message)), "")
+            return next(iter(dry_run(self._context, message)), None)
         except Exception as error:  # a defect of the planner must not stop the status and its pages
             self._context.report_defect(error)
-            return ""
+            return None

@@ -13,6 +13,7 @@ from failover.model import api
 from failover.model.errors import Refused, UsageError
 from failover.model.ids import RunId
 from failover.model.journal import RunState
+from failover.model.reasons import Refusal
 from failover.planner import plan as make_plan
 
 PERSON = "a person"
@@ -65,8 +66,8 @@ def request_of_command(command: str) -> dict[str, Any]:
     return {}
 
 
-def dry_run(context: Context, message: dict[str, Any]) -> list[str]:
-    """Why the leader would refuse this message; empty if it would accept it.
+def dry_run(context: Context, message: dict[str, Any]) -> list[Refusal]:
+    """Why the leader would refuse this message; empty if it would accept it. A reason that is no rule has no code.
 
     Asks the real planner and guards. Unlike `--dry-run`, it uses the leader's last readings: it sends no request.
     """
@@ -77,12 +78,12 @@ def dry_run(context: Context, message: dict[str, Any]) -> list[str]:
             snapshot, situation = view_after_superseding((), context, wanted, context.judgement)
             snapshot = snapshot_for_request(snapshot, context, wanted, snapshot.objects)
             plan = make_plan(snapshot, context.policy, wanted)
-            return [str(one) for one in check_plan(context, plan, snapshot, situation, PERSON)[1]]
+            return list(check_plan(context, plan, snapshot, situation, PERSON)[1])
     except (UsageError, Refused) as error:
-        return [str(error)]
+        return [Refusal(code="", sentence=str(error))]
     if not isinstance(request, api.OnRun):
         return []
     run = context.runs.get(RunId(request.run))
     if run is None or run.state not in STATES_NEEDED[route.name]:
-        return [f"the run is {run.state if run else 'unknown'}"]
-    return [str(one) for one in approval_refusals(context, run)] if route is api.APPROVE else []
+        return [Refusal(code="", sentence=f"the run is {run.state if run else 'unknown'}")]
+    return list(approval_refusals(context, run)) if route is api.APPROVE else []

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from failover.controller.state.context import Context
 from failover.controller.status.incident_log import IncidentLog
 from failover.controller.status.unserved import has_never_answered
+from failover.model.reasons import Refusal
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 from failover.model.traffic_history import SharePlace, SharePoint
 from failover.paging.page_gauge import PageGauge
@@ -44,7 +45,7 @@ class ConditionWatch:
         every_s: float,
         observe: Callable[[Status, Sequence[Condition], Sequence[IncidentCause]], None],
         knows_leader: Callable[[], bool],
-        try_offers: Callable[[Status, Sequence[Condition]], dict[str, str]],
+        try_offers: Callable[[Status, Sequence[Condition]], dict[str, Refusal]],
     ) -> None:
         self.incidents = IncidentLog(context)
         self._try_offers = try_offers
@@ -85,7 +86,8 @@ class ConditionWatch:
         status, acting = self._status(), context.leadership.acting(began)
         found = conditions_of(status, began.wall.timestamp())
         if refused := self._try_offers(status, found):
-            status["refused_commands"] = refused
+            status["refused_commands"] = {command: str(why) for command, why in refused.items()}
+            status["refusing_rules"] = {command: why.code for command, why in refused.items()}
             found = conditions_of(status, began.wall.timestamp())
         causes = causes_of(status, found)
         self.incidents.advance(status, causes)

@@ -52,6 +52,8 @@ def database_rows(context: Context) -> list[rows.DatabaseRow]:
                 beside=[item.name for item in one.beside],
                 writer=writer,
                 writes=None if one.manual else one.writes(writer),
+                writes_stopped_at=_writes_stopped_at(one),
+                zone=database.dns.zone if database.dns else "",
                 moving=moving,
                 returns_to=next(iter(one.state.record.homes), None),
                 members=[_member_row(one, name) for name in database.clusters],
@@ -68,6 +70,14 @@ def database_rows(context: Context) -> list[rows.DatabaseRow]:
             )
         )
     return found
+
+
+def _writes_stopped_at(found: DatabaseSituation) -> str | None:
+    writer = found.state.writer
+    mono = (
+        found.member(writer).blocked_mono if writer and found.writes(writer) else found.state.seen.wrote_mono
+    )
+    return None if mono is None else str(to_plain(found.now.wall_of(mono).replace(microsecond=0)))
 
 
 def _is_unfollowed(context: Context, found: DatabaseSituation) -> bool:

@@ -81,6 +81,7 @@ class ServiceRows:
                 "since": self._starts[value.since_mono].text(now),
                 "evidence": value.strength.name.lower(),
                 "outlier": value.outlier,
+                "error": value.error,
             }
 
     def _failure_row(self, cluster: ClusterName, value: ServiceHealth, now: Now) -> FailureRow:

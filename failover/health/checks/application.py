@@ -152,12 +152,13 @@ class ApplicationChecks:
         key = self._key(definition.host if definition.inferred else "", definition.subject.cluster)
         if meaning := self.passes.interpret(key, definition, result, now_mono):
             self.passes.note(key, definition, result, meaning, now_mono)
-        passed, (detail, cause) = self._judge(key, definition, result, meaning, now_mono)
+        passed, (detail, cause, error) = self._judge(key, definition, result, meaning, now_mono)
         if passed:
             return CheckFinding(state=ServiceState.SERVING, sentence="the check passes", passed_mono=now_mono)
         return CheckFinding(
             state=ServiceState.UNVERIFIED if passed is None else ServiceState.FAILING,
             sentence=detail,
+            error=error,
             cause=cause,
             source=_source(key),
         )
@@ -175,14 +176,14 @@ class ApplicationChecks:
             return True, FailureReason()
         asked = f"{key.host} through DNS" if key.by_name else key.host or "the application's probe"
         if meaning:
-            return False, FailureReason(
-                f"{asked}: slower than the objective of {self._slow_ms:g} ms", FailureCause.SLOW
-            )
+            error = f"slower than the objective of {self._slow_ms:g} ms"
+            return False, FailureReason(f"{asked}: {error}", FailureCause.SLOW, error)
         other = self.passes.passing_elsewhere(key, now_mono) if definition.inferred else NO_CLUSTER
         there = self._series.get(CheckKey(key.host, other))
         contrast = f", while {other} passes" if other and not (there and there.tally.failed > 1) else ""
         cause = None if meaning is None else cause_of(result)
-        return meaning, FailureReason(f"{asked}: {self.passes.detail(key, result)}{contrast}", cause)
+        error = self.passes.detail(key, result)
+        return meaning, FailureReason(f"{asked}: {error}{contrast}", cause, error)
 
     def _add(self, key: CheckKey, sample: CheckSample, reason: FailureReason) -> None:
         series = self._series.get(key) or self._series.setdefault(key, CheckSeries())

@@ -50,10 +50,11 @@ NEVER = float("-inf")
 
 
 class FailureReason(NamedTuple):
-    """Why a request did not pass. An answer that proves nothing has no `cause`."""
+    """Why a request did not pass. An answer that proves nothing has no `cause`. `error`: the core of `detail`, `HTTP 503`."""
 
     detail: str = ""
     cause: FailureCause | None = None
+    error: str = ""
 
 
 class CheckSeries:
@@ -180,7 +181,7 @@ class CheckSeries:
                 else "no vantage has run the check recently"
             )
             return CheckFinding(state=ServiceState.UNVERIFIED, sentence=why)
-        (detail, cause), tally = self._failure, self.tally
+        (detail, cause, error), tally = self._failure, self.tally
         passed_mono = None if self._passed_mono == NEVER else self._passed_mono
         if self.failing:
             failed = [one for one in self._samples if not one.passed]
@@ -194,6 +195,7 @@ class CheckSeries:
                 partial=self._relapsed
                 or any(one.passed and one.at_mono <= failed[-1].at_mono for one in self._samples),
                 cause=cause,
+                error=error,
                 share=tally.share,
                 passed_mono=passed_mono,
             )

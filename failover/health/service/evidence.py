@@ -66,7 +66,7 @@ def failures_in(seen: PlaceEvidence) -> Iterator[FailureEvidence]:
         yield replace(lost, passes_now=True) if passes_now else lost
     if down:
         detail = f": {check.sentence}" if check.state is ServiceState.FAILING else ""
-        yield replace(down, sentence=down.sentence + detail, passes_now=passes_now)
+        yield replace(down, sentence=down.sentence + detail, error=check.error, passes_now=passes_now)
     if seen.empty:
         yield FailureEvidence(
             cause=FailureCause.NO_REPLICA,
@@ -100,6 +100,7 @@ def failed_requests(found: CheckFinding, strength: Strength, *, passes_now: bool
         cause=found.cause or FailureCause.WRONG_ANSWER,
         strength=strength,
         sentence=found.sentence,
+        error=found.error,
         share=found.share,
         since_mono=found.since_mono,
         lasting=found.lasting,

@@ -60,6 +60,7 @@ def assess_place(
         state=ServiceState.FAILING,
         sentence=shown[0].sentence,
         cause=shown[0].cause,
+        error=shown[0].error,
         strength=shown[0].strength,
         share=max((one.share for one in shown if one.share is not None), default=None),
         outlier=any(one.outlier for one in shown),

@@ -443,7 +443,7 @@ def _dns_findings(found: DatabaseSituation, snapshot: Snapshot) -> Iterator[Data
         or (isinstance(change, Refusal) and change.code == "zone-unreadable")
     ):
         return
-    summary = f"{dns.name} does not point to the writer of {found.name}"
+    summary = f"DNS name {dns.name} does not point to the writer of {found.name}"
     if isinstance(change, Refusal):
         yield DatabaseFinding(code="writer-name", summary=summary, sentence=f"{change.sentence}.")
     else:
@@ -452,7 +452,7 @@ def _dns_findings(found: DatabaseSituation, snapshot: Snapshot) -> Iterator[Data
             if change.before
             else "the DNS record does not exist"
         )
-        sentence = f"{summary} at {writer}: {now}."
+        sentence = f"{summary} at {writer}: {now.rstrip('.')}."
         yield DatabaseFinding(
             code="writer-name",
             summary=summary,

@@ -36,7 +36,7 @@ class OffersWork(Oracle):
             if context.judgement.warm_up is not None:
                 self._tried[command].discard(code)
             elif message := request_of_command(command):
-                refusals = dry_run(context, message)
+                refusals = [str(one) for one in dry_run(context, message)]
                 sentence = f"{code} offers `{command}`, which is refused: {'; '.join(refusals)}"
                 self.must(not refusals, self.world.mono, sentence)
 
