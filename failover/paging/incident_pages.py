@@ -270,7 +270,6 @@ def _led_by_what_pages(cause: IncidentCause) -> IncidentCause:
         cause,
         lead=lead,
         symptoms=tuple(one for one in cause.conditions if one is not lead),
-        summary=f"{lead.summary}; {cause.summary}",
         doing=lead.doing,
         runbook=lead.runbook,
     )

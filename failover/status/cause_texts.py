@@ -8,6 +8,7 @@ from failover.model.text import capitalised, join_abbreviated, one_line, without
 from failover.status.condition import Condition, Rank, Severity
 from failover.status.document import ApplicationRow, FailureRow, Status
 from failover.status.kind import CausePart, PersonNeeded
+from failover.status.of_databases import NO_WRITER
 
 SUMMARY_MAX, NAMED = 200, 3
 REQUESTS_FAIL = (CausePart.LOSS, CausePart.VERDICT, CausePart.CLIENTS)
@@ -43,6 +44,12 @@ class CauseAdvice(NamedTuple):
 def summary_of(status: Status, facts: CauseFacts) -> str:
     """One line, such as `shop fails in every cluster: HTTP 500 for /`."""
     clauses = [_failure_summary(status, facts) or _brief(facts.lead)]
+    if facts.lead.kind.part is CausePart.API_SERVER:
+        paging = (one for one in facts.symptoms if one.severity is Severity.PAGE)
+        clauses[:0] = [_brief(one) for one in paging if one.kind.part in REQUESTS_FAIL][:1]
+    if facts.lead.code == NO_WRITER:
+        rows = (one for one in status.get("databases", ()) if one["name"] == facts.lead.subject)
+        clauses += [f"the last was {one['writer']}" for one in rows if one["writer"] and not one["writes"]]
     if facts.lead.kind.part < CausePart.DRIFT and facts.key.startswith("application/"):
         clauses += [_brief(one) for one in facts.symptoms if one.code == "rollout-stopped"][:1]
     if facts.overloaded:
@@ -145,6 +152,9 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
         return CauseAdvice(doing, f"failover explain {name}", "clients-fail")
     if lead.kind.part in REQUESTS_FAIL:
         return _failure_advice(status, facts)
+    if lead.code == "no-controller" and lead.commands:
+        doing = "Restart it with its usual options: vantages need the same `--listen`."
+        return CauseAdvice(doing, f"failover runbook {lead.runbook}", lead.runbook)
     if lead.code == "control-plane-down":
         return CauseAdvice(
             "Automation moves nothing while the cluster serves.", _explain(facts), lead.runbook

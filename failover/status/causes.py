@@ -5,10 +5,10 @@ pages or warns is the lead or a symptom of exactly one cause; `attribution.py` d
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from failover.status.attribution import FaultAttribution, ScopedCondition
-from failover.status.cause_texts import CauseFacts, advice_for, summary_of
+from failover.status.cause_texts import REQUESTS_FAIL, CauseFacts, advice_for, summary_of
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.document import Status
@@ -16,6 +16,9 @@ from failover.status.kind import CausePart, PersonNeeded
 from failover.status.outages import MOVES_AWAY
 from failover.status.scopes import Scopes
 from failover.status.times import seconds_of
+
+LACK_OF_ROOM = ("capacity-floor", "no-target")
+"""The rules that refuse a move because the other clusters cannot take its replicas."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,6 +47,8 @@ class IncidentCause:
     """A stable key for what a person must decide now; "" if nothing pages, or automation can end it alone."""
     blocks_failover: bool = False
     """Clients cannot be moved until a person acts."""
+    blocked_by: str = ""
+    """The key of another cause that keeps its clients from moving."""
 
     @property
     def conditions(self) -> tuple[Condition, ...]:
@@ -55,7 +60,7 @@ class IncidentCause:
 
 
 def causes_of(status: Status, conditions: Sequence[Condition]) -> list[IncidentCause]:
-    """The causes of all conditions that page or warn, the newest serious one first."""
+    """The causes of all conditions that page or warn, the newest serious one first, but after the cause that blocks it."""
     relevant = [one for one in conditions if one.severity is not Severity.INFO]
     if not relevant:
         return []
@@ -66,7 +71,24 @@ def causes_of(status: Status, conditions: Sequence[Condition]) -> list[IncidentC
     groups: dict[str, list[ScopedCondition]] = {}
     for pair in scoped:
         groups.setdefault(faults.key_of(*pair), []).append(pair)
-    return sorted((_cause(status, faults, key, group, hints) for key, group in groups.items()), key=_urgency)
+    found = sorted((_cause(status, faults, key, group, hints) for key, group in groups.items()), key=_urgency)
+    by_key = {one.key: _with_blocker(status, one, found) for one in found}
+    order = dict.fromkeys(key for one in by_key.values() for key in (one.blocked_by, one.key))
+    return [by_key[key] for key in order if key in by_key]
+
+
+def _with_blocker(status: Status, cause: IncidentCause, causes: Sequence[IncidentCause]) -> IncidentCause:
+    """If the cause's move is refused for lack of room, an API server that fails in another of its clusters blocks it."""
+    if cause.blocked_by or status.get("refusing_rules", {}).get(cause.command) not in LACK_OF_ROOM:
+        return cause
+    blockers = (
+        one.key
+        for one in causes
+        if one.lead.kind.part is CausePart.API_SERVER
+        and set(one.clusters).difference(cause.clusters)
+        and set(one.applications).intersection(cause.applications)
+    )
+    return replace(cause, blocked_by=next(blockers, ""))
 
 
 def _urgency(cause: IncidentCause) -> tuple[int, float]:
@@ -136,6 +158,7 @@ def _cause(
         regions=_sorted(one["region"] for one in status["clusters"] if one["name"] in clusters),
         decision=_decision(facts) if severity is Severity.PAGE else "",
         blocks_failover=_blocks_failover(facts, faults),
+        blocked_by=zone if lead.kind.part in REQUESTS_FAIL else "",
     )
 
 

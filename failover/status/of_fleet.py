@@ -249,6 +249,8 @@ def alert_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condi
         if vantage["state"] != "ok" and vantage["name"] not in expected:
             code = "self-suspect" if vantage["state"] == "suspects itself" else "vantage-silent"
             sentence = f"vantage {vantage['name']}: {vantage['state']}"
+            if vantage["seen_at"] is None:
+                sentence += "; check that it reaches the controller's `--listen`"
             yield Condition.of(
                 code,
                 vantage["name"],

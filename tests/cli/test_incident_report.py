@@ -15,10 +15,7 @@ from failover.cli.render import Format
 from failover.model.codec import to_plain
 from failover.model.policy import Mode, TrafficOrder
 from failover.status.times import seconds_of
-from tests.cli.test_status_of_faults import probed_policy
 from tests.paging.test_suspensions import WEST, Outage, play
-from tests.support import database_fleet
-from tests.support.database_fleet import NORTH, DatabaseFleet
 
 REASON = "<b>mine</b>\x1b[31m"
 
@@ -136,19 +133,18 @@ def test_an_earlier_incident_is_listed_and_can_be_named(
 def test_a_pre_scaling_that_automation_has_ended_is_not_called_aborted(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    async def story(fleet: DatabaseFleet) -> None:
-        for cluster in fleet.clusters.values():
+    async def story(outage: Outage) -> None:
+        for cluster in outage.world.clusters.values():
             cluster.faults.never_ready = True
-        fleet.kill_cluster(NORTH)
-        status = fleet.controller.conditions.fresh_status
-        await fleet.until(
-            lambda: any(one["state"] == "aborted" for one in status()["runs"]), seconds=120, step=1.0
+        status = outage.leader.conditions.fresh_status
+        await outage.until(
+            lambda: any(one.abort and one.state.final for one in outage.leader.context.runs.values()), 120
         )
-        rows = [to_plain(one) for one in await fleet.controller.context.ports.store.entries()]
+        rows = [to_plain(one) for one in await outage.leader.context.ports.store.entries()]
         made = reported(Recorded({"status": json.dumps(status())}, rows), capsys)
         assert made["runs"][0]["outcome"] == "no longer needed"
 
-    database_fleet.play(story, probed_policy(Mode.AUTO))
+    play(story, {"kind": "ingress"}, traffic=TrafficOrder.AFTER_CAPACITY)
 
 
 def test_the_loss_of_one_application_has_its_own_times_and_verdict(

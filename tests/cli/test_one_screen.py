@@ -47,7 +47,7 @@ def test_two_faults_and_forty_applications() -> None:
         "failover evacuate region/north",
         "failover validate --live",
     ]
-    assert "north-1 south-1 west-1\napp-0 +39 failing 160/240 1,2 DOWN, in DNS in DNS in DNS\n" in shown
+    assert "north-1 south-1 west-1\napp-0 +39 failing 160/240 #1,#2 DOWN, in DNS in DNS in DNS\n" in shown
 
 
 @pytest.mark.parametrize("lost", [5, 30])

@@ -42,8 +42,14 @@ def test_a_promotion_while_dns_refuses_ends_its_page_and_sends_no_other() -> Non
         await fleet.type("failover database promote orders --to south-1 --accept-loss")
         await fleet.until(lambda: not is_open(fleet, "no-writer/orders"), seconds=90, step=1.0)
         await fleet.clock.sleep(120)
-        assert sorted(fleet.receivers.pages("pager")) == [INCIDENT, "no-writer/orders", "zone-refuses/example-test"]
-        zone_page = next(one.message for one in fleet.receivers.received if one.message.code == "zone-refuses")
+        assert sorted(fleet.receivers.pages("pager")) == [
+            INCIDENT,
+            "no-writer/orders",
+            "zone-refuses/example-test",
+        ]
+        zone_page = next(
+            one.message for one in fleet.receivers.received if one.message.code == "zone-refuses"
+        )
         assert " ".join(zone_page.details).count("(REFUSED)") == 1
         (incident,) = fleet.controller.conditions.fresh_status()["incidents"]
         assert "has no writer" in incident["causes"][0]["summary"]

@@ -222,9 +222,10 @@ def test_a_zone_that_refuses_changes_is_named_before_any_command() -> None:
         next(iter(reader.fleet.zones.values())).servers[0].faults.refuse_updates = True
         await reader.loses("north-1")
         await reader.watch(lambda: "`retry-later`" in reader.now)
-        (task,) = (one for one in reader.now.splitlines() if "`retry-later`" in one)
-        assert task.startswith("The change of shop.example.test in zone example-test failed: ")
-        assert re.search(r"Fix the cause[^.]*:$", task)
+        before_commands = reader.now.partition("failover evacuate")[0]
+        assert re.search(r"DNS zone example-test refuses updates for shop: .*REFUSED", before_commands), (
+            reader.now
+        )
         assert "The evacuation failed, and automation will try again." in reader.now
         assert any("! the change of shop.example.test" in one for one in reader.reports())
 

@@ -98,7 +98,7 @@ def _look(
     item: ApplicationRow, causes: Sequence[IncidentCause], cells: tuple[str, ...], unwritable: set[str]
 ) -> _ApplicationLook:
     numbers = (
-        str(number)
+        f"#{number}"
         for number, one in enumerate(causes, start=1)
         if item["name"] in one.applications
         or (one.blocks_failover and not one.applications and is_failing(item))

@@ -11,7 +11,7 @@ from failover.execution.guards.rules import unexplained_overrides
 from failover.model.text import join_abbreviated, one_line
 from failover.model.user import User
 from failover.status.cause_texts import REQUESTS_FAIL
-from failover.status.causes import IncidentCause
+from failover.status.causes import LACK_OF_ROOM, IncidentCause
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import Status
 from failover.status.failback_readiness import ack_reasons
@@ -22,8 +22,6 @@ from failover.status.suggested_commands import MOVE_COMMANDS, suggest_commands
 from failover.status.times import is_current
 
 INDENT = "   "
-LACK_OF_ROOM = ("capacity-floor", "no-target")
-"""The rules that refuse a move because the other clusters cannot take its replicas."""
 ABOUT_VOTES = (CausePart.VERDICT, CausePart.UNSEEN)
 _TEXT_WORD = re.compile(r"(?:`[^`]*`|\S)+")
 _SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
@@ -127,13 +125,7 @@ def with_short_refusal(
     if not rule or (verb := entry.command.split()[1]) not in MOVE_COMMANDS:
         return entry
     blockers = (
-        f": see cause {number}"
-        for number, one in enumerate(causes, start=1)
-        if one is not cause
-        and rule in LACK_OF_ROOM
-        and one.lead.kind.part in (CausePart.LOSS, CausePart.API_SERVER)
-        and set(one.clusters).difference(cause.clusters)
-        and set(one.applications).intersection(cause.applications)
+        f": see cause {number}" for number, one in enumerate(causes, start=1) if one.key == cause.blocked_by
     )
     why = "the other clusters lack known room" if rule in LACK_OF_ROOM else f"rule `{rule}`"
     return replace(

@@ -249,9 +249,9 @@ def changes_made(run: Run) -> str:
     if not states:
         return "no change was needed"
     if done < len(states):
-        return (
-            f"{done} of {counted(len(states), 'change')} {'was' if done == 1 else 'were'} made and verified"
-        )
+        landed = any(one.attempts and one.result and one.result.landed for one in run.steps.values())
+        how = "found in place" if done and not landed else "made and verified"
+        return f"{done} of {counted(len(states), 'change')} {'was' if done == 1 else 'were'} {how}"
     return f"all {done} changes were made and verified" if done > 1 else "the change was made and verified"
 
 

@@ -443,7 +443,7 @@ def _dns_findings(found: DatabaseSituation, snapshot: Snapshot) -> Iterator[Data
         or (isinstance(change, Refusal) and change.code == "zone-unreadable")
     ):
         return
-    summary = f"DNS name {dns.name} does not point to the writer of {found.name}"
+    summary = f"DNS name {dns.name.rstrip('.')} does not point to the writer of {found.name}"
     if isinstance(change, Refusal):
         yield DatabaseFinding(code="writer-name", summary=summary, sentence=f"{change.sentence}.")
     else:

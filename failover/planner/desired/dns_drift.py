@@ -196,7 +196,7 @@ def _dead_address(
     more = f" (and {len(failing) - 1} more)" if len(failing) > 1 else ""
     yield one.difference(
         "dead-address",
-        f"DNS record {name.label} sends clients to {first}, which {why}{more}",
+        f"DNS record {name.prose_label} sends clients to {first}, which {why}{more}",
         remedy,
         failing,
     )
@@ -213,7 +213,7 @@ def _wrong_region_drift(one: _ApplicationDNSName, current: frozenset[str]) -> It
         return
     if apart := [name for name in one.clusters(current) if region_of[name] != region_of[writer]]:
         sentence = (
-            f"{one.name.label} sends clients to {join_abbreviated(apart)}, but {application.name} must be served in "
+            f"DNS record {one.name.prose_label} sends clients to {join_abbreviated(apart)}, but {application.name} must be served in "
             f"the same region as the writer of {found.name}, which is at {writer}"
         )
         yield one.difference("dead-address", sentence, found.switch_command(writer), apart)

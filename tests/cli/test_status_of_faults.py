@@ -1,0 +1,114 @@
+"""The first screen of `failover status` says each fault once, in plain words, with a command that runs."""
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from failover.cli.commands.install import runbook
+from failover.model.policy import DataProbe, Mode, Policy
+from failover.status.table import TABLE
+from failover.status.times import seconds_of
+from tests.cli.statuses import Row, blind, leave, lose_zone
+from tests.cli.test_status_screen import screen
+from tests.status.test_causes import CLUSTERS, causes, fail, served, south_lost
+from tests.support.database_fleet import NORTH, DatabaseFleet, database_policy, play
+from tests.support.policies import SLOW_PROBES, policy
+
+
+def text(status: Row) -> str:
+    return "\n".join(screen(status))
+
+
+def probed_policy(mode: Mode) -> Policy:
+    made = policy()
+    return replace(
+        made,
+        databases=database_policy().databases,
+        fleet=replace(made.fleet, timing=replace(SLOW_PROBES, confirm_s=20.0)),
+        applications=(replace(made.applications[0], mode=mode, data_probe=DataProbe(path="/healthz")),),
+    )
+
+
+def current(fleet: DatabaseFleet) -> Row:
+    return fleet.controller.conditions.fresh_status() | {"controller": "acting", "age_s": 0.0}
+
+
+@pytest.mark.parametrize(("subject", "shown"), [("shop@north-1", False), ("ledger@north-1", True)])
+def test_votes_are_left_out_only_where_a_cause_reports_the_place(subject: str, shown: bool) -> None:
+    status = fail(served(), "shop", *CLUSTERS)
+    status["alerts"].append(
+        {"code": "unknown", "subject": subject, "page": False, "sentence": "0 voted up", "remedy": "Wait."}
+    )
+    assert ("0 voted up" in text(status)) == shown
+    assert "0 voted up" in " ".join(screen(status, columns=400, wide=True))
+
+
+def test_a_partial_failure_is_its_error_and_its_share() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.paths.application_errors["shop", NORTH] = 0.4
+        said = r"^1\. shop fails in north-1: server-error for \d\d % of requests\.$"
+        await fleet.until(lambda: re.search(said, text(current(fleet)), re.MULTILINE), seconds=90, step=2.0)
+
+    play(story, probed_policy(Mode.RECOMMEND))
+
+
+@pytest.mark.parametrize(
+    ("verdict", "said"), [("DATA_PLANE_DOWN", "its ingress fails"), ("ISOLATED", "cut off")]
+)
+def test_a_verdict_is_said_in_plain_words(verdict: str, said: str) -> None:
+    status = south_lost()
+    status["clusters"][1]["verdict"] = verdict
+    assert said in text(status)
+    assert verdict not in text(status)
+
+
+def test_a_lost_writer_fails_writes_since_its_last_answer() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        began = fleet.clock.now().wall.timestamp()
+        fleet.faults(NORTH).crashed = True
+        await fleet.until(lambda: "has no writer" in text(current(fleet)), seconds=120, step=2.0)
+        status = current(fleet)
+        assert text(status).startswith("OUTAGE: Writes of shop fail. Began ")
+        assert "the last was north-1" in text(status)
+        assert re.search("shop +no writes", text(status))
+        assert began - 10 <= seconds_of(causes(status, seconds_of(status["at"]))[0].since) <= began
+
+    play(story, database_policy())
+
+
+def test_a_refused_move_takes_one_line_and_names_the_cause_that_blocks_it() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.clusters[NORTH].faults.revoked = True
+        fleet.paths.application_errors["shop", "west-1"] = 1.0
+        await fleet.until(lambda: "its mode" in text(current(fleet)), seconds=180, step=5.0)
+        shown = screen(current(fleet))
+        assert shown[7:10] == [
+            "   Automation is not allowed to move shop: its mode is `recommend`.",
+            "   `drain` is refused (the other clusters lack known room): see cause 1.",
+            "   failover explain shop",
+        ]
+        assert shown[2].startswith("1. Cluster north-1 has not been read")
+
+    play(story, probed_policy(Mode.RECOMMEND))
+
+
+def test_an_api_server_adds_only_the_rows_of_applications_that_lack_something() -> None:
+    status = blind(fail(served(), "shop", "west-1"), "north-1")
+    assert "\nledger " not in text(status)
+    status["applications"][0]["ready"] -= 1
+    assert "\nledger " in text(status)
+
+
+def test_an_unreadable_zone_comes_before_the_loss_that_it_blocks() -> None:
+    assert [one.key for one in causes(lose_zone(south_lost()))] == ["zone/lab-test", "region/south"]
+
+
+def test_a_dead_controller_is_not_restarted_without_its_options() -> None:
+    assert "`--listen`.\n   failover runbook controller-dead\n" in text(leave(served()))
+
+
+def test_every_runbook_that_a_cause_may_offer_is_printed(capsys: pytest.CaptureFixture[str]) -> None:
+    for name in {one.runbook for one in TABLE.values()}:
+        runbook(name)
+        assert capsys.readouterr().out.startswith("# ")
