@@ -141,7 +141,7 @@ def incident_report(
                 id=one.id,
                 name=run_name(one.plan),
                 actor=one.actor,
-                outcome=_outcome_word(one),
+                outcome=outcome_word(one),
                 progress=changes_made(one),
             )
             for one in runs
@@ -204,7 +204,7 @@ def _marked_events(history: TrafficHistory) -> Iterator[IncidentEvent]:
             yield IncidentEvent(at=at, kind=IncidentEventKind(mark.kind), text=mark.text)
 
 
-def _outcome_word(run: Run) -> str:
+def outcome_word(run: Run) -> str:
     """Automation ends a pre-scaling when a failover takes its replicas over, or the cluster recovers. That is no failure."""
     by_automation = run.state is RunState.ABORTED and run.abort is not None and run.abort.actor == AUTOMATION
     if by_automation and run.plan.run_kind is RunKind.PREPARATION:
@@ -220,7 +220,7 @@ def _journal_events(entries: Sequence[JournalEntry], runs: Sequence[Run]) -> Ite
             case PersonSaid():
                 kind = IncidentEventKind.COMMAND
                 texts = [command_sentence(event.actor, event.verb, event.target, event.reason)]
-            case LeaderChanged() if event.previous:
+            case LeaderChanged():
                 kind, texts = IncidentEventKind.CONTROLLER, [f"{event.holder} becomes the leader"]
             case PolicyLoaded() if event.previous:
                 kind, texts = IncidentEventKind.CONTROLLER, [f"policy {event.generation[:8]} is in force"]

@@ -83,11 +83,6 @@ class RecordSet:
         return label_of(self.name, self.record_type)
 
     @property
-    def prose_label(self) -> str:
-        """For the middle of a sentence: `shop.example (A)`."""
-        return self.name.rstrip(".") + ("" if self.steered else f" ({self.record_type})")
-
-    @property
     def steered(self) -> bool:
         return self.record_type is RecordType.STEERED
 

@@ -138,3 +138,10 @@ class DNSName:
     @property
     def label(self) -> str:
         return label_of(absolute_name(self.name), self.record_type)
+
+    @property
+    def prose_label(self) -> str:
+        """For the middle of a sentence: `shop.example (A)`."""
+        return self.name.rstrip(".") + (
+            "" if self.record_type is RecordType.STEERED else f" ({self.record_type})"
+        )

@@ -17,7 +17,7 @@ from failover.status.outages import MOVES_AWAY
 from failover.status.scopes import Scopes
 from failover.status.times import seconds_of
 
-LACK_OF_ROOM = ("capacity-floor", "no-target")
+CAPACITY_RULES = ("capacity-floor", "no-target")
 """The rules that refuse a move because the other clusters cannot take its replicas."""
 
 
@@ -78,8 +78,8 @@ def causes_of(status: Status, conditions: Sequence[Condition]) -> list[IncidentC
 
 
 def _with_blocker(status: Status, cause: IncidentCause, causes: Sequence[IncidentCause]) -> IncidentCause:
-    """If the cause's move is refused for lack of room, an API server that fails in another of its clusters blocks it."""
-    if cause.blocked_by or status.get("refusing_rules", {}).get(cause.command) not in LACK_OF_ROOM:
+    """If the cause's move is refused for lack of capacity, an API server that fails in another of its clusters blocks it."""
+    if cause.blocked_by or status.get("refusing_rules", {}).get(cause.command) not in CAPACITY_RULES:
         return cause
     blockers = (
         one.key
@@ -233,7 +233,7 @@ def _blocks_failover(facts: CauseFacts, faults: FaultAttribution) -> bool:
 
 
 def _failing_since(status: Status, facts: CauseFacts) -> str | None:
-    if facts.lead.kind.part > CausePart.CLIENTS:
+    if facts.lead.kind.part > CausePart.CLIENTS or facts.lead.kind.part is CausePart.DATABASE:
         return None
     failures = (
         one

@@ -4,6 +4,7 @@ import json
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -12,10 +13,16 @@ from failover.cli import exit_codes
 from failover.cli.actions import history, incidents
 from failover.cli.exit_codes import Stop
 from failover.cli.render import Format
+from failover.dashboard.incident_report import outcome_word
 from failover.model.codec import to_plain
+from failover.model.journal import AbortRequested, RunState
+from failover.model.plan import RunKind
 from failover.model.policy import Mode, TrafficOrder
 from failover.status.times import seconds_of
+from tests.execution.test_step_machine import PLAN, told
 from tests.paging.test_suspensions import WEST, Outage, play
+from tests.support import database_fleet
+from tests.support.database_fleet import NORTH, DatabaseFleet
 
 REASON = "<b>mine</b>\x1b[31m"
 
@@ -130,21 +137,42 @@ def test_an_earlier_incident_is_listed_and_can_be_named(
         reported(Recorded({"status": json.dumps(status)}, []), capsys)
 
 
-def test_a_pre_scaling_that_automation_has_ended_is_not_called_aborted(
-    capsys: pytest.CaptureFixture[str],
+def test_an_open_incident_is_reported_before_a_newer_one_that_has_ended(
+    bad_release: Any, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def story(outage: Outage) -> None:
-        for cluster in outage.world.clusters.values():
-            cluster.faults.never_ready = True
-        status = outage.leader.conditions.fresh_status
-        await outage.until(
-            lambda: any(one.abort and one.state.final for one in outage.leader.context.runs.values()), 120
-        )
-        rows = [to_plain(one) for one in await outage.leader.context.ports.store.entries()]
-        made = reported(Recorded({"status": json.dumps(status())}, rows), capsys)
-        assert made["runs"][0]["outcome"] == "no longer needed"
+    status = bad_release[0].document("status")
+    (first,) = status["incidents"]
+    status["incidents"] = [first | {"ended_at": None}, first | {"id": "inc-later"}]
+    assert reported(Recorded({"status": json.dumps(status)}, []), capsys)["incident"] == first["id"]
 
-    play(story, {"kind": "ingress"}, traffic=TrafficOrder.AFTER_CAPACITY)
+
+@pytest.mark.parametrize(("actor", "word"), [("automation", "no longer needed"), ("ada", "aborted")])
+def test_a_pre_scaling_is_called_aborted_only_if_a_person_has_stopped_it(actor: str, word: str) -> None:
+    run = told(AbortRequested(actor=actor), plan=replace(PLAN, run_kind=RunKind.PREPARATION))
+    assert outcome_word(replace(run, state=RunState.ABORTED)) == word
+
+
+def test_a_new_leader_and_a_lossy_promotion_are_in_the_timeline(capsys: pytest.CaptureFixture[str]) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.kill(NORTH)
+        await fleet.until(lambda: fleet.runs(), seconds=120, step=1.0)
+        await fleet.crash()
+        fleet.boot()
+        await fleet.until(
+            lambda: "--accept-loss" in str(fleet.controller.status()["refusals"]), seconds=120, step=1.0
+        )
+        await fleet.type("failover database promote orders --to south-1 --accept-loss")
+        await fleet.until(lambda: all(one.state.final for one in fleet.runs()), seconds=120, step=1.0)
+        rows = [to_plain(one) for one in await fleet.controller.context.ports.store.entries()]
+        made = reported(
+            Recorded({"status": json.dumps(fleet.controller.conditions.fresh_status())}, rows), capsys
+        )
+        said = " ".join(one["text"] for one in made["timeline"])
+        assert re.search(
+            "first failed request.*becomes the leader.*south-1 is done, accepting the loss", said
+        )
+
+    database_fleet.play(story, database_fleet.database_policy())
 
 
 def test_the_loss_of_one_application_has_its_own_times_and_verdict(

@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from failover.cli.commands.install import runbook
+from failover.controller.decisions.offered_commands import request_of_command
 from failover.model.policy import DataProbe, Mode, Policy
 from failover.status.table import TABLE
 from failover.status.times import seconds_of
@@ -34,14 +35,13 @@ def current(fleet: DatabaseFleet) -> Row:
     return fleet.controller.conditions.fresh_status() | {"controller": "acting", "age_s": 0.0}
 
 
-@pytest.mark.parametrize(("subject", "shown"), [("shop@north-1", False), ("ledger@north-1", True)])
-def test_votes_are_left_out_only_where_a_cause_reports_the_place(subject: str, shown: bool) -> None:
+@pytest.mark.parametrize("verdict", ["UNKNOWN", "PATH_PROBLEM"])
+def test_votes_are_left_out_only_where_a_cause_reports_the_place(verdict: str) -> None:
     status = fail(served(), "shop", *CLUSTERS)
-    status["alerts"].append(
-        {"code": "unknown", "subject": subject, "page": False, "sentence": "0 voted up", "remedy": "Wait."}
-    )
-    assert ("0 voted up" in text(status)) == shown
-    assert "0 voted up" in " ".join(screen(status, columns=400, wide=True))
+    for one in status["applications"]:
+        one["clusters"][0] |= {"verdict": verdict, "sentence": "0 voted up"}
+    (note,) = (one for one in screen(status, columns=200) if one.startswith("*"))
+    assert "ledger in north-1" in note
 
 
 def test_a_partial_failure_is_its_error_and_its_share() -> None:
@@ -85,7 +85,7 @@ def test_a_refused_move_takes_one_line_and_names_the_cause_that_blocks_it() -> N
         shown = screen(current(fleet))
         assert shown[7:10] == [
             "   Automation is not allowed to move shop: its mode is `recommend`.",
-            "   `drain` is refused (the other clusters lack known room): see cause 1.",
+            "   `drain` is refused (too little known capacity elsewhere): see cause 1.",
             "   failover explain shop",
         ]
         assert shown[2].startswith("1. Cluster north-1 has not been read")
@@ -106,6 +106,12 @@ def test_an_unreadable_zone_comes_before_the_loss_that_it_blocks() -> None:
 
 def test_a_dead_controller_is_not_restarted_without_its_options() -> None:
     assert "`--listen`.\n   failover runbook controller-dead\n" in text(leave(served()))
+
+
+def test_a_command_that_only_prints_is_not_tried_as_a_change() -> None:
+    rejoin = "failover database rejoin orders --member north-1 --discard"
+    assert request_of_command(rejoin)
+    assert not request_of_command(f"{rejoin} --print-commands")
 
 
 def test_every_runbook_that_a_cause_may_offer_is_printed(capsys: pytest.CaptureFixture[str]) -> None:

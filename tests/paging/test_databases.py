@@ -33,7 +33,7 @@ def test_a_lost_writer_pages_with_the_time_and_the_command_and_is_resolved_by_th
     told(story)
 
 
-def test_a_promotion_while_dns_refuses_ends_its_page_and_sends_no_other() -> None:
+def test_a_promotion_while_dns_refuses_pages_again_only_once_the_name_can_be_changed() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         for zone in fleet.zones.values():
             zone.primary.faults.refuse_updates = True
@@ -53,6 +53,11 @@ def test_a_promotion_while_dns_refuses_ends_its_page_and_sends_no_other() -> Non
         assert " ".join(zone_page.details).count("(REFUSED)") == 1
         (incident,) = fleet.controller.conditions.fresh_status()["incidents"]
         assert "has no writer" in incident["causes"][0]["summary"]
+
+        for zone in fleet.zones.values():
+            zone.primary.faults.refuse_updates = False
+        await fleet.until(lambda: is_open(fleet, "writer-name/orders"), seconds=90, step=1.0)
+        await fleet.until(lambda: not is_open(fleet, "zone-refuses/example-test"), seconds=90, step=1.0)
 
     told(story)
 

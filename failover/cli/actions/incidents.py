@@ -65,13 +65,13 @@ def _incidents_in(status: Status) -> list[IncidentRow]:
 
 
 def _find_incident(rows: list[IncidentRow], name: str | None) -> IncidentRow:
-    """Without a name: the newest incident whose clients fail, or else the newest."""
+    """Without a name: the newest incident whose clients fail, or else the newest open one, or else the newest."""
     if not rows:
         raise Stop(exit_codes.USAGE, f"no incident is recorded; {LAST_RUN}")
     if name is None:
         if len(rows) > 1:
             render.print_message("`failover history --incidents` lists the other incidents")
-        return max(reversed(rows), key=lambda one: one["hurts"])
+        return max(reversed(rows), key=lambda one: (one["hurts"], not one["ended_at"]))
     known = {one["id"]: one for one in rows}
     if name not in known:
         raise Stop(

@@ -18,6 +18,7 @@ from failover.status.suspension_rows import SuspensionState
 from failover.status.times import is_current
 
 UNFOLDED_MAX = 5
+CAUSES_MAX = 3
 NAMES_WIDTH = 20
 PIPE_COLUMNS = 120
 """Without a terminal, the width up to which each cluster gets a column."""
@@ -97,12 +98,14 @@ def application_lines(
 def _look(
     item: ApplicationRow, causes: Sequence[IncidentCause], cells: tuple[str, ...], unwritable: set[str]
 ) -> _ApplicationLook:
-    numbers = (
+    numbers = [
         f"#{number}"
         for number, one in enumerate(causes, start=1)
         if item["name"] in one.applications
         or (one.blocks_failover and not one.applications and is_failing(item))
-    )
+    ]
+    if len(numbers) > CAUSES_MAX:
+        numbers[CAUSES_MAX - 1 :] = ["…"]
     state = "stopped" if item.get("stopped") and not is_failing(item) else service_of(item)
     if item["name"] in unwritable and state in (ServiceState.SERVING, ServiceState.UNVERIFIED):
         state = "no writes"

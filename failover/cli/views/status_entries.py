@@ -11,7 +11,7 @@ from failover.execution.guards.rules import unexplained_overrides
 from failover.model.text import join_abbreviated, one_line
 from failover.model.user import User
 from failover.status.cause_texts import REQUESTS_FAIL
-from failover.status.causes import LACK_OF_ROOM, IncidentCause
+from failover.status.causes import CAPACITY_RULES, IncidentCause
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import Status
 from failover.status.failback_readiness import ack_reasons
@@ -127,7 +127,7 @@ def with_short_refusal(
     blockers = (
         f": see cause {number}" for number, one in enumerate(causes, start=1) if one.key == cause.blocked_by
     )
-    why = "the other clusters lack known room" if rule in LACK_OF_ROOM else f"rule `{rule}`"
+    why = "too little known capacity elsewhere" if rule in CAPACITY_RULES else f"rule `{rule}`"
     return replace(
         entry,
         details=(*entry.details, f"`{verb}` is refused ({why}){next(blockers, '')}."),

@@ -27,7 +27,7 @@ STATES_NEEDED = {
 def request_of_command(command: str) -> dict[str, Any]:
     """The message that a command line sends to the leader. Empty for a command that only reads, or that no guard judges."""
     words = command.split()[1:]
-    if {"--dry-run", "--watch"}.intersection(words):
+    if {"--dry-run", "--watch", "--print-commands"}.intersection(words):
         return {}
 
     def values(option: str) -> list[str]:

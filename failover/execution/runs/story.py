@@ -118,7 +118,11 @@ class RunStory:
             case ChangeRecordsStep():
                 changes = list(filter(None, map(self._record_change, run.records.get(step.id, ()))))
                 return f"{join_abbreviated(changes, 2)}{_verified(event.verification)}" if changes else ""
-            case DatabaseStep() | RestartStep():
+            case DatabaseStep():
+                done = "is done" if step.id in run.applied else "is already in effect"
+                loss = ", accepting the loss of the old writer's last writes" if step.deposes else ""
+                return f"{step_name(step)} {done}{loss}"
+            case RestartStep():
                 return f"{step_name(step)} is done"
         return ""
 
