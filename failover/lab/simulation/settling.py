@@ -71,7 +71,9 @@ def _suggested_commands(world: SimulatedWorld) -> tuple[list[tuple[str, dict[str
     conditions = conditions_of(process.controller.status(), world.clock.now().wall.timestamp())
     reclone_broken_standbys(world, conditions)
     commands = dict.fromkeys(command for one in conditions for command in one.commands)
-    requests = ((command, request_of_command(command)) for command in commands)
+    requests = (
+        (command, request_of_command(command.removesuffix(" --print-commands"))) for command in commands
+    )
     context = process.controller.context
     busy = (
         bool(context.open_runs())

@@ -328,7 +328,9 @@ def person_answers_pages(world: SimulatedWorld) -> Undo:
         while True:
             await world.clock.sleep(every_s)
             offered = (
-                request_of_command(command) for one in conditions_now(world) for command in one.commands
+                request_of_command(command.removesuffix(" --print-commands"))
+                for one in conditions_now(world)
+                for command in one.commands
             )
             for request in [one for one in offered if one.get("kind") in ("switch", "rejoin")][:1]:
                 said = await world.command(**request | {"reason": "paged"})
