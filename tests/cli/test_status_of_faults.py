@@ -114,6 +114,12 @@ def test_a_command_that_only_prints_is_not_tried_as_a_change() -> None:
     assert not request_of_command(f"{rejoin} --print-commands")
 
 
+def test_the_only_application_of_a_cluster_gets_one_drain() -> None:
+    status = fail(served(), "ledger", "west-1")
+    status["applications"][1]["clusters"][2]["published"] = False
+    assert text(status).count("failover drain") == 1
+
+
 def test_every_runbook_that_a_cause_may_offer_is_printed(capsys: pytest.CaptureFixture[str]) -> None:
     for name in {one.runbook for one in TABLE.values()}:
         runbook(name)

@@ -4,6 +4,7 @@ import re
 import shutil
 import signal
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -63,7 +64,9 @@ def assert_stale(page: Page) -> None:
 def test_two_faults_are_legible(browser: Browser, tmp_path: Path, large: bool) -> None:
     """`two-faults-1400-light.png` is the manual's picture. Without its script, the page does not turn stale."""
     shutil.copytree(STATIC, tmp_path / "static", ignore=shutil.ignore_patterns("live.js"))
-    (file := tmp_path / "index.html").write_text(page_of(*two_faults(large=large)))
+    with ThreadPoolExecutor() as pool:  # Playwright runs an event loop in this thread
+        fleet = pool.submit(two_faults, large=large).result()
+    (file := tmp_path / "index.html").write_text(page_of(*fleet))
     page = browser.new_page()
     page.goto(file.as_uri())
     check_every_look(page, "large" if large else "two-faults")

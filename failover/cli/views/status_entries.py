@@ -17,6 +17,7 @@ from failover.status.document import Status
 from failover.status.failback_readiness import ack_reasons
 from failover.status.kind import CausePart
 from failover.status.of_automation import reason_suffix
+from failover.status.outages import move_command
 from failover.status.scopes import Scopes
 from failover.status.suggested_commands import MOVE_COMMANDS, suggest_commands
 from failover.status.times import is_current
@@ -141,11 +142,15 @@ def with_short_refusal(
 def without_restatements(
     status: Status, conditions: Sequence[Condition], causes: Sequence[IncidentCause]
 ) -> list[Condition]:
-    """Drop the notes on how vantages vote about a place for which a cause already reports failures or missing votes."""
+    """Drop the notes about a place that a cause already reports: how vantages vote on it, and a second drain."""
     scopes = Scopes(status)
     faults = [one for one in causes if one.lead.kind.part in (*REQUESTS_FAIL, *ABOUT_VOTES)]
 
     def restates(note: Condition) -> bool:
+        if note.code == "badly-served":
+            return any(
+                one.command == move_command(note.subject, name) for one in faults for name in one.applications
+            )
         if note.severity is not Severity.INFO or note.kind.part not in ABOUT_VOTES:
             return False
         scope = scopes.of(note)

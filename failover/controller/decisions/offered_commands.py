@@ -57,8 +57,8 @@ def request_of_command(command: str) -> dict[str, Any]:
         case ["ack", target, "--identity"]:
             return {"verb": "ack", "target": target, "identity": True}
         case ["database", "switch" | "promote" | "rejoin" as verb, name, _, cluster, *_]:
-            kind = "rejoin" if verb == "rejoin" else "switch"
-            return start | {"kind": kind, "domain": name, "cluster": cluster, "accept_loss": verb != "switch"}
+            move = "rejoin" if verb == "rejoin" else "switch"
+            return start | {"kind": move, "domain": name, "cluster": cluster, "accept_loss": verb != "switch"}
         case ["uncordon", target]:
             return {"verb": "uncordon", "target": target}
         case ["resume"]:
