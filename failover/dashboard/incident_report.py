@@ -249,7 +249,8 @@ def _still_open(row: IncidentRow, status: Status, runs: Sequence[Run]) -> Iterat
         keys -= {cause["key"] for one in later for cause in one["causes"]}
     for cause in causes_of(status, conditions_of(status, seconds_of(status["at"]))):
         if cause.key in keys:
-            yield OpenMatter(text=cause.summary, command=cause.command if is_current(status) else "")
+            runnable = is_current(status) and cause.command not in status.get("refused_commands", ())
+            yield OpenMatter(text=cause.summary, command=cause.command if runnable else "")
     for run in runs:
         if not run.state.final:
             yield OpenMatter(text=f"{run_name(run.plan)} is {run.state.replace('-', ' ')}")

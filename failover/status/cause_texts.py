@@ -152,8 +152,8 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
         return CauseAdvice(doing, f"failover explain {name}", "clients-fail")
     if lead.kind.part in REQUESTS_FAIL:
         return _failure_advice(status, facts)
-    if lead.code == "no-controller" and lead.commands:
-        doing = "Restart it with its usual options: vantages need the same `--listen`."
+    if lead.code == "no-controller" and lead.commands and not status["leader"].get("pod"):
+        doing = "Restart `failover run` with its usual options, such as `--listen`."
         return CauseAdvice(doing, f"failover runbook {lead.runbook}", lead.runbook)
     if lead.code == "control-plane-down":
         return CauseAdvice(
@@ -206,6 +206,7 @@ def _failure_advice(status: Status, facts: CauseFacts) -> CauseAdvice:
         doing = "Its clients have been moved to other clusters."
     elif lead.code == "suspended" and not _still_fails(status, facts):
         doing = ""
+    doing = " ".join(filter(None, (doing, _reused_after_drain(status, facts))))
     if facts.request is not None and facts.request.severity is Severity.PAGE and facts.request.commands:
         return CauseAdvice(doing, facts.request.commands[0], runbook)
     if lead.code == "loss" and "@" not in lead.subject:
@@ -213,6 +214,27 @@ def _failure_advice(status: Status, facts: CauseFacts) -> CauseAdvice:
     drains = facts.drains if facts.key.startswith("region/") else ()
     failing = (one for one in conditions if one.kind.part in REQUESTS_FAIL)
     return CauseAdvice(doing, drains[0] if drains else _command(*failing) or _explain(facts), runbook)
+
+
+def _reused_after_drain(status: Status, facts: CauseFacts) -> str:
+    drained = {
+        (name, cluster)
+        for move in status.get("moves", ())
+        if move["run_kind"] == "drain" and move.get("used_again")
+        for name in move["applications"]
+        for cluster in set(move["clusters"]).intersection(facts.clusters)
+    }
+    back = {
+        one["cluster"]
+        for row in _rows(status, facts)
+        for one in row["clusters"]
+        if one.get("published") and (row["name"], one["cluster"]) in drained
+    }
+    return (
+        f"A later run has put the drained {join_abbreviated(sorted(back), NAMED)} back into DNS."
+        if back
+        else ""
+    )
 
 
 def _explain(facts: CauseFacts) -> str:

@@ -344,7 +344,7 @@ TABLE: Mapping[str, ConditionKind] = {
         Rank.VERDICT,
         NOWHERE,
         "planned-drain",
-        "{place} is slow or returns errors, but still serves clients",
+        "{place} is slow or returns errors, but is not down",
         part=CausePart.VERDICT,
     ),
     "not-judged": ConditionKind(

@@ -120,6 +120,18 @@ def test_the_only_application_of_a_cluster_gets_one_drain() -> None:
     assert text(status).count("failover drain") == 1
 
 
+def test_a_drained_cluster_that_fails_clients_again_says_how_it_got_them() -> None:
+    status = fail(served(), "ledger", "west-1")
+    move = {
+        "applications": ["ledger"],
+        "clusters": ["west-1"],
+        "domain": "cluster/west-1",
+        "run_kind": "drain",
+    }
+    status["moves"] = [move | {"since": status["at"], "had_failed": False, "used_again": True}]
+    assert "A later run has put the drained west-1 back into DNS." in text(status)
+
+
 def test_every_runbook_that_a_cause_may_offer_is_printed(capsys: pytest.CaptureFixture[str]) -> None:
     for name in {one.runbook for one in TABLE.values()}:
         runbook(name)

@@ -384,7 +384,8 @@ def _lag_findings(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
     for name in (one for one in _expected_standbys(found) if not _why_diverged(found, one)):
         source, commands = found.member(name).look.source, tuple[str, ...]()
         if behind := _describe_lag(found, name):
-            summary = f"the standby database of {found.name} at {name} is behind"
+            verb = "is" if found.member(name).answers(found.now) else "cannot be read, and may be"
+            summary = f"the standby database of {found.name} at {name} {verb} behind"
             if _follows_wrong_source(found, name) and state.writer is not None:
                 behind, commands = (
                     f"{behind}: the standby is configured to replicate from {source}, which is not the writer",
