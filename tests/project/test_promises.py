@@ -38,6 +38,7 @@ SUPERVISORS = {
     "failover/controller/policies/policy_watcher.py",
     "failover/controller/state/observed.py",  # one adapter that breaks stops no other zone
     "failover/controller/runs/runner.py",  # a round that breaks is told, and not begun again at once
+    "failover/controller/decisions/offer_checks.py",  # a dry run that breaks stops no status or page
 }
 
 
