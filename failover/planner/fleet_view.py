@@ -52,6 +52,7 @@ class FleetView:
     * `releases`: each application's version of its manifests. `unproven`: versions whose rollout has not succeeded.
     * `decisions`: whether and where each database's writer (primary) moves.
     * `unable`: clusters that count as unable to serve an application; only `survivability` sets any.
+    * `needs_failing`: applications that cannot do without the clusters in which they fail.
     * `awaited`: applications whose slowly starting replicas are waited for, and not placed elsewhere.
     * `overrides_used`: rules whose refusals a person overrode; filled during planning.
     """
@@ -83,6 +84,7 @@ class FleetView:
     unproven: Mapping[ApplicationName, str] = field(default_factory=dict)
     decisions: Mapping[DatabaseName, WriterDecision] = field(default_factory=dict)
     unable: frozenset[tuple[ApplicationName, ClusterName]] = frozenset()
+    needs_failing: frozenset[ApplicationName] = frozenset()
     awaited: frozenset[ApplicationName] = frozenset()
     overrides_used: set[str] = field(default_factory=set)
     _publishers: dict[tuple[str, RecordType], Application] = field(default_factory=dict, init=False)

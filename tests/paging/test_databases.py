@@ -59,6 +59,12 @@ def test_a_promotion_while_dns_refuses_pages_again_only_once_the_name_can_be_cha
         await fleet.until(lambda: is_open(fleet, "writer-name/orders"), seconds=90, step=1.0)
         await fleet.until(lambda: not is_open(fleet, "zone-refuses/example-test"), seconds=90, step=1.0)
 
+        page = next(one.message for one in fleet.receivers.received if one.message.code == "writer-name")
+        assert (fleet.named_writer(), page.commands) == (NORTH, fleet.conditions()["writer-name"].commands)
+        await fleet.type(*page.commands)
+        assert fleet.named_writer() == SOUTH
+        await fleet.until(lambda: not is_open(fleet, "writer-name/orders"), seconds=90, step=1.0)
+
     told(story)
 
 

@@ -7,8 +7,9 @@ import pytest
 from failover.model.ids import ApplicationName, DomainKind
 from failover.model.inventory import Demand
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import PlacementRule
+from failover.model.policy import OnShortage, PlacementRule
 from failover.model.records import RecordChange
+from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
 from failover.planner.fleet_view import published_values
 from failover.planner.records.moved_clients import moved_clients
@@ -81,6 +82,36 @@ def test_after_a_loss_a_drained_cluster_that_fails_returns_to_dns_only_if_it_is_
     assert (published(made), totals(made)[WEST]) == ([WEST], (9, 18))
     made = world.hold(WEST, state(ref(), 9), room=0).lose(EAST)
     assert (left_out(made), published(made)) == ("", [NORTH, WEST])
+
+
+def with_north_drained(on_shortage: OnShortage, *, keep_running: bool = False) -> World:
+    rules = tuple(PlacementRule(cluster=name, min_replicas=1) for name in THREE)
+    shop = application(workloads=(workload(clusters=rules),), floor=100, on_shortage=on_shortage)
+    world = World(applications=[shop], demands=[Demand(application=SHOP, workload=ref(), replicas=18)])
+    return world.finished(world.plan(RunKind.DRAIN, NORTH, by_person=True, keep_running=keep_running))
+
+
+def test_the_minimum_of_a_placement_does_not_undo_a_drain() -> None:
+    made = with_north_drained(OnShortage.PARTIAL).lose(EAST)
+    assert (published(made), totals(made)[WEST]) == ([WEST], (9, 18))
+
+
+@pytest.mark.parametrize("keep_running", [False, True])
+@pytest.mark.parametrize(
+    ("on_shortage", "room", "expected"),
+    [
+        pytest.param(OnShortage.PARTIAL, 100, [WEST], id="all fit"),
+        pytest.param(OnShortage.PARTIAL, 6, [WEST], id="enough fit"),
+        pytest.param(OnShortage.PARTIAL, 0, [NORTH, WEST], id="overloaded"),
+        pytest.param(OnShortage.HOLD, 6, [NORTH, WEST], id="blocked"),
+    ],
+)
+def test_a_drained_cluster_whose_probes_fail_is_published_only_if_clients_need_it(
+    on_shortage: OnShortage, room: int, expected: list[str], keep_running: bool
+) -> None:
+    world = with_north_drained(on_shortage, keep_running=keep_running)
+    world.judge(NORTH, VerdictKind.DEGRADED, missed_percent=30.0).hold(WEST, state(ref(), 9), room=room)
+    assert published(world.lose(EAST)) == expected
 
 
 def test_after_a_loss_a_failing_standby_cluster_is_published_only_if_no_other_can_carry_the_clients() -> None:

@@ -10,6 +10,7 @@ from failover.execution.guards.ongoing_outages import (
     lost_regions,
     ongoing_outages,
     regions_awaiting_failback,
+    runs_awaiting_failback,
 )
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.displaced import RunSummary, moves_whole_clusters
@@ -34,7 +35,7 @@ def blast_radius_refusals(plan: Plan, situation: GuardContext, *, automatic: boo
     evacuation of a region. For automation, a lost region counts even if nothing was moved away from it. For a drain, a region
     counts until its failback, even if it is healthy again.
     """
-    if plan.run_kind not in LIMITED_RUN_KINDS:
+    if plan.run_kind not in LIMITED_RUN_KINDS or (not automatic and _repeats_drain(plan, situation)):
         return
     history = tuple(_relevant_runs(plan, situation.history))
     regions = {situation.region_of(name) for name in plan.sources}
@@ -48,6 +49,22 @@ def blast_radius_refusals(plan: Plan, situation: GuardContext, *, automatic: boo
     if automatic:
         yield from _rate_limit_refusals(others, situation)
         yield from _backoff_refusals(regions, history, situation)
+
+
+def _repeats_drain(plan: Plan, situation: GuardContext) -> bool:
+    """Whether the plan drains only what is drained already, and so counts as out of service. A loss may have put it back into DNS."""
+    if plan.run_kind is not RunKind.DRAIN:
+        return False
+    drained = {
+        (cluster, application)
+        for item in runs_awaiting_failback(situation.history, situation.policy)
+        if item.run_kind is RunKind.DRAIN and item.state in (RunState.DONE, RunState.PARTIAL)
+        for application in set(item.moved) - failed_back_applications(item, situation.history)
+        for cluster in item.sources
+    }
+    names = plan.changed or [part.application for part in plan.applications]
+    leaving = {(cluster, name) for cluster in plan.sources for name in names}
+    return bool(leaving) and leaving <= drained
 
 
 def _relevant_runs(plan: Plan, history: Iterable[RunSummary]) -> Iterator[RunSummary]:

@@ -12,8 +12,9 @@ from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.steps import ObjectStep, ScaleStep
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.fleet_view import FleetView
-from failover.planner.placement.eligibility import failing_clusters, last_resorts
+from failover.planner.placement.eligibility import failing_clusters, failing_while_away, last_resorts
 from failover.planner.records.moved_clients import moved_clients
 from failover.planner.steps.builder import ApplicationSteps
 
@@ -104,11 +105,11 @@ def plan_with_failing_last(
     parts = plan_jointly(fleet, concerned)
     if not any(last_resorts(fleet, one) for one in concerned):
         return parts
-    suffering = frozenset(part.plan.application for part in parts if any(_count_unmoved([part])))
+    suffering = frozenset(part.plan.application for part in parts if any(_count_unmoved(fleet, [part])))
     for names in dict.fromkeys((suffering, frozenset(one.name for one in concerned))):
-        if fleet.unplanned and any(undone := _count_unmoved(parts)):
+        if fleet.unplanned and any(undone := _count_unmoved(fleet, parts)):
             others = plan_jointly(_without_checks(fleet, names), concerned)
-            parts = others if _count_unmoved(others) < undone else parts
+            parts = others if _count_unmoved(fleet, others) < undone else parts
     return [_with_last_resort_notes(fleet, part) for part in parts]
 
 
@@ -116,13 +117,23 @@ def _without_checks(fleet: FleetView, applications: frozenset[ApplicationName]) 
     snapshot = fleet.snapshot
     services = {at: one for at, one in snapshot.services.items() if at[0] not in applications}
     uncovered = {at: one for at, one in snapshot.uncovered_names.items() if at[0] not in applications}
-    return replace(fleet, snapshot=replace(snapshot, services=services, uncovered_names=uncovered))
+    snapshot = replace(snapshot, services=services, uncovered_names=uncovered)
+    return replace(fleet, snapshot=snapshot, needs_failing=applications)
 
 
-def _count_unmoved(parts: Sequence[ApplicationSteps]) -> tuple[int, int]:
+def _count_unmoved(fleet: FleetView, parts: Sequence[ApplicationSteps]) -> tuple[int, int]:
     """Count the applications that are left out or held back, and the unplaced replicas."""
-    plans = [part.plan for part in parts]
-    return sum(bool(one.left_out or one.held_back) for one in plans), sum(one.unplaced for one in plans)
+    blocked = sum(bool(part.plan.left_out or part.plan.held_back) for part in parts)
+    return blocked, sum(_missing_replicas(fleet, part) for part in parts)
+
+
+def _missing_replicas(fleet: FleetView, part: ApplicationSteps) -> int:
+    """The unplaced replicas. They justify a return to a drained, failing cluster only if the others would be overloaded."""
+    plan = part.plan
+    if not failing_while_away(fleet, fleet.policy.application(plan.application)):
+        return plan.unplaced
+    overloaded = part.starved or plan.capacity_after < MIN_READY_SHARE * plan.demand
+    return max(1, plan.unplaced) if overloaded else 0
 
 
 def _with_last_resort_notes(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:

@@ -21,6 +21,7 @@ from failover.planner.moves.stuck import Stuck, describe_stuck, replicas_in, stu
 from failover.planner.moves.volumes import stays_with_its_data
 from failover.planner.placement.eligibility import (
     application_down_refusal,
+    drained_since_loss,
     failing_clusters,
     health_rank,
     last_resorts,
@@ -134,6 +135,7 @@ def placement_requests(
 ) -> tuple[PlacementRequest, ...]:
     """Return a `PlacementRequest` for each workload of the application."""
     without_traffic = _clusters_without_traffic(fleet, application, targets)
+    without_traffic |= drained_since_loss(fleet, application)
     idle = idle_after_suspension(fleet, application, targets)
     return tuple(
         _placement_request(
@@ -351,12 +353,17 @@ def candidates(
             notes[f"{rule.cluster} cannot take {workload.ref}: {state.unscalable}"] = None
             continue
         turn = health_rank(fleet, rule.cluster) + further.get(rule.cluster, 0)
+        least = rule.min_replicas
         if moves_away and _was_emptied(fleet, application, rule.cluster, state):
+            least = 0  # the placement's `min` would undo the drain
             turn += len(workload.placement) + 3  # beyond any reserve's turn plus the worst `preference`
         if rule.cluster in last:
             turn += 2 * (len(workload.placement) + 3)  # beyond every emptied cluster too
         later = turn * GROUPS
-        found[rule.cluster] = (replace(rule, group=rule.group + later) if later else rule, state)
+        found[rule.cluster] = (
+            replace(rule, group=rule.group + later, min_replicas=least) if later else rule,
+            state,
+        )
     return found
 
 

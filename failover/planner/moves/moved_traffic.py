@@ -15,7 +15,12 @@ from failover.planner.clients.served_shares import CLEARLY_WORSE
 from failover.planner.clients.service import service, service_at
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, PlacementRequest, idle_after_suspension
-from failover.planner.placement.eligibility import application_down_refusal, is_only_api_unreachable
+from failover.planner.placement.eligibility import (
+    application_down_refusal,
+    drained_since_loss,
+    failing_while_away,
+    is_only_api_unreachable,
+)
 from failover.planner.placement.result import Move
 from failover.planner.records.record_changes import Traffic, plan_traffic
 from failover.planner.together.groups import published_in
@@ -45,6 +50,7 @@ def moved_traffic(
     incomplete = {row.cluster for move in moves if move.least for row in move.placements if not row.after}
     incomplete.update(cluster for case in cases if case.least for cluster in case.without_traffic)
     incomplete.update(idle_after_suspension(fleet, application, targets))
+    incomplete.update(failing_while_away(fleet, application), drained_since_loss(fleet, application))
 
     def takes_traffic(cluster: ClusterName) -> bool:
         refusal = targets.get(cluster)

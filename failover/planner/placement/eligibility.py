@@ -2,12 +2,15 @@
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import ClusterInventory
+from failover.model.plan import RunKind
 from failover.model.policy import Application, ClusterEntry
-from failover.model.reasons import Refusal
+from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.service import ServiceReader
 from failover.model.snapshot import Cordon
 from failover.model.verdict import SignalState, VerdictKind
+from failover.planner.clients.needs import clients_in
 from failover.planner.fleet_view import FleetView
+from failover.planner.presence import Presence, presence_in
 
 
 def target_refusals(fleet: FleetView) -> dict[ClusterName, Refusal | None]:
@@ -45,13 +48,58 @@ def failing_clusters(fleet: FleetView, application: Application) -> dict[Cluster
     A check that may fail only because the database's writer is in another region, or missing, does not count.
     """
     failing = fleet.snapshot.services
-    return {
+    return _degraded_while_away(fleet, application) | {
         name: failure.sentence
         for name in (fleet.entries if failing else ())
         if (value := failing.get((application.name, name)))
         and (failure := value.failure_for(ServiceReader.PLAN))
         if not fleet.waits_for_writer(application, name)
     }
+
+
+def _degraded_while_away(fleet: FleetView, application: Application) -> dict[ClusterName, str]:
+    """A drained cluster gets no checks, so after a loss the cluster's own probe stands in for them."""
+    if not (fleet.unplanned and fleet.snapshot.away) or application.name in fleet.needs_failing:
+        return {}
+    limit = fleet.policy.fleet.timing.objective.errors_percent
+    return {
+        name: f"{verdict.missed_percent:g} % of the cluster's recent probes failed or were too slow"
+        for name in application.clusters
+        if (verdict := fleet.verdicts.get(name)) and fleet.carries(name)
+        if verdict.kind is VerdictKind.DEGRADED or verdict.missed_percent > limit
+        if presence_in(fleet, application, name) is Presence.AWAY
+    }
+
+
+def failing_while_away(fleet: FleetView, application: Application) -> set[ClusterName]:
+    """The failing clusters that the application has left, and that the response to a loss keeps out of DNS while it can."""
+    if not fleet.unplanned or FAILING_CHECK in fleet.request.overrides:
+        return set()
+    failing = filter(fleet.carries, failing_clusters(fleet, application))
+    return {name for name in failing if presence_in(fleet, application, name) is Presence.AWAY}
+
+
+def drained_since_loss(fleet: FleetView, application: Application) -> set[ClusterName]:
+    """The clusters that were drained after the clients had left the lost sources. Automation does not undo that for the same loss."""
+    if fleet.request.by_person or not fleet.unplanned:
+        return set()
+    answers = [
+        one.finished_at
+        for one in fleet.displacements()
+        if one.plan.run_kind.answers_loss and application.name in one.moved
+    ]
+    drained = {
+        name
+        for one in (fleet.snapshot.displacements if answers else ())
+        if one.plan.run_kind is RunKind.DRAIN
+        and application.name in one.moved
+        and one.finished_at > answers[0]
+        for name in one.plan.sources
+        if name not in fleet.sources and presence_in(fleet, application, name) is Presence.AWAY
+    }
+    return (
+        drained if drained and fleet.sources.isdisjoint(clients_in(fleet, application).shares({})) else set()
+    )
 
 
 def last_resorts(fleet: FleetView, application: Application) -> dict[ClusterName, str]:
