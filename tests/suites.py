@@ -42,6 +42,7 @@ LONG = (
     "federation/test_rights.py::test_a_shipped_namespace_",
     "federation/test_second_administrator.py",
     "federation/test_session.py::test_a_fleet_begins_",
+    "gitops/",
     "install/test_choices.py",
     "install/test_parts.py",
     "lab/test_policies_followed.py::test_no_file_ends_a_controller",
