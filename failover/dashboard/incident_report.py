@@ -28,6 +28,7 @@ from failover.model.traffic_history import MarkKind, TrafficHistory, point_at
 from failover.status.causes import causes_of
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
+from failover.status.incident_causes import distinct_causes
 from failover.status.incident_rows import HurtApplicationRow, IncidentCauseRow, IncidentRow
 from failover.status.suspension_rows import SuspensionState
 from failover.status.suspension_texts import suspensions_in
@@ -116,7 +117,7 @@ def incident_report(
 ) -> IncidentReport:
     """`history` and `entries` are the incident's own."""
     runs = list(fold(entries).values())
-    events = [*_milestones(row), *_marked_events(history), *_journal_events(entries, runs)]
+    events = [*_milestones(row), *_marked_events(row, history), *_journal_events(entries, runs)]
     return IncidentReport(
         incident=row["id"],
         fleet=status["fleet"],
@@ -135,7 +136,7 @@ def incident_report(
         other_applications=tuple(
             sorted(set(row["applications"]) - {one["application"] for one in row["clients"]})
         ),
-        causes=tuple(row["causes"]),
+        causes=tuple(distinct_causes(row)),
         runs=tuple(
             IncidentRun(
                 id=one.id,
@@ -193,9 +194,11 @@ def _milestones(row: IncidentRow) -> Iterator[IncidentEvent]:
             yield IncidentEvent(at=datetime.fromisoformat(at), kind=kind, text=text)
 
 
-def _marked_events(history: TrafficHistory) -> Iterator[IncidentEvent]:
+def _marked_events(row: IncidentRow, history: TrafficHistory) -> Iterator[IncidentEvent]:
     """Verdicts, pages, and the DNS records as they were read, whoever changed them. The journal has none of these."""
     for mark in history.marks:
+        if mark.kind is MarkKind.PAGE and mark.at < seconds_of(row["began_at"]):
+            continue  # the history starts earlier, when the pages were another incident's
         at = datetime.fromtimestamp(mark.at, UTC)
         if mark.kind is MarkKind.CHANGE:
             text = f"{mark.text} for {join_abbreviated(mark.applications, 3)}"

@@ -4,6 +4,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
+from failover.model.codec import later
+
 
 class NotifierType(StrEnum):
     """The protocol of a receiver."""
@@ -33,6 +35,7 @@ class Notifier:
     applications: tuple[str, ...] = ()
     otherwise: str = ""
     heartbeat_s: float = 0.0
+    routes_by_code: bool = later(False)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)

@@ -9,13 +9,16 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from failover.model.codec import digest
-from failover.model.notifier import MessageEvent, Notifier
+from failover.model.notifier import MessageEvent, Notifier, NotifierType
 from failover.paging.alert import EVENT_CODES, INCIDENT, PagingAlert
+from failover.status.times import seconds_of
 
 GIVE_UP_AFTER = timedelta(hours=24)
 """How long delivery is still attempted after a thread has ended."""
 ENDED_MAX = 500
 FINISHED_MAX = 500
+WRITER_CODES = frozenset({"no-writer", "writer-stranded"})
+"""These ask to move a writer, as the page about its lost region may have done."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -150,6 +153,33 @@ def matches_filters(notifier: Notifier, alert: PagingAlert) -> bool:
     return concerned and not own and not severities.isdisjoint(notifier.severities)
 
 
+def was_asked_already(outbox: Outbox, notifier: Notifier, alert: PagingAlert) -> bool:
+    """Whether the receiver has an open page that asks for the same move of a writer, since the writes stopped.
+
+    If a receiver routes by code, the two pages may reach different people.
+    """
+    if (
+        alert.code not in WRITER_CODES
+        or notifier.routes_by_code
+        or notifier.type is NotifierType.ALERTMANAGER
+    ):
+        return False
+    return any(
+        one.topic.commands == alert.commands[:1] != ("failover status",)
+        and seconds_of(alert.since) <= one.began.timestamp()
+        for one in outbox.threads
+        if one.ended is None and (one.topic.code, one.topic.incident) == (INCIDENT, alert.incident)
+        if (delivery := one.at(notifier.name)) is not None and delivery.fired
+    )
+
+
+def is_news_to_nobody(outbox: Outbox, notifiers: Sequence[Notifier], alert: PagingAlert) -> bool:
+    """Whether the alert has receivers, and all of them were asked already."""
+    return {was_asked_already(outbox, one, alert) for one in notifiers if matches_filters(one, alert)} == {
+        True
+    }
+
+
 def record_cleared_alerts(
     outbox: Outbox, holding: Collection[str], gone: Collection[str], now: datetime
 ) -> Outbox:
@@ -204,10 +234,13 @@ def advance(
             )
         if thread.ended is None and thread.topic.key in end:
             thread = replace(thread, ended=max(now, thread.began))
-        for notifier in notifiers if thread.ended is None else ():
+        alert = holding.get(thread.topic.key, thread.topic)
+        settled = alert.code in WRITER_CODES and (alert.outdated or alert.key not in holding)
+        for notifier in notifiers if thread.ended is None and not settled else ():
             if (
-                matches_filters(notifier, holding.get(thread.topic.key, thread.topic))
+                matches_filters(notifier, alert)
                 and thread.at(notifier.name) is None
+                and not was_asked_already(outbox, notifier, alert)
             ):
                 thread = thread.with_delivery(PageDelivery(notifier=notifier.name))
         if thread.ended is None or (

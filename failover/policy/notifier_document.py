@@ -39,6 +39,11 @@ class NotifierSpec(Document):
         [],
         description="Send only alerts that concern one of these applications. Default: all alerts.",
     )
+    routes_by_code: bool = Field(
+        False,
+        description="The receiver filters or routes by `code`, so it gets `no-writer` and `writer-stranded` even if "
+        "the region's page has the same command. `alertmanager` always gets them.",
+    )
     otherwise: Name | None = Field(
         None,
         description="Fallback notifier for messages that this notifier rejects, or does not accept within 30 s.",

@@ -166,10 +166,17 @@ class FaultAttribution:
 
     def _of_database(self, condition: Condition) -> str:
         name, _, member = condition.subject.partition("@")
-        writer = _first(
-            one["writer"] or "" for one in self._status.get("databases", ()) if one["name"] == name
+        rows = [one for one in self._status.get("databases", ()) if one["name"] == name]
+        writer = _first(one["writer"] or "" for one in rows)
+        unread = (
+            one["cluster"]
+            for row in rows
+            for one in row["members"]
+            if (one["cluster"], one["role"]) == (member, "unknown") and condition.code == "copy-behind"
         )
-        return self._region_among((member, writer), self._failing_regions)
+        return self._region_among((member, writer), self._failing_regions) or self._region_among(
+            unread, self._regions
+        )
 
     def _of_writer_name(self, condition: Condition) -> str:
         """The DNS zone that keeps the writer's name from following the writer."""

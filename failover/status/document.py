@@ -529,6 +529,8 @@ class Status(TypedDict):
     alerts: list[AlertRow]
     notices: NotRequired[list[Notice]]
     refusals: list[RefusalRow]
+    needed_overrides: NotRequired[dict[str, list[str]]]
+    """For each of `refused_commands`, the rules to override against that refusal; none if it is firm."""
     refusing_rules: NotRequired[dict[str, str]]
     """For each of `refused_commands`, the rule that refuses it, or ""."""
     refused_commands: NotRequired[dict[str, str]]

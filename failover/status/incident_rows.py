@@ -1,6 +1,6 @@
 """Defines the status rows of incidents. An incident joins the causes that concern the same applications or regions."""
 
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 INCIDENT_PREFIX = "inc-"
 """Tells an incident's id from a run's."""
@@ -13,6 +13,10 @@ class IncidentCauseRow(TypedDict):
     summary: str
     since: str
     until: str | None
+    minor: NotRequired[bool]
+    """It has neither paged nor hurt clients. A later fault with the same key gets its own row."""
+    errors_in: NotRequired[list[str]]
+    """The clusters in which it has made requests fail, without being the loss of their region."""
 
 
 class HurtApplicationRow(TypedDict):

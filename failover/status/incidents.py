@@ -11,17 +11,18 @@ from itertools import count
 
 from failover.model.service import FailureCause
 from failover.status.causes import IncidentCause
-from failover.status.condition import Rank, Severity
+from failover.status.condition import Severity
 from failover.status.document import Status
+from failover.status.incident_causes import recorded_causes
 from failover.status.incident_ends import CALM_MIN_S, ClientFailure, with_end
-from failover.status.incident_rows import INCIDENT_PREFIX, HurtApplicationRow, IncidentCauseRow, IncidentRow
+from failover.status.incident_rows import INCIDENT_PREFIX, HurtApplicationRow, IncidentRow
 from failover.status.times import seconds_of
 
 JOINS_WITHIN_S = 600.0
 """A region may stay lost for days. A fault this long after the last harm or new cause is another incident."""
 ENDED_MAX = {True: 15, False: 5}
 """How many ended incidents are kept, by whether they hurt clients."""
-PAST_CAUSES_MAX, RUNS_MAX, HURT_MAX = 20, 100, 100
+RUNS_MAX, HURT_MAX = 100, 100
 
 
 def fold_incidents(
@@ -44,13 +45,14 @@ def fold_incidents(
         if name is not None and (
             cause.key in serious
             or cause.key in known
+            or any(one.blocked_by == cause.key for one in current[name])
             or seconds_of(cause.since) >= seconds_of(rows[name]["began_at"])
         ):
             current[name].append(cause)
     for name, own in current.items():
         hurt = [one for cause in own for one in failures.get(cause.key, ())]
         hurt += (one for one in failures.get("", ()) if one.application["name"] in rows[name]["applications"])
-        row = _with_causes(_with_clients(rows[name], hurt, status), own, status["at"])
+        row = _with_causes(_with_clients(rows[name], hurt, status), own, serious, status["at"])
         rows[name] = with_end(rows[name], _with_runs(row, status), own, hurt, status)
     return _without_oldest(list(rows.values()))
 
@@ -129,27 +131,13 @@ def _earliest(*times: str | None) -> str:
     return min(filter(None, times), key=seconds_of)
 
 
-def _with_causes(row: IncidentRow, causes: Sequence[IncidentCause], at: str) -> IncidentRow:
-    """A summary never just shrinks, and stays once clients are safe, so that the record names the fault rather than its aftermath."""
-    listed: dict[str, IncidentCauseRow] = {
-        one["key"]: {**one, "until": one["until"] or at} for one in row["causes"]
-    }
-    acute = not row["failed_from"] or (row["hurts"] and not row["moved"])
-    for one in causes:
-        before = listed.get(one.key)
-        telling = acute and one.severity is Severity.PAGE and one.lead.rank is not Rank.MOVED
-        telling = telling and not (before and before["summary"].startswith(one.summary))
-        listed[one.key] = IncidentCauseRow(
-            key=one.key,
-            summary=one.summary if before is None or telling else before["summary"],
-            since=before["since"] if before else _earliest(one.since, at),
-            until=None,
-        )
-    dropped = [key for key, one in listed.items() if one["until"]][1:-PAST_CAUSES_MAX]
+def _with_causes(
+    row: IncidentRow, causes: Sequence[IncidentCause], serious: set[str], at: str
+) -> IncidentRow:
     named = (one.applications for one in causes if one.severity is Severity.PAGE)
     return {
         **row,
-        "causes": [one for key, one in listed.items() if key not in dropped],
+        "causes": recorded_causes(row, causes, serious, at),
         "applications": sorted(set(row["applications"]).union(*named)),
     }
 

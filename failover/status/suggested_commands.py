@@ -139,9 +139,12 @@ def _with_prerequisites(status: Status, command: str, now: float, user: User | N
         waits, acks = failback_wait_reason(
             status, rest[0], now, may_ack=not _unmet_permission(status, user, "ack", (), set())
         )
+    permission = _unmet_permission(status, user, verb, rest, applications)
     if not waits and (why := status.get("refused_commands", {}).get(command)):
-        waits = f"once its refusal ends or is overridden ({why})"
-    unless = ", and ".join(filter(None, (waits, _unmet_permission(status, user, verb, rest, applications))))
+        waits = f"once its refusal ends ({why})"
+        if not permission and (rules := status.get("needed_overrides", {}).get(command)):
+            waits += f", or with `{' '.join(f'--override {one}' for one in rules)}`"
+    unless = ", and ".join(filter(None, (waits, permission)))
     return [*((one, "") for one in acks if not unless), (command, unless)]
 
 

@@ -13,11 +13,12 @@ from failover.cli import exit_codes
 from failover.cli.actions import history, incidents
 from failover.cli.exit_codes import Stop
 from failover.cli.render import Format
-from failover.dashboard.incident_report import outcome_word
+from failover.dashboard.incident_report import incident_report, outcome_word
 from failover.model.codec import to_plain
 from failover.model.journal import AbortRequested, RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Mode, TrafficOrder
+from failover.model.traffic_history import MarkKind, TrafficHistory, TrafficMark
 from failover.status.times import seconds_of
 from tests.execution.test_step_machine import PLAN, told
 from tests.paging.test_suspensions import WEST, Outage, play
@@ -190,3 +191,12 @@ def test_the_loss_of_one_application_has_its_own_times_and_verdict(
     assert seconds_of(run["failed_at"]) == pytest.approx(began, abs=10, rel=0)
     assert run["phases"]["detect_s"] > 30
     assert run["verdict"] == f"{WEST} HEALTHY, but shop failed there"
+
+
+def test_the_timeline_has_no_page_of_an_earlier_incident(bad_release: Any) -> None:
+    status = bad_release[0].document("status")
+    (row,) = status["incidents"]
+    began = seconds_of(row["began_at"])
+    marks = (TrafficMark(began - 12, MarkKind.PAGE, "earlier"), TrafficMark(began + 60, MarkKind.PAGE, "own"))
+    made = incident_report(row, status, TrafficHistory(marks=marks), [])
+    assert [one.text for one in made.timeline if one.kind == "page"] == ["own"]

@@ -6,14 +6,16 @@ from dataclasses import replace
 import pytest
 
 from failover.cli.commands.install import runbook
-from failover.controller.decisions.offered_commands import request_of_command
+from failover.cli.render import Format
+from failover.cli.views.explain import explain
+from failover.controller.decisions.offered_commands import dry_run, request_of_command
 from failover.model.policy import DataProbe, Mode, Policy
 from failover.status.table import TABLE
 from failover.status.times import seconds_of
 from tests.cli.statuses import Row, blind, leave, lose_zone
 from tests.cli.test_status_screen import screen
 from tests.status.test_causes import CLUSTERS, causes, fail, served, south_lost
-from tests.support.database_fleet import NORTH, DatabaseFleet, database_policy, play
+from tests.support.database_fleet import NORTH, SOUTH, DatabaseFleet, database_policy, play
 from tests.support.policies import SLOW_PROBES, policy
 
 
@@ -77,7 +79,9 @@ def test_a_lost_writer_fails_writes_since_its_last_answer() -> None:
     play(story, database_policy())
 
 
-def test_a_refused_move_takes_one_line_and_names_the_cause_that_blocks_it() -> None:
+def test_a_refused_move_takes_one_line_and_names_the_cause_that_blocks_it(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.clusters[NORTH].faults.revoked = True
         fleet.paths.application_errors["shop", "west-1"] = 1.0
@@ -89,6 +93,9 @@ def test_a_refused_move_takes_one_line_and_names_the_cause_that_blocks_it() -> N
             "   failover explain shop",
         ]
         assert shown[2].startswith("1. Cluster north-1 has not been read")
+        explain(current(fleet), "shop", Format.TABLE)
+        ((option, command),) = re.findall(r"or with `(--override .*)`:\n +(.*)", capsys.readouterr().out)
+        assert not dry_run(fleet.controller.context, request_of_command(f"{command} {option}"))
 
     play(story, probed_policy(Mode.RECOMMEND))
 
@@ -136,3 +143,23 @@ def test_every_runbook_that_a_cause_may_offer_is_printed(capsys: pytest.CaptureF
     for name in {one.runbook for one in TABLE.values()}:
         runbook(name)
         assert capsys.readouterr().out.startswith("# ")
+
+
+def test_a_standby_behind_an_unreadable_api_server_is_its_symptom() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.clusters[SOUTH].faults.revoked = fleet.faults(SOUTH).unreachable = True
+        await fleet.until(
+            lambda: {"copy-behind", "cluster-unreadable"} <= fleet.conditions().keys(), seconds=180, step=5.0
+        )
+        status = current(fleet)
+        assert [one.key for one in causes(status, seconds_of(status["at"]))] == ["region/south"]
+        assert "cannot be read" in fleet.conditions()["copy-behind"].summary
+
+    play(story, database_policy())
+
+
+@pytest.mark.parametrize("columns", [68, 56])
+def test_the_table_cuts_no_state_or_cluster_name(columns: int) -> None:
+    status = fail(south_lost(), "ledger", "west-1")
+    (row,) = (one for one in screen(status, columns=columns) if one.startswith("ledger "))
+    assert row.endswith("DOWN, in DNS: south-1; …")

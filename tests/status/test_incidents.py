@@ -1,5 +1,6 @@
 """Which causes form one incident, and when it ends."""
 
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -7,6 +8,7 @@ import pytest
 
 from failover.status.causes import IncidentCause
 from failover.status.condition import Condition, Severity
+from failover.status.incident_causes import distinct_causes
 from failover.status.incidents import fold_incidents
 
 
@@ -113,3 +115,46 @@ def test_harmless_incidents_do_not_push_out_an_outage() -> None:
         history.at(start + 1)
         history.at(start + 99)
     assert [bool(one["failed_from"]) for one in history.rows] == [True] + [False] * 5
+
+
+API = replace(cause(NORTH.key, "shop", code="control-plane-down", severity=Severity.WARN), summary="API down")
+
+
+def record(history: History) -> list[tuple[str, str, str | None]]:
+    return [(one["summary"], one["since"], one["until"]) for one in distinct_causes(history.rows[0])]
+
+
+def test_a_blip_lends_nothing_to_the_later_loss_of_its_region() -> None:
+    history = History()
+    history.at(0, SHOP)
+    history.at(10, SHOP, replace(API, since=time_of(10)))
+    history.at(11, SHOP)
+    history.at(70, SHOP, NORTH)
+    assert record(history)[1:] == [(NORTH.summary, time_of(70), None)]
+
+
+@pytest.mark.parametrize("until", [60, 120])
+def test_an_older_fault_that_blocks_the_move_stays_beside_a_later_loss(until: int) -> None:
+    history = History()
+    history.at(5, replace(API, since=time_of(0)), replace(SHOP, blocked_by=API.key))
+    if until < 120:
+        history.at(until, SHOP)
+    history.at(120, SHOP, NORTH)
+    assert record(history)[1:] == [
+        ("API down", time_of(0), time_of(until)),
+        (NORTH.summary, time_of(120), None),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("code", "cluster", "count"),
+    [("degraded", "north-1", 1), ("degraded", "west-1", 2), ("loss", "north-1", 2)],
+)
+def test_errors_in_one_cluster_are_one_cause_while_its_verdict_wavers(
+    code: str, cluster: str, count: int
+) -> None:
+    history, errors = History(), replace(SHOP, clusters=(cluster,))
+    history.at(0, errors)
+    history.at(20, replace(cause(NORTH.key, "shop", code=code), clusters=("north-1",)))
+    history.at(40, errors)
+    assert (len(record(history)), record(history)[0][1:]) == (count, (time_of(0), None))

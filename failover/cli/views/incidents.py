@@ -8,6 +8,7 @@ from failover.cli.views.report import write_objectives
 from failover.dashboard import incident_wording as wording
 from failover.dashboard.incident_report import IncidentReport, failing_s
 from failover.execution.drills.report import ObjectiveResult
+from failover.status.incident_causes import distinct_causes
 from failover.status.incident_rows import IncidentRow
 
 
@@ -18,7 +19,7 @@ def write_incidents(rows: Sequence[IncidentRow], now: str, *, wide: bool) -> Non
             wording.dated(one["began_at"]),
             "ended" if one["ended_at"] else "open",
             "" if (seconds := failing_s(one, now)) is None else f"about {wording.duration(seconds)}",
-            "; ".join(cause["summary"] for cause in one["causes"]),
+            "; ".join(cause["summary"] for cause in distinct_causes(one)),
         ]
         for one in rows
     ]

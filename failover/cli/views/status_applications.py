@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from itertools import compress
 from typing import NamedTuple
 
 from failover.cli import render
@@ -91,8 +92,16 @@ def application_lines(
     uncut = render.table_lines([*first, *clusters], rows, to=render.Screen())
     if max(map(len, uncut)) <= (screen.columns or PIPE_COLUMNS):
         return render.table_lines([*first, *clusters], rows, to=replace(screen, columns=None)), listed
-    rows, listed = rows_of([(_places_summary(found, screen),) for found in places])
-    return render.table_lines([*first, "CLUSTERS"], rows, optional=["READY"], to=screen), listed
+    headings = [*first, "CLUSTERS"]
+    for states_max in range(max(1, *(len(set(found.values())) for found in places)), 0, -1):
+        rows, listed = rows_of([(_places_summary(found, screen, states_max),) for found in places])
+        for dropped in ("", "READY"):
+            kept = [name != dropped for name in headings]
+            top, *body = (list(compress(row, kept)) for row in (headings, *rows))
+            width = max(map(len, render.table_lines(top, body, to=render.Screen())))
+            if width <= (screen.columns or width):
+                return render.table_lines(top, body, to=screen), listed
+    return render.table_lines(headings, rows, optional=["READY"], to=screen), listed
 
 
 def _look(
@@ -175,7 +184,7 @@ def _place_word(place: PlaceRow, *, down: bool, moved: str, dns_known: bool) -> 
     return "ready" if place["ready"] else "not ready" if place["wanted"] else ""
 
 
-def _places_summary(places: Mapping[str, str], screen: render.Screen) -> str:
+def _places_summary(places: Mapping[str, str], screen: render.Screen, states_max: int) -> str:
     """Names the clusters with trouble, `DOWN, in DNS: north-1 +2`, or else counts them all, `97 in DNS`."""
     groups: dict[str, list[str]] = {}
     for name, word in places.items():
@@ -185,5 +194,6 @@ def _places_summary(places: Mapping[str, str], screen: render.Screen) -> str:
     )
     if not troubles:
         return "; ".join(f"{len(names)} {word}" for word, names in groups.items() if word)
-    text = "; ".join(f"{word}: {_names(groups[word], screen)}" for word in troubles)
+    text = "; ".join(f"{word}: {_names(groups[word], screen)}" for word in troubles[:states_max])
+    text += "; …" if troubles[states_max:] else ""
     return Coloured(text, troubles[0].colour)

@@ -21,6 +21,7 @@ from failover.paging.alerts import active_alerts
 from failover.paging.incident_pages import ended_pages
 from failover.paging.outbox import (
     advance,
+    is_news_to_nobody,
     keys_to_resolve,
     matches_filters,
     record_cleared_alerts,
@@ -30,6 +31,7 @@ from failover.paging.without_leader import alerts_without_leader
 from failover.status.causes import IncidentCause
 from failover.status.condition import Condition
 from failover.status.document import NotifierRow, Status
+from failover.status.of_databases import NO_WRITER
 from failover.supervision import cancel_and_wait, start_task
 
 RELEARN_S = 90.0
@@ -47,6 +49,16 @@ CONDITIONS_MAX_AGE_S = 30.0
 CONNECTIVITY_EVERY_S = 3.0
 RECONNECT_S = 30.0
 """After the network has returned, a controller learns of the leader within this time."""
+
+
+def _is_known_early(status: Status, alert: PagingAlert) -> bool:
+    """Whether a new leader can already tell that the alert's condition is gone."""
+    if alert.code == NO_WRITER:
+        return any(
+            one["name"] == alert.subject and one["writes"] and not one.get("writes_stopped_at")
+            for one in status.get("databases", ())
+        )
+    return alert.code in KNOWN_AT_ONCE or (alert.code == INCIDENT and not status["warm_up"])
 
 
 class Isolation:
@@ -191,6 +203,7 @@ class Dispatcher:
             for one in alerts
             if one.key not in opened and one.begins_after_s is not None
             if one.incident or any(matches_filters(notifier, one) for notifier in policy.notifiers)
+            if not is_news_to_nobody(outbox, policy.notifiers, one)
         }
         self._warmed_up_at = now.mono if status["warm_up"] else self._warmed_up_at
         sure = not status["warm_up"] and now.mono - self._speaks_since >= RELEARN_S
@@ -198,7 +211,7 @@ class Dispatcher:
             key
             for key, one in opened.items()
             if acting and key not in self._holding
-            if sure or one.code in KNOWN_AT_ONCE or (one.code == INCIDENT and not status["warm_up"])
+            if sure or _is_known_early(status, one)
         }
         over = ended_pages(status, opened.values()) & gone
         outbox = record_cleared_alerts(outbox, self._holding, gone, now.wall) if acting else outbox

@@ -88,6 +88,7 @@ class ConditionWatch:
         if refused := self._try_offers(status, found):
             status["refused_commands"] = {command: str(why) for command, why in refused.items()}
             status["refusing_rules"] = {command: why.code for command, why in refused.items()}
+            status["needed_overrides"] = {command: list(why.to_override) for command, why in refused.items()}
             found = conditions_of(status, began.wall.timestamp())
         causes = causes_of(status, found)
         self.incidents.advance(status, causes)
