@@ -530,7 +530,7 @@ class Status(TypedDict):
     notices: NotRequired[list[Notice]]
     refusals: list[RefusalRow]
     needed_overrides: NotRequired[dict[str, list[str]]]
-    """For each of `refused_commands`, the rules to override against that refusal; none if it is firm."""
+    """For each of `refused_commands`, the overrides with which it would be accepted, if any."""
     refusing_rules: NotRequired[dict[str, str]]
     """For each of `refused_commands`, the rule that refuses it, or ""."""
     refused_commands: NotRequired[dict[str, str]]

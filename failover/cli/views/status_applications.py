@@ -71,7 +71,8 @@ def application_lines(
     first = ["APPLICATION", "STATE" if is_current(status) else "WAS", "READY", *["CAUSE"] * bool(causes)]
     unwritable = unable_to_write(status)
 
-    def rows_of(cells: Sequence[tuple[str, ...]]) -> tuple[list[list[str]], int]:
+    def rows_of(cells: Sequence[tuple[str, ...]], shown: int | None = None) -> tuple[list[list[str]], int]:
+        """Cells after the first `shown` only keep unlike applications apart."""
         looks = [
             (_look(one, causes, own, unwritable), one) for one, own in zip(applications, cells, strict=True)
         ]
@@ -82,7 +83,7 @@ def application_lines(
                 service_word(look.state),
                 _ready(group),
                 *[look.causes] * bool(causes),
-                *look.cells,
+                *look.cells[:shown],
             ]
             for look, group in groups
         ]
@@ -94,7 +95,13 @@ def application_lines(
         return render.table_lines([*first, *clusters], rows, to=replace(screen, columns=None)), listed
     headings = [*first, "CLUSTERS"]
     for states_max in range(max(1, *(len(set(found.values())) for found in places)), 0, -1):
-        rows, listed = rows_of([(_places_summary(found, screen, states_max),) for found in places])
+        rows, listed = rows_of(
+            [
+                (_places_summary(one, screen, states_max), _places_summary(one, screen, len(one)))
+                for one in places
+            ],
+            1,
+        )
         for dropped in ("", "READY"):
             kept = [name != dropped for name in headings]
             top, *body = (list(compress(row, kept)) for row in (headings, *rows))

@@ -1,8 +1,11 @@
 """Has the leader try the commands that its status offers, so that no screen or page presents a refused one as runnable (I64)."""
 
 from collections.abc import Iterable
+from dataclasses import replace
+from typing import Any
 
 from failover.controller.decisions.offered_commands import dry_run, request_of_command
+from failover.controller.decisions.override_hints import ROUNDS_MAX
 from failover.controller.state.context import Context
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
@@ -66,7 +69,20 @@ class OfferChecks:
         if not message or message.get("kind") in NEED_LIVE_OBJECTS:
             return None
         try:
-            return next(iter(dry_run(self._context, message)), None)
+            refusals = dry_run(self._context, message)
+            rules = self._overrides_against(refusals, message)
+            return replace(refusals[0], overridable=bool(rules), causes=rules) if refusals else None
         except Exception as error:  # a defect of the planner must not stop the status and its pages
             self._context.report_defect(error)
             return None
+
+    def _overrides_against(self, refusals: list[Refusal], message: dict[str, Any]) -> tuple[str, ...]:
+        """The further overrides with which the command is accepted, if any. One override can reveal another refusal."""
+        rules: tuple[str, ...] = ()
+        for _ in range(ROUNDS_MAX if "overrides" in message else 0):
+            more = dict.fromkeys(code for one in refusals for code in one.to_override if code not in rules)
+            if not more:
+                break
+            rules += tuple(more)
+            refusals = dry_run(self._context, message | {"overrides": [*message["overrides"], *rules]})
+        return () if refusals else rules
