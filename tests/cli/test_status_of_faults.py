@@ -163,3 +163,10 @@ def test_the_table_cuts_no_state_or_cluster_name(columns: int) -> None:
     status = fail(south_lost(), "ledger", "west-1")
     (row,) = (one for one in screen(status, columns=columns) if one.startswith("ledger "))
     assert row.endswith("DOWN, in DNS: south-1; …")
+
+
+def test_the_table_shortens_a_state_before_it_leaves_a_cluster_out() -> None:
+    status = fail(south_lost(moved=True), "ledger", "west-1")
+    move = {"applications": ["ledger"], "clusters": ["south-1"], "domain": "region/south"}
+    status["moves"] = [move | {"run_kind": "steering", "since": status["at"], "had_failed": True}]
+    assert "FAILS, in DNS: west-1; DOWN: south-1\n" in text(status)

@@ -94,11 +94,13 @@ def application_lines(
     if max(map(len, uncut)) <= (screen.columns or PIPE_COLUMNS):
         return render.table_lines([*first, *clusters], rows, to=replace(screen, columns=None)), listed
     headings = [*first, "CLUSTERS"]
-    for states_max in range(max(1, *(len(set(found.values())) for found in places)), 0, -1):
+    brief = [_place_words(status, one, brief=True) for one in applications]
+    states = max(len(set(found.values())) for found in places)
+    for words, states_max in ((places, states), *((brief, count) for count in range(states, 0, -1))):
         rows, listed = rows_of(
             [
                 (_places_summary(one, screen, states_max), _places_summary(one, screen, len(one)))
-                for one in places
+                for one in words
             ],
             1,
         )
@@ -157,7 +159,7 @@ def _ready(group: Sequence[ApplicationRow]) -> str:
     return f"{sum(one['ready'] for one in group)}/{sum(one['wanted'] for one in group)}{unknown}"
 
 
-def _place_words(status: Status, item: ApplicationRow) -> dict[str, str]:
+def _place_words(status: Status, item: ApplicationRow, *, brief: bool = False) -> dict[str, str]:
     """By cluster, the application's state there and whether DNS sends clients there: `DOWN, in DNS`."""
     down = {one["name"] for one in status["clusters"] if one["verdict"] in NOT_SERVING}
     moved = {
@@ -169,13 +171,18 @@ def _place_words(status: Status, item: ApplicationRow) -> dict[str, str]:
     known = all(one["known"] for one in item["records"])
     return {
         one["cluster"]: _place_word(
-            one, down=one["cluster"] in down, moved=moved.get(one["cluster"], ""), dns_known=known
+            one,
+            down=one["cluster"] in down,
+            moved=moved.get(one["cluster"], ""),
+            dns_known=known,
+            brief=brief,
         )
         for one in item["clusters"]
     }
 
 
-def _place_word(place: PlaceRow, *, down: bool, moved: str, dns_known: bool) -> str:
+def _place_word(place: PlaceRow, *, down: bool, moved: str, dns_known: bool, brief: bool) -> str:
+    """`brief` leaves out how clients have left a cluster that is down."""
     fault = "DOWN" if down else "FAILS" if service_of(place) == ServiceState.FAILING else ""
     suspension = place["suspension"]["state"] if "suspension" in place else ""
     if place.get("published") or not (dns_known or moved):
@@ -184,6 +191,7 @@ def _place_word(place: PlaceRow, *, down: bool, moved: str, dns_known: bool) -> 
             return Coloured(f"{fault}, {dns}", Colour.RED)
         return Coloured(suspension, Colour.YELLOW) if suspension == SuspensionState.RETURNING else dns
     away = moved or (suspension if suspension == SuspensionState.SUSPENDED else "")
+    away = "" if brief and down else away
     if away or fault:
         return Coloured(f"{fault}, {away}" if down and away else away or fault, Colour.YELLOW)
     if place["ready"] is None:
