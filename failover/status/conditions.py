@@ -101,7 +101,9 @@ def _downgrade_redundant(status: Status, merged: Mapping[tuple[str, str], Condit
             yield replace(one, severity=Severity.WARN, commands=())
         elif one.code == "clients-fail" and waits_for_resolvers(status, one.subject):
             yield replace(one, severity=Severity.WARN, rank=Rank.FAILING)
-        elif one.code == "frozen" and _is_all_clear(status):
+        elif (one.code == "frozen" and _is_all_clear(status)) or (
+            one.code == "zone-unreadable" and of_controllers.standby_can_change_dns(status)
+        ):
             yield replace(one, severity=Severity.WARN)
         else:
             yield replace(one, shown=Shown.NOTE, rank=Rank.DIFFERENCE) if key in gone else one

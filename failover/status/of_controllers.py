@@ -69,6 +69,16 @@ def standby_problems(status: Status) -> Iterator[str]:
             yield f"{who} has not finished checking whether it could take over as leader"
 
 
+def standby_can_change_dns(status: Status) -> bool:
+    """Whether a standby controller can use every zone. A leader that cannot hands over to it, without a person."""
+    return any(
+        one["state"] == "stands by"
+        and one.get("checked")
+        and all(lack["kind"] != ZONE for lack in one.get("lacks", ()))
+        for one in status.get("controllers", ())
+    )
+
+
 def _target(lack: LackRow) -> tuple[str, str]:
     return (lack["kind"], lack["name"])
 

@@ -54,6 +54,12 @@ def test_clients_move_only_while_that_helps(name: str, regions: list[int]) -> No
     assert score_of(shape, result.lost).verdict == "ok"
 
 
+def test_a_zone_that_only_the_leader_cannot_read_pages_nobody() -> None:
+    result = run_virtual(play(read_shape(*FOLDER.glob("03*"), played=2), Options()))
+    assert result.moved_at is not None
+    assert result.pager == []
+
+
 def test_an_outage_without_controllers_misses_the_aim(tmp_path: Path) -> None:
     (path := tmp_path / "own.yaml").write_text("faults: [{kind: slow, in: [west]}, {kind: controller-dead}]")
     assert main([str(path), "--played", "1", "--minutes", "10"]) == 1
