@@ -228,7 +228,9 @@ class IncidentPager:
         others = [one for one in self._sent if one is not page]
         if _is_decision(page.code):
             return page.code not in DECISION_CODES and not others and self._row["failed_from"] is not None
-        if (self._row["hurts"] and _part(page) is not CausePart.ZONE) or any(
+        # A repaired zone hurts until its changes are made and cached, unless they now wait for a database's page.
+        handed_over = _part(page) is CausePart.ZONE and CausePart.DATABASE in map(_part, others)
+        if (self._row["hurts"] and not handed_over) or any(
             _is_about(page, one)
             for one in self._causes
             if one.severity is Severity.PAGE or one.lead.kind.part in REQUESTS_FAIL
