@@ -163,7 +163,7 @@ def test_a_database_loses_its_writer(browser: Browser, tmp_path: Path) -> None:
         shop.open()
         north, south = (page.locator(f"#database-orders-{name}-1") for name in ("north", "south"))
         expect(north).to_contain_text("writer")
-        expect(south).to_contain_text(re.compile(r"copy.*\d\d:\d\d:\d\d", re.S))
+        expect(south).to_contain_text(re.compile(r"standby.*\d\d:\d\d:\d\d", re.S))
         switch(shop.lab, "region", "north", on=True)
         expect(
             page.locator(".command", has_text="failover database promote orders --to south-1")
