@@ -1,6 +1,7 @@
 """Stores of earlier releases with an open evacuation and an open drain, one with a preparation too: both moves fail back."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,9 @@ def test_both_moves_fail_back_in_any_order(release: str, order: tuple[str, str])
         for name, wanted in recorded["world"]["replicas"].items():
             fleet.clusters[name].set_replicas(WEB, wanted, "failover-e1")
             fleet.clusters[name].copies[CopyKey.BASELINES] = ""  # the earlier release wrote no copy
+        zone, addresses = fleet.zones["example-test"], tuple(recorded["world"]["addresses"])
+        (held,) = zone.current.record_sets.values()
+        zone.set_records(replace(held, values=addresses))
         assert world_of(fleet) == recorded["world"]
         fleet.disk.documents = {key: tuple(value) for key, value in recorded["documents"].items()}
         fleet.disk.journal = [from_plain(JournalEntry, entry) for entry in recorded["journal"]]
