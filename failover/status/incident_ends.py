@@ -5,7 +5,6 @@ from typing import NamedTuple
 
 from failover.model.observation import Signal
 from failover.model.service import ServiceState
-from failover.model.verdict import Vote
 from failover.status.causes import IncidentCause
 from failover.status.condition import Severity
 from failover.status.document import ApplicationRow, FailureRow, Status
@@ -95,11 +94,9 @@ def _is_rare(hurt: ClientFailure) -> bool:
 def _awaits_verdict(row: IncidentRow, status: Status) -> bool:
     """Whether a region answers again, while a vantage still counts the successes for its vote. A silent one delays nothing."""
     return any(
-        vote["vote"] == Vote.UNKNOWN
-        and vote["successes"]
-        and seconds_of(status["at"]) - seconds_of(vote["seen_at"]) < CALM_MIN_S
+        vote.get("rising")
         for cluster in status["clusters"]
-        if cluster.get("reached") and cluster["region"] in row["regions"]
+        if cluster["verdict"] == "UNKNOWN" and cluster["region"] in row["regions"]
         if seconds_of(status["at"]) - seconds_of(cluster["since"]) < CALM_MAX_S
         for signal in cluster["signals"]
         if signal["signal"] == Signal.DATA_PLANE

@@ -112,9 +112,14 @@ def north(fleet: FakeFleet) -> str:
     return verdict_shown(fleet.controller.status()["clusters"][0])
 
 
-@pytest.mark.parametrize("stable_s", [30.0, 120.0])
-def test_an_incident_is_resolved_once_the_region_has_been_healthy_for_stable(stable_s: float) -> None:
-    """The 25 s in which the vantages collect their successes, and `status` says SERVING, do not count."""
+@pytest.mark.parametrize(("stable_s", "quiet_s"), [(30.0, 60.0), (120.0, 120.0)])
+def test_an_incident_is_resolved_once_the_region_has_been_healthy_for_stable(
+    stable_s: float, quiet_s: float
+) -> None:
+    """The 25 s in which the vantages collect their successes, and `status` says SERVING, do not count.
+
+    After clients have failed, the wait is at least a minute.
+    """
 
     async def story() -> None:
         fleet = await three_vantages(Timing(stable_s=stable_s))
@@ -123,8 +128,8 @@ def test_an_incident_is_resolved_once_the_region_has_been_healthy_for_stable(sta
         await fleet.until(lambda: north(fleet) == "SERVING", seconds=30, step=1)
         await fleet.until(lambda: north(fleet) == "HEALTHY", seconds=60, step=1)
         # In virtual time the conditions are evaluated every 15 s, which can delay both ends of the wait.
-        waited_s = await fleet.until(lambda: not fleet.receivers.open, seconds=stable_s + 30, step=1)
-        assert waited_s >= stable_s - 1
+        waited_s = await fleet.until(lambda: not fleet.receivers.open, seconds=quiet_s + 30, step=1)
+        assert waited_s >= quiet_s - 1
         assert offered(fleet)[0] == [FAILBACK]
         await fleet.stop()
 
