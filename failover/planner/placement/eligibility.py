@@ -67,8 +67,16 @@ def _degraded_while_away(fleet: FleetView, application: Application) -> dict[Clu
         for name in application.clusters
         if (verdict := fleet.verdicts.get(name)) and fleet.carries(name)
         if verdict.kind is VerdictKind.DEGRADED or verdict.missed_percent > limit
-        if presence_in(fleet, application, name) is Presence.AWAY
+        if presence_in(fleet, application, name) is Presence.AWAY and _is_as_drained(fleet, application, name)
     }
+
+
+def _is_as_drained(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    """False once a failback has started every workload there again, after which the application's own checks count."""
+    if any(one.plan.keep_running and cluster in one.plan.sources for one in fleet.snapshot.displacements):
+        return True
+    states = (fleet.state(cluster, one.ref) for one in application.workloads)
+    return any(one.wanted <= int((cluster, one.ref) in fleet.keep_one) for one in states if one)
 
 
 def failing_while_away(fleet: FleetView, application: Application) -> set[ClusterName]:
