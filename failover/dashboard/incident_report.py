@@ -237,7 +237,7 @@ def _journal_events(entries: Sequence[JournalEntry], runs: Sequence[Run]) -> Ite
 
 
 def _still_open(row: IncidentRow, status: Status, runs: Sequence[Run]) -> Iterator[OpenMatter]:
-    """What the incident has left behind. Anything that began after its end belongs to another."""
+    """The open tasks from the incident. Anything that began after its end belongs to another."""
 
     def is_own(since: str | None) -> bool:
         return seconds_of(row["began_at"]) <= seconds_of(since) <= seconds_of(row["ended_at"] or since)

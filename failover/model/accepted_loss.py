@@ -1,4 +1,4 @@
-"""What a person accepts with `database promote --accept-loss`, and whether a later plan stays within it.
+"""The loss accepted with `database promote --accept-loss`, and whether a later plan stays within it.
 
 A plan's hash cannot tell: it covers verdicts and replica counts, which change during an outage, and not the recovery point.
 """

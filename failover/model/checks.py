@@ -103,7 +103,7 @@ class CheckFinding:
     cause: FailureCause | None = None
     """An unverified finding has a cause if the last requests failed."""
     error: str = ""
-    """What the last failed request got, such as `HTTP 503`."""
+    """The error of the last failed request, such as `HTTP 503`."""
     share: float | None = None
     """The share of requests that fail, from 0 to 1."""
     source: FindingSource | None = None

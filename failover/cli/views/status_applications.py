@@ -27,7 +27,7 @@ URGENCY = {Colour.RED: 0, Colour.YELLOW: 1}
 
 
 class _ApplicationLook(NamedTuple):
-    """What applications share if their rows are alike. `cells`: one for each cluster, or one for all."""
+    """The values by which equal rows are folded. `cells`: one for each cluster, or one for all."""
 
     state: str
     causes: str

@@ -175,7 +175,7 @@ def _cause_texts(status: Status, cause: IncidentCause) -> tuple[str, str]:
 def activity_entries(
     status: Status, conditions: Sequence[Condition], user: User | None
 ) -> Iterator[ScreenEntry]:
-    """What is no fault, but is under way or left to do: runs, drills, failbacks, cordons."""
+    """Notes on work that is under way or left to do: runs, drills, failbacks, cordons."""
     for one in sorted(conditions, key=lambda one: one.rank):
         prominent = one.rank is not Rank.NONE or one.shown is Shown.TASK or one.code == "no-names"
         if not (prominent and one.severity is Severity.INFO) and one.code != "run-stopped":
@@ -207,7 +207,7 @@ def _offering(status: Status, entry: ScreenEntry, command: str, user: User | Non
 
 
 def _run_waits(status: Status, conditions: Sequence[Condition]) -> tuple[str, ...]:
-    """What the runs of these conditions wait for. A run lists every application, of which the first stands for all."""
+    """The reasons why these conditions' runs wait. A run lists every application, of which the first stands for all."""
     subjects = {one.subject for one in conditions}
     return tuple(
         _stopped(join_abbreviated(run["waits_for"].split("; "), 1))

@@ -105,7 +105,7 @@ def expected_outcome(plan: Plan, refusals: tuple[Refusal, ...], request: api.Sai
 
 
 def loss_to_accept(plan: Plan, request: api.Planning) -> api.Data:
-    """What the client of a promotion sends back with `start`."""
+    """The accepted loss, which a client sends back with `start`."""
     promotes = request.accept_loss and request.kind == RunKind.SWITCH
     return {"accepted_loss": to_plain(database_moves(plan))} if promotes else {}
 

@@ -117,7 +117,7 @@ class RunOutcome:
 
     @property
     def sentences(self) -> tuple[str, ...]:
-        """What is missing, each thing once: steps that failed for one reason share their sentence."""
+        """The missing changes, each once: steps that failed for one reason share their sentence."""
         return tuple(dict.fromkeys(one.sentence for one in self.missing))
 
 
