@@ -244,6 +244,23 @@ async def test_two_at_once_report_no_failure_and_leave_nothing(world: World, ste
     assert (await selftest(fleet(world.zone), ZONE))["left_over"] == 0
 
 
+async def test_another_selftest_is_named_before_it_has_created_its_records(
+    aws: Route53World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    second, change = ScratchZone(fleet(aws.zone), aws.zone), ScratchZone.change
+
+    async def change_after_removal(*arguments: Any, **options: Any) -> None:
+        await second.remove(of_others=True)
+        await change(*arguments, **options)
+
+    def begin_second() -> None:
+        monkeypatch.setattr(ScratchZone, "change", change_after_removal)
+
+    rows = await tried(aws.zone, tell=at_step("sending a stale fence", begin_second))
+    await second.close()
+    assert "another selftest has removed them" in rows[STALE_FENCE]["detail"]
+
+
 @pytest.mark.parametrize(
     ("application", "name"),
     [

@@ -44,6 +44,10 @@ class SelftestSuperseded(FencedOff):
     """Another selftest has begun. The newer one takes the scratch names, because it cannot tell an older one from a crash."""
 
 
+class ScratchRecordsGone(Conflict):
+    """The scratch records do not exist. A newer selftest removes them before it creates its own."""
+
+
 async def _retry_if_throttled(request: Callable[[], Awaitable[T]]) -> T:
     """Repeat a request that the provider throttled, and so did not apply. The adapter's rate limiter provides the delay."""
     for _ in range(THROTTLED_MAX):
@@ -130,7 +134,7 @@ class ScratchZone:
                 "another selftest has taken over the temporary test records; run one at a time"
             )
         if fence is None or len(found) < len(keys):
-            raise Conflict(
+            raise ScratchRecordsGone(
                 "the temporary test records are gone: another selftest has removed them, or the provider has lost them"
             )
         return found, fence

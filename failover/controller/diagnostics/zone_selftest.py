@@ -15,7 +15,12 @@ from enum import StrEnum
 from functools import partial
 from typing import Any
 
-from failover.controller.diagnostics.scratch_zone import ADDRESSES, ScratchZone, SelftestSuperseded
+from failover.controller.diagnostics.scratch_zone import (
+    ADDRESSES,
+    ScratchRecordsGone,
+    ScratchZone,
+    SelftestSuperseded,
+)
 from failover.controller.diagnostics.switch_checks import selftest_switch
 from failover.controller.diagnostics.zone_checks import chosen_zones
 from failover.dnszones.http.rereading import RereadingZone
@@ -205,6 +210,8 @@ class _Selftest:
                 await self._scratch.read([], self._scratch.other)
             except SelftestSuperseded as error:
                 return str(error)
+            except ScratchRecordsGone as error:
+                return str(error) if self._created else ""
         return ""
 
     async def _find_failing_check(self, policy: Policy) -> None:
