@@ -451,6 +451,25 @@ def test_a_fencing_that_failed_stops_paging_once_the_old_writer_is_stopped() -> 
     play(story, database_policy(**UNFENCED))
 
 
+def test_a_saved_plan_is_refused_if_it_showed_a_later_recovery_point() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await fleet.controller.command({**PERSON, "verb": "pause", "reason": "by hand"})
+        fleet.kill(NORTH)
+        await fleet.clock.sleep(150)
+        saved = await fleet.ask("plan", "evacuation", "region/north")
+        apply = {**PERSON, "verb": "apply", "plan": saved["plan"], "hash": saved["hash"]}
+        (move,) = (one["database"] for one in saved["plan"]["applications"] if one.get("database"))
+        actual, move["safe_until"] = move["safe_until"], fleet.clock.now().wall.isoformat()
+        with pytest.raises(Refused, match="more-loss"):
+            await fleet.controller.command(apply)
+        assert actions(fleet) == []
+        move["safe_until"] = actual
+        await fleet.finish((await fleet.controller.command(apply))["run"])
+        assert fleet.orders.writers() == [SOUTH]
+
+    play(story, database_policy(**UNFENCED))
+
+
 def test_an_approval_is_refused_once_the_shown_recovery_point_is_lost() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.kill(NORTH)
