@@ -12,7 +12,7 @@ from failover.lab.simulation.player import Result, play
 from failover.lab.simulation.saved_seed import read_saved_seed
 from failover.lab.simulation.scenario_file import Script
 from failover.lab.simulation.scenario_player import simulate_scenario
-from tests.simulation.mutants.catalog import ADAPTIVE_MUTANTS, MUTANTS, hunt, play_for
+from tests.simulation.mutants.catalog import ADAPTIVE_MUTANTS, MUTANTS, hunt, play_for, seeds_for
 
 CAUGHT = (
     ("unknown-is-down", "I1", 1),
@@ -268,7 +268,7 @@ def test_both_halves_of_an_invariant_bite(name: str, invariant: str, words: str,
     with mutant.alive():
         assert any(
             item.invariant == invariant and words in item.sentence
-            for seed in range(first, first + PATIENCE)
+            for seed in seeds_for(mutant, first, PATIENCE)
             for item in play_for(mutant, seed).violations
         )
 
@@ -279,7 +279,7 @@ def test_a_rule_of_the_judge_bites_in_a_played_fleet(name: str, rule: str, first
     with mutant.alive():
         assert any(
             item.check == rule
-            for seed in range(first, first + PATIENCE)
+            for seed in seeds_for(mutant, first, PATIENCE)
             for item in play_for(mutant, seed).violations
         )
 

@@ -229,10 +229,16 @@ def play_for(mutant: Mutant, seed: int, until: Collection[str] = ()) -> Result:
     return play(seed, schedule_of(seed, only=mutant.faults), shape=SHAPES[shape_of(seed).name], until=until)
 
 
+def seeds_for(mutant: Mutant, first: int, count: int) -> list[int]:
+    """Those of the next `count` seeds that can show the mutant. Only a fleet with notifiers shows a wrong page."""
+    about_pages = mutant.caught_by == ("I45",)
+    return [seed for seed in range(first, first + count) if not about_pages or shape_of(seed).notifies]
+
+
 def hunt(mutant: Mutant, *, first: int = 1, seeds: int = 500, by: str = "") -> Catch:
     """Play seeds with the mutant until an oracle catches it. `by`: accept this invariant only."""
     first = max(first, DATABASE_SEEDS.start) if mutant.database else max(first, mutant.first)
-    for seed in range(first, first + seeds):
+    for seed in seeds_for(mutant, first, seeds):
         with mutant.alive():
             result = play_for(mutant, seed, until=(by,) if by else ())
         for found in result.violations:
