@@ -157,7 +157,13 @@ class IncidentPager:
     def _has_spread(self, cause: IncidentCause, related: Sequence[PagingAlert]) -> bool:
         """Whether the fault has reached another region. A page about several regions has already said that it spreads."""
         lost = {one.key for one in self._paging if self._is_lost(one)}
-        if any(_part(one) is CausePart.RESPONSE and one.cause not in lost for one in related):
+        short = any(one.kind.part is CausePart.REPLICAS for one in cause.conditions)
+        if any(
+            _part(one) is CausePart.RESPONSE
+            or (short and one.code == INCIDENT and not one.left_to_automation)
+            for one in related
+            if one.cause not in lost
+        ):
             return False  # the overload after an incomplete failover outlasts the loss
         return all(len(one.regions) == 1 for one in related) and not _regions(related).issuperset(
             cause.regions
