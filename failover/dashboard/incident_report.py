@@ -1,10 +1,11 @@
 """Builds an incident's report from its status row, its traffic history and the journal. Pure."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 
+from failover.execution.drills.report import ObjectiveResult
 from failover.execution.runs.fold import AUTOMATION, fold
 from failover.execution.runs.outcome import changes_made, outcome_of
 from failover.execution.runs.story import RunStory, run_name
@@ -157,6 +158,20 @@ def failing_s(row: IncidentRow, now: str) -> float | None:
     if row["failed_from"] is None:
         return None
     return round(max(0.0, seconds_of(row["failed_until"] or now) - seconds_of(row["failed_from"])), 1)
+
+
+def with_estimated_miss(objective: ObjectiveResult, report: IncidentReport) -> ObjectiveResult:
+    """A failover measures only its own recovery. The `rto` is missed if clients failed for longer, as through a second fault.
+
+    An estimate never shows that an objective was met, and a span with relapses includes times of service.
+    """
+    if objective.objective != "rto" or objective.kept is not None or report.relapses:
+        return objective
+    spans = (one.estimated_failing_s for one in report.applications if one.application == objective.subject)
+    if objective.promised_s is None or (seconds := next(spans, 0.0)) <= objective.promised_s:
+        return objective
+    note = "estimated from the incident's first failed request to its latest"
+    return replace(objective, total_s=seconds, kept=False, at_most=False, note=note)
 
 
 def _harms(row: IncidentRow, history: TrafficHistory, now: str) -> tuple[ApplicationHarm, ...]:

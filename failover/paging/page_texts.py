@@ -23,7 +23,11 @@ def worded(
     causes: Sequence[IncidentCause],
 ) -> PagingAlert:
     """Return the page with the present facts of its `cause`, which is one of the incident's `causes`."""
-    others = [one for one in causes if one is not cause and one.severity is Severity.PAGE]
+    others = [
+        one
+        for one in causes
+        if one is not cause and (one.severity is Severity.PAGE or one.lead.code == "clients-fail")
+    ]
     hurt, evidence = who_is_hurt(incident), list(_evidence(status, cause, page))
     details = (
         hurt,

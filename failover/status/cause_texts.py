@@ -9,8 +9,11 @@ from failover.status.condition import Condition, Rank, Severity
 from failover.status.document import ApplicationRow, FailureRow, Status
 from failover.status.kind import CausePart, PersonNeeded
 from failover.status.of_databases import NO_WRITER
+from failover.status.times import seconds_of
 
 SUMMARY_MAX, NAMED = 200, 3
+DEPLOY_SUSPECT_S = 300.0
+"""A deploy is named if requests begin to fail within this time of its end."""
 REQUESTS_FAIL = (CausePart.LOSS, CausePart.VERDICT, CausePart.CLIENTS)
 
 
@@ -148,8 +151,7 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
         doing = "Add capacity or shed load: moving more clients would make it worse."
         return CauseAdvice(doing, f"failover explain {facts.overloaded[0]}", "not-enough-room")
     if facts.everywhere and lead.runbook != "differences":
-        doing = "No failover can help: check its last release and what it depends on."
-        return CauseAdvice(doing, f"failover explain {name}", "clients-fail")
+        return _release_advice(status, name)
     if lead.kind.part in REQUESTS_FAIL:
         return _failure_advice(status, facts)
     if lead.code == "no-controller" and lead.commands and not status["leader"].get("pod"):
@@ -160,6 +162,28 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
             "Automation moves nothing while the cluster serves.", _explain(facts), lead.runbook
         )
     return CauseAdvice(lead.doing, _command(request or lead, lead, *facts.symptoms), lead.runbook)
+
+
+def _release_advice(status: Status, name: str) -> CauseAdvice:
+    """For an application that fails everywhere. A rollback is offered only if an earlier deploy is known to have succeeded."""
+    doing, command = "check its last release and what it depends on", f"failover explain {name}"
+    failures = (
+        one for row in status["applications"] if row["name"] == name for one in row.get("failures", ())
+    )
+    began = min((seconds_of(one["since"]) for one in failures), default=0.0)
+    deploys = [
+        one
+        for one in status["runs"]
+        if one["run_kind"] == "deploy" and name in one["applications"] and one["changes_done"]
+    ]
+    if deploys:
+        *earlier, last = deploys
+        opened = seconds_of(last["opened_at"])
+        if opened <= began <= seconds_of(last["closed_at"] or status["at"]) + DEPLOY_SUSPECT_S:
+            doing = f"it began {began - opened:.0f} s after {last['actor']} started a deploy"
+            if last["closed_at"] and any(one["state"] == "done" for one in earlier):
+                command = f"failover deploy {name} --previous"
+    return CauseAdvice(f"No failover can help: {doing}.", command, "clients-fail")
 
 
 def _describe_decision(status: Status, request: Condition) -> str:

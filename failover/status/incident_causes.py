@@ -5,6 +5,7 @@ from collections.abc import Collection, Sequence
 from failover.status.cause_texts import REQUESTS_FAIL
 from failover.status.causes import IncidentCause
 from failover.status.condition import Rank, Severity
+from failover.status.document import Status
 from failover.status.incident_rows import IncidentCauseRow, IncidentRow
 from failover.status.kind import CausePart
 from failover.status.times import seconds_of
@@ -17,14 +18,15 @@ RETURNS_WITHIN_S = 90.0
 
 
 def recorded_causes(
-    row: IncidentRow, causes: Sequence[IncidentCause], serious: Collection[str], at: str
+    row: IncidentRow, causes: Sequence[IncidentCause], serious: Collection[str], status: Status
 ) -> list[IncidentCauseRow]:
     """The incident's record with its present `causes`. `serious`: the keys of those that page or hurt clients."""
+    at, down = status["at"], {one["name"] for one in status["clusters"] if one["verdict"] == "DOWN"}
     listed: list[IncidentCauseRow] = [{**one, "until": one["until"] or at} for one in row["causes"]]
     latest = {one["key"]: index for index, one in enumerate(listed)}
     acute = not row["failed_from"] or (row["hurts"] and not row["moved"])
     for cause in causes:
-        new, index = _row_of(cause, at, minor=cause.key not in serious), latest.get(cause.key)
+        new, index = _row_of(cause, at, down, minor=cause.key not in serious), latest.get(cause.key)
         if index is None or _is_another_fault(row["causes"][index], new, at):
             listed.append(new)
         else:
@@ -35,7 +37,7 @@ def recorded_causes(
     return [one for one in listed if one not in past[:-PAST_CAUSES_MAX]]
 
 
-def _row_of(cause: IncidentCause, at: str, *, minor: bool) -> IncidentCauseRow:
+def _row_of(cause: IncidentCause, at: str, down: set[str], *, minor: bool) -> IncidentCauseRow:
     part = cause.lead.kind.part
     lost = part is CausePart.LOSS and cause.key.startswith("region/")
     return IncidentCauseRow(
@@ -45,6 +47,7 @@ def _row_of(cause: IncidentCause, at: str, *, minor: bool) -> IncidentCauseRow:
         until=None,
         minor=minor,
         errors_in=list(cause.clusters) if part in REQUESTS_FAIL and not (lost or minor) else [],
+        down=lost and cause.lead.rank is not Rank.MOVED and set() < set(cause.clusters) <= down,
     )
 
 
@@ -62,10 +65,14 @@ def _continued(before: IncidentCauseRow, new: IncidentCauseRow, *, telling: bool
     """A summary never just shrinks, and stays once clients are safe, so that the record names the fault rather than its aftermath."""
     minor = before.get("minor", False)
     reworded = (minor and not new["minor"]) or (telling and not before["summary"].startswith(new["summary"]))
+    was_down = before.get("down", False)
+    if was_down != new["down"]:  # a cluster passes through milder verdicts as it dies, and as it boots
+        reworded = new["down"]
     return {
         **new,
         "summary": (new if reworded else before)["summary"],
         "since": before["since"],
+        "down": was_down or new["down"],
         "minor": minor and new["minor"],
         "errors_in": sorted({*before.get("errors_in", ()), *new["errors_in"]}),
     }

@@ -17,6 +17,8 @@ class IncidentCauseRow(TypedDict):
     """It has neither paged nor hurt clients. A later fault with the same key gets its own row."""
     errors_in: NotRequired[list[str]]
     """The clusters in which it has made requests fail, without being the loss of their region."""
+    down: NotRequired[bool]
+    """The summary tells of clusters that were wholly DOWN."""
 
 
 class HurtApplicationRow(TypedDict):

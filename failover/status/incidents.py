@@ -52,7 +52,7 @@ def fold_incidents(
     for name, own in current.items():
         hurt = [one for cause in own for one in failures.get(cause.key, ())]
         hurt += (one for one in failures.get("", ()) if one.application["name"] in rows[name]["applications"])
-        row = _with_causes(_with_clients(rows[name], hurt, status), own, serious, status["at"])
+        row = _with_causes(_with_clients(rows[name], hurt, status), own, serious, status)
         rows[name] = with_end(rows[name], _with_runs(row, status), own, hurt, status)
     return _without_oldest(list(rows.values()))
 
@@ -132,12 +132,12 @@ def _earliest(*times: str | None) -> str:
 
 
 def _with_causes(
-    row: IncidentRow, causes: Sequence[IncidentCause], serious: set[str], at: str
+    row: IncidentRow, causes: Sequence[IncidentCause], serious: set[str], status: Status
 ) -> IncidentRow:
     named = (one.applications for one in causes if one.severity is Severity.PAGE)
     return {
         **row,
-        "causes": recorded_causes(row, causes, serious, at),
+        "causes": recorded_causes(row, causes, serious, status),
         "applications": sorted(set(row["applications"]).union(*named)),
     }
 

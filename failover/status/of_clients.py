@@ -30,6 +30,8 @@ ENDS_BY_ITSELF = "old-answers"
 TTL.
 """
 FAILURES_NAMED = 3
+SAME_FAULT_S = 5.0
+"""The checks of one fault begin to fail within this time."""
 OTHERS_SEEN_S = 15.0
 """A fault that is everywhere shows in one cluster first, so no drain is offered for this long."""
 
@@ -66,9 +68,22 @@ def failing_client_conditions(status: Status) -> Iterator[Condition]:
             since=min(one["since"] for one in failures),
             commands=(*_move_commands(status, application), f"failover explain {name}"),
             severity=DEFAULT if pages else Severity.WARN,
-            rank=DEFAULT if pages else Rank.FAILING,
+            rank=DEFAULT if pages or _continues_outage(application) else Rank.FAILING,
             where=f" in {clusters}" if clusters else "",
         )
+
+
+def _continues_outage(application: ApplicationRow) -> bool:
+    """Whether clients that were not moved fail beside a lost cluster, or after another failure. The end of the first fault
+    must not turn OUTAGE into WARNING.
+    """
+    starts = [seconds_of(one["since"]) for one in application["failures"] if one["cause"] != ENDS_BY_ITSELF]
+    if not starts:
+        return False
+    first = application.get("failing_since")
+    return bool(first and min(starts) - seconds_of(first) >= SAME_FAULT_S) or any(
+        not one["serves"] and one["wanted"] != 0 for one in application["clusters"]
+    )
 
 
 def _why_not_suspended(application: ApplicationRow) -> list[str]:

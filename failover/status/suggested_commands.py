@@ -73,18 +73,20 @@ class SuggestedCommand:
 
     command: str
     unless: str
+    overrides: str = ""
+    """The options to append, with which a refused command runs."""
 
     @property
     def sentence(self) -> str:
-        return f"Only {self.unless}: `{self.command}`"
+        return f"Only {self.unless}: `{self.command}{self.overrides}`"
 
 
 def suggest_commands(
     status: Status, commands: Iterable[str], now: float, user: User | None = None
 ) -> list[SuggestedCommand]:
     """Returns a suggestion for each distinct command, preceded by its prerequisite commands."""
-    found = dict(pair for command in commands for pair in _with_prerequisites(status, command, now, user))
-    return [SuggestedCommand(command, unless) for command, unless in found.items()]
+    found = (one for command in commands for one in _with_prerequisites(status, command, now, user))
+    return list({one.command: one for one in found}.values())
 
 
 def tasks_of(status: Status, conditions: Sequence[Condition], now: float, user: User | None) -> list[Task]:
@@ -126,13 +128,15 @@ def without_repeats(status: Status, conditions: Sequence[Condition]) -> list[Con
     return list(found.values())
 
 
-def _with_prerequisites(status: Status, command: str, now: float, user: User | None) -> list[tuple[str, str]]:
-    """Returns (command, what it waits for) for a command's prerequisites and then the command itself. "" means no wait."""
+def _with_prerequisites(
+    status: Status, command: str, now: float, user: User | None
+) -> list[SuggestedCommand]:
+    """Returns a command's prerequisites and then the command itself."""
     program, *words = command.split()
     count = 2 if words and words[0] in GROUPS else 1
     verb, rest = " ".join(words[:count]), words[count:]
     if program != "failover" or verb not in ROLES or "--dry-run" in rest:
-        return [(command, "")]
+        return [SuggestedCommand(command, "")]
     applications = _applications(status, verb, rest)
     waits, acks = _unmet_precondition(status, verb, rest, applications), list[str]()
     if verb == "failback" and not waits:
@@ -140,12 +144,17 @@ def _with_prerequisites(status: Status, command: str, now: float, user: User | N
             status, rest[0], now, may_ack=not _unmet_permission(status, user, "ack", (), set())
         )
     permission = _unmet_permission(status, user, verb, rest, applications)
+    overrides = ""
     if not waits and (why := status.get("refused_commands", {}).get(command)):
         waits = f"once its refusal ends ({why})"
         if not permission and (rules := status.get("needed_overrides", {}).get(command)):
-            waits += f", or with `{' '.join(f'--override {one}' for one in rules)}`"
+            waits = f"if you accept the risk ({why})"
+            overrides = "".join(f" --override {one}" for one in rules)
     unless = ", and ".join(filter(None, (waits, permission)))
-    return [*((one, "") for one in acks if not unless), (command, unless)]
+    return [
+        *(SuggestedCommand(one, "") for one in acks if not unless),
+        SuggestedCommand(command, unless, overrides),
+    ]
 
 
 def _applications(status: Status, verb: str, rest: Sequence[str]) -> set[str]:

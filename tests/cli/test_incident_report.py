@@ -13,8 +13,12 @@ from failover.cli import exit_codes
 from failover.cli.actions import history, incidents
 from failover.cli.exit_codes import Stop
 from failover.cli.render import Format
-from failover.dashboard.incident_report import incident_report, outcome_word
+from failover.dashboard.incident_report import incident_report, outcome_word, with_estimated_miss
+from failover.execution.drills import wording
+from failover.execution.drills.report import objective_results
 from failover.model.codec import to_plain
+from failover.model.drills import Recovery
+from failover.model.ids import ApplicationName
 from failover.model.journal import AbortRequested, RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Mode, TrafficOrder
@@ -200,3 +204,16 @@ def test_the_timeline_has_no_page_of_an_earlier_incident(bad_release: Any) -> No
     marks = (TrafficMark(began - 12, MarkKind.PAGE, "earlier"), TrafficMark(began + 60, MarkKind.PAGE, "own"))
     made = incident_report(row, status, TrafficHistory(marks=marks), [])
     assert [one.text for one in made.timeline if one.kind == "page"] == ["own"]
+
+
+def test_an_unmeasured_rto_is_missed_if_clients_failed_for_longer(bad_release: Any) -> None:
+    status = bad_release[0].document("status")
+    made = incident_report(status["incidents"][0], status, TrafficHistory(), [])
+    short, long = objective_results(
+        [Recovery(application=ApplicationName("shop"), rto_s=one) for one in (60, 600)], []
+    )
+    missed = with_estimated_miss(short, made)
+    assert (missed.kept, missed.total_s) == (False, made.estimated_failing_s)
+    assert wording.total(missed) != "unknown"
+    assert wording.parts(missed).startswith("estimated")
+    assert with_estimated_miss(long, made) == long

@@ -12,7 +12,7 @@ from failover.controller.decisions.offered_commands import dry_run, request_of_c
 from failover.model.policy import DataProbe, Mode, Policy
 from failover.status.table import TABLE
 from failover.status.times import seconds_of
-from tests.cli.statuses import Row, blind, leave, lose_zone
+from tests.cli.statuses import Row, at, blind, leave, lose_zone, run
 from tests.cli.test_status_screen import screen
 from tests.status.test_causes import CLUSTERS, causes, fail, served, south_lost
 from tests.support.database_fleet import NORTH, SOUTH, DatabaseFleet, database_policy, play
@@ -94,8 +94,8 @@ def test_a_refused_move_takes_one_line_and_names_the_cause_that_blocks_it(
         ]
         assert shown[2].startswith("1. Cluster north-1 has not been read")
         explain(current(fleet), "shop", Format.TABLE)
-        ((option, command),) = re.findall(r"or with `(--override .*)`:\n +(.*)", capsys.readouterr().out)
-        assert not dry_run(fleet.controller.context, request_of_command(f"{command} {option}"))
+        (command,) = re.findall(r"Only if you accept the risk .*:\n +(.*)", capsys.readouterr().out)
+        assert not dry_run(fleet.controller.context, request_of_command(command))
 
     play(story, probed_policy(Mode.RECOMMEND))
 
@@ -170,3 +170,66 @@ def test_the_table_shortens_a_state_before_it_leaves_a_cluster_out() -> None:
     move = {"applications": ["ledger"], "clusters": ["south-1"], "domain": "region/south"}
     status["moves"] = [move | {"run_kind": "steering", "since": status["at"], "had_failed": True}]
     assert "FAILS, in DNS: west-1; DOWN: south-1\n" in text(status)
+
+
+@pytest.mark.parametrize(("first", "word"), [("none", "WARNING"), ("moved", "OUTAGE"), ("ended", "OUTAGE")])
+def test_a_second_fault_continues_the_outage_before_it_pages(first: str, word: str) -> None:
+    status = fail(south_lost(moved=True) if first == "moved" else served(), "ledger", "west-1")
+    ledger = status["applications"][0]
+    ledger["failures"][0] |= {"lasting": False, "since": at(20)}
+    ledger["failing_since"] = at(40 if first == "ended" else 20)
+    assert text(status).startswith(f"{word}: Clients of ledger fail.")
+    ledger["failures"][0]["cause"] = "old-answers"
+    assert text(status).startswith("WARNING")
+
+
+def test_a_refused_drain_does_not_repeat_a_cause() -> None:
+    status = fail(served(), "ledger", "west-1")
+    status["applications"][0]["clusters"][2]["failure"]["since"] = at(1)
+    (drain,) = re.findall("failover drain .*", text(status))
+    assert "\n*" not in text(status | {"refused_commands": {drain: "no capacity"}})
+
+
+def test_missing_votes_are_one_note() -> None:
+    status = served()
+    for place in status["applications"][0]["clusters"]:
+        place |= {"verdict": "UNKNOWN", "sentence": "too few votes"}
+        status["alerts"].append(
+            {
+                "code": "unknown",
+                "subject": f"ledger@{place['cluster']}",
+                "sentence": "too few votes",
+                "page": False,
+            }
+        )
+    assert re.findall(r"\n\* +(.*)", text(status)) == ["too few votes (and 2 more like it)."]
+
+
+@pytest.mark.parametrize(
+    ("ages_s", "named", "rollback"),
+    [
+        ((900, 95), True, True),
+        ((95,), True, False),
+        ((2000, 900), False, False),
+        ((900, 95, 10), False, False),
+    ],
+)
+def test_a_failure_everywhere_names_the_deploy_just_before_it(
+    ages_s: tuple[int, ...], named: bool, rollback: bool
+) -> None:
+    status = fail(served(), "shop", *CLUSTERS)
+    for age_s in ages_s:
+        run(status, "done", kind="deploy")["runs"][-1] |= {"opened_at": at(age_s), "closed_at": at(age_s - 1)}
+    assert ("started a deploy" in text(status), "deploy shop --previous" in text(status)) == (named, rollback)
+
+
+def test_explain_offers_no_evacuation_for_a_failure_everywhere(capsys: pytest.CaptureFixture[str]) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        for cluster in CLUSTERS:
+            fleet.paths.application_errors["shop", cluster] = 1.0
+        await fleet.until(lambda: "no-target" in str(current(fleet)["refusals"]), seconds=120, step=5.0)
+        explain(current(fleet), "shop", Format.TABLE)
+        shown = capsys.readouterr().out
+        assert (shown.count("no-target:"), shown.count("failover evacuate")) == (1, 0)
+
+    play(story, probed_policy(Mode.AUTO))

@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from failover.paging.alert import alert_for_condition
+from failover.paging.page_texts import worded
 from failover.status.causes import IncidentCause
 from failover.status.condition import Condition, Severity
 from failover.status.incident_causes import distinct_causes
@@ -158,3 +160,25 @@ def test_errors_in_one_cluster_are_one_cause_while_its_verdict_wavers(
     history.at(20, replace(cause(NORTH.key, "shop", code=code), clusters=("north-1",)))
     history.at(40, errors)
     assert (len(record(history)), record(history)[0][1:]) == (count, (time_of(0), None))
+
+
+def test_a_dead_region_is_not_recorded_by_the_verdicts_on_its_way_down_and_up() -> None:
+    history = History()
+    for verdict, severity in (
+        ("DATA_PLANE_DOWN", Severity.WARN),
+        ("DOWN", Severity.WARN),
+        ("DATA_PLANE_DOWN", Severity.PAGE),
+    ):
+        loss = replace(NORTH, summary=verdict, severity=severity, clusters=("north-1",))
+        history.at(
+            0, loss, shop=failing(1.0), clusters=[{"name": "north-1", "region": "north", "verdict": verdict}]
+        )
+    assert record(history) == [("DOWN", time_of(0), None)]
+
+
+def test_a_page_names_a_second_fault_that_has_not_paged_yet() -> None:
+    history, second = History(), replace(SHOP, severity=Severity.WARN)
+    history.at(0, BLOG)
+    status: Any = {}
+    page = worded(alert_for_condition(BLOG.lead, ()), status, history.rows[0], BLOG, [BLOG, second, API])
+    assert [one for one in page.details if one.startswith("Also")] == [f"Also: {SHOP.summary}."]

@@ -6,7 +6,8 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.suggestions import no_such
 from failover.cli.views.incidents import write_incident_report, write_incidents
-from failover.dashboard.incident_report import IncidentReport, incident_report
+from failover.dashboard.incident_report import IncidentReport, incident_report, with_estimated_miss
+from failover.execution.drills.report import ObjectiveResult
 from failover.model.codec import to_plain
 from failover.model.traffic_history import TrafficHistory
 from failover.status.document import Status
@@ -33,7 +34,7 @@ def show_incidents(place: Place, limit: int, output: render.Format) -> None:
 
 def show_incident_report(place: Place, name: str | None, output: render.Format) -> None:
     made, history = _read_report(place, name)
-    objectives = objective_results_of(place, [one.id for one in made.runs])
+    objectives = _objectives(place, made)
     traffic = [
         {"application": application, "cluster": cluster, "points": [one._asdict() for one in points]}
         for (application, cluster), points in history.series.items()
@@ -46,8 +47,13 @@ def write_incident_page(place: Place, name: str | None) -> None:
     from failover.dashboard.pages import incident_page
 
     made, history = _read_report(place, name)
-    objectives = objective_results_of(place, [one.id for one in made.runs])
+    objectives = _objectives(place, made)
     write_page(incident_page(made, history, objectives), made.incident)
+
+
+def _objectives(place: Place, made: IncidentReport) -> list[ObjectiveResult]:
+    measured = objective_results_of(place, [one.id for one in made.runs])
+    return [with_estimated_miss(one, made) for one in measured]
 
 
 def _read_report(place: Place, name: str | None) -> tuple[IncidentReport, TrafficHistory]:

@@ -78,8 +78,16 @@ def explain(status: Status, name: str, output: render.Format, user: User | None 
         render.paragraph(f"! {sentence}")
     if refusals:
         render.line("Rules that stop automation:")
-        for refusal in refusals:
-            _show_refusal(refusal, name if any(one["verdict"] != "HEALTHY" for one in clusters) else "")
+        everywhere = {one["name"] for one in status["applications"] if one.get("fails_everywhere")}
+        distinct = {
+            (one["application"], one["code"], one["sentence"], *one["evidence"]): one for one in refusals
+        }
+        for refusal in distinct.values():
+            may_help = refusal["overridable"] and refusal["application"] not in everywhere
+            _show_refusal(
+                {**refusal, "overridable": may_help},
+                name if any(one["verdict"] != "HEALTHY" for one in clusters) else "",
+            )
     for sentence in _superseded(status, {item["name"] for item in applications}, clusters):
         render.paragraph(sentence)
     for sentence in found["overridden_by"]:

@@ -32,7 +32,7 @@ _SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
 class ScreenEntry:
     """A short screen drops `details` from the end, then prefers `brief` to `text`. It never cuts the command.
 
-    `unless`: what the command waits for. `condition`: the one that the entry reports.
+    `unless`, `overrides`: as in `SuggestedCommand`. `condition`: the one that the entry reports.
     """
 
     mark: str
@@ -41,6 +41,7 @@ class ScreenEntry:
     details: tuple[str, ...] = ()
     command: str = ""
     unless: str = ""
+    overrides: str = ""
     condition: Condition | None = None
 
     def lines(self, screen: render.Screen, lines_max: int | None = None) -> list[str]:
@@ -57,7 +58,10 @@ class ScreenEntry:
                 found += wrap_text(text, width, lines_max and lines_max - len(found))
         if self.unless:
             found += wrap_text(f"Only {self.unless}:", width)
-        found += [render.paint(one, Colour.BOLD, screen) for one in _wrap_command(self.command, width)]
+        found += [
+            render.paint(one, Colour.BOLD, screen)
+            for one in _wrap_command(self.command + self.overrides, width)
+        ]
         return [(indent if at else self.mark.ljust(len(indent))) + one for at, one in enumerate(found)]
 
 
@@ -136,6 +140,7 @@ def with_short_refusal(
         if cause.applications
         else "failover status -o wide",
         unless="",
+        overrides="",
     )
 
 
@@ -148,8 +153,11 @@ def without_restatements(
 
     def restates(note: Condition) -> bool:
         if note.code == "badly-served":
+            refused = note.commands[0] in status.get("refused_commands", ())
             return any(
-                one.command == move_command(note.subject, name) for one in faults for name in one.applications
+                one.command == move_command(note.subject, name) or (refused and note.subject in one.clusters)
+                for one in faults
+                for name in one.applications
             )
         if note.severity is not Severity.INFO or note.kind.part not in ABOUT_VOTES:
             return False
@@ -160,7 +168,12 @@ def without_restatements(
             for one in faults
         )
 
-    return [one for one in conditions if not restates(one)]
+    kept = [one for one in conditions if not restates(one)]
+    votes = [one for one in kept if one.severity is Severity.INFO and one.kind.part in ABOUT_VOTES]
+    # The one that is shown counts the others of its code.
+    counted = {one.code for one in votes if one.shown is not Shown.NOWHERE and one.rank is not Rank.NONE}
+    repeats = {one.key for one in votes if one.shown is Shown.NOWHERE and one.code in counted}
+    return [one for one in kept if one.key not in repeats]
 
 
 def _cause_texts(status: Status, cause: IncidentCause) -> tuple[str, str]:
@@ -203,7 +216,9 @@ def _offering(status: Status, entry: ScreenEntry, command: str, user: User | Non
         *ack_reasons(status, (offer.command,), clock.now()),
         *unexplained_overrides([offer.command], entry.text),
     )
-    return replace(entry, details=details, command=offer.command, unless=offer.unless)
+    return replace(
+        entry, details=details, command=offer.command, unless=offer.unless, overrides=offer.overrides
+    )
 
 
 def _run_waits(status: Status, conditions: Sequence[Condition]) -> tuple[str, ...]:
