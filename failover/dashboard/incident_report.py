@@ -24,7 +24,7 @@ from failover.model.journal import (
     StepDone,
 )
 from failover.model.plan import RunKind
-from failover.model.text import join_abbreviated
+from failover.model.text import counted, join_abbreviated
 from failover.model.traffic_history import MarkKind, TrafficHistory, point_at
 from failover.status.causes import causes_of
 from failover.status.conditions import conditions_of
@@ -284,6 +284,11 @@ def _still_open(row: IncidentRow, status: Status, runs: Sequence[Run]) -> Iterat
             suspended.setdefault(cluster, []).append(name)
     for cluster, own in suspended.items():
         yield OpenMatter(text=f"{cluster} has not fully returned to DNS for {join_abbreviated(own, 3)}")
+    prepared = {str(run.plan.domain) for run in runs if run.plan.run_kind is RunKind.PREPARATION}
+    for spare in (one for one in status.get("preparations", ()) if one["domain"] in prepared):
+        yield OpenMatter(
+            text=f"pre-scaling for {spare['domain']} still keeps {counted(spare['replicas'], 'extra replica')}"
+        )
     if (pause := status["pause"]) and is_own(pause["at"]):
         yield OpenMatter(text=f"automation is still paused by {pause['by']}")
     for cordon in status["cordons"]:

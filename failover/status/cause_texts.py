@@ -182,7 +182,7 @@ def _release_advice(status: Status, name: str) -> CauseAdvice:
         if opened <= began <= seconds_of(last["closed_at"] or status["at"]) + DEPLOY_SUSPECT_S:
             doing = f"it began {began - opened:.0f} s after {last['actor']} started a deploy"
             if last["closed_at"] and any(one["state"] == "done" for one in earlier):
-                command = f"failover deploy {name} --previous"
+                command = f"failover deploy {name} --previous --all-at-once"
     return CauseAdvice(f"No failover can help: {doing}.", command, "clients-fail")
 
 

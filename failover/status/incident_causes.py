@@ -64,7 +64,10 @@ def _is_another_fault(before: IncidentCauseRow, new: IncidentCauseRow, at: str) 
 def _continued(before: IncidentCauseRow, new: IncidentCauseRow, *, telling: bool) -> IncidentCauseRow:
     """A summary never just shrinks, and stays once clients are safe, so that the record names the fault rather than its aftermath."""
     minor = before.get("minor", False)
-    reworded = (minor and not new["minor"]) or (telling and not before["summary"].startswith(new["summary"]))
+    recedes = set() < set(new["errors_in"]) < set(before.get("errors_in", ()))
+    reworded = (minor and not new["minor"]) or (
+        telling and not recedes and not before["summary"].startswith(new["summary"])
+    )
     was_down = before.get("down", False)
     if was_down != new["down"]:  # a cluster passes through milder verdicts as it dies, and as it boots
         reworded = new["down"]

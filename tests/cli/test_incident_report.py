@@ -217,3 +217,8 @@ def test_an_unmeasured_rto_is_missed_if_clients_failed_for_longer(bad_release: A
     assert wording.total(missed) != "unknown"
     assert wording.parts(missed).startswith("estimated")
     assert with_estimated_miss(long, made) == long
+
+
+def test_replacement_replicas_stay_open_after_a_restore(capsys: pytest.CaptureFixture[str]) -> None:
+    place, _ = recorded({"kind": "pods", "until": 30}, 150)
+    assert any("extra replicas" in one["text"] for one in reported(place, capsys)["still_open"])

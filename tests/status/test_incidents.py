@@ -182,3 +182,10 @@ def test_a_page_names_a_second_fault_that_has_not_paged_yet() -> None:
     status: Any = {}
     page = worded(alert_for_condition(BLOG.lead, ()), status, history.rows[0], BLOG, [BLOG, second, API])
     assert [one for one in page.details if one.startswith("Also")] == [f"Also: {SHOP.summary}."]
+
+
+def test_a_cause_is_recorded_at_its_widest() -> None:
+    history = History()
+    for second, clusters in enumerate(("a", "abc", "bc")):
+        history.at(second, replace(SHOP, summary=clusters, clusters=tuple(clusters)), shop=failing(1.0))
+    assert record(history) == [("abc", time_of(0), None)]

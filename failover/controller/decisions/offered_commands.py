@@ -34,6 +34,7 @@ def request_of_command(command: str) -> dict[str, Any]:
         return [value for word, value in pairwise(words) if word == option]
 
     overrides = values("--override") + ["not-ours"] * ("--adopt" in words)
+    overrides += ["soak"] * ("--all-at-once" in words)
     start: dict[str, Any] = {"verb": "start", "reason": "status says so", "overrides": overrides}
     only = {"applications": names} if (names := values("--application")) else {}
     match words:
@@ -43,6 +44,7 @@ def request_of_command(command: str) -> dict[str, Any]:
                 start | {"kind": "evacuation" if verb == "evacuate" else verb, "domain": domain} | only | kept
             )
         case ["sync" | "deploy" as kind, *rest]:
+            start |= {"previous": True} if "--previous" in rest else {}
             return start | {"kind": kind, "applications": list(takewhile(lambda one: one[0] != "-", rest))}
         case ["rebalance", *_]:
             return start | {"kind": "rebalance"} | only
