@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from failover.controller.decisions.offered_commands import dry_run, request_of_command
 from failover.execution.runs.serving_wait import Proof, ServingTrial, proof_of
 from failover.lab.virtual import run_virtual
 from failover.model.checks import Answer
@@ -86,3 +87,30 @@ def test_a_minute_of_partial_failure_frees_the_application_for_a_failover(
         state=ServiceState.FAILING, sentence="", has_clients=has_clients, passed_mono=now, failures=(tenth,)
     )
     assert proof_of(value, ServingTrial(rolled_out_at=100.0, asked=True, refused_since=None), now) is proof
+
+
+def test_a_version_that_changes_no_workload_must_serve_in_the_last_cluster() -> None:
+    async def story() -> None:
+        base = policy()
+        name = replace(base.applications[0].dns[0], name="site.example.test.")
+        application = replace(site(CLUSTERS, Mode.AUTO, Writers.MANY), dns=(name,))
+        fleet = await a_told_fleet(applications=(application,), guards=replace(base.guards, soak_s=0.0))
+        user, context = SiteFleet(fleet), fleet.controller.context
+        await user.write()
+        await user.deploy()
+        await fleet.clock.sleep(30)
+        await user.write(greeting="broken")
+        fleet.paths.answers = {(SITE, one): Answer.SERVER_ERROR for one in CLUSTERS}
+        run = (await user.deploy())["run"]
+        assert context.runs[run].state is not RunState.DONE
+        assert "does not serve in" in str(context.runs[run].steps)
+
+        rollback = request_of_command("failover deploy site --previous --all-at-once")
+        assert not dry_run(context, rollback)
+        fleet.paths.answers = {}
+        del rollback["verb"]
+        await user.deploy(**rollback)
+        assert user.holds(WEST)["data"] == {"greeting": "hello"}
+        await fleet.stop()
+
+    run_virtual(story())

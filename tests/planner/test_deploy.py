@@ -168,7 +168,8 @@ def test_fields_of_another_manager_stay_until_a_person_says_so() -> None:
     ]
     assert made.is_empty
     assert row.detail == ".data.greeting belongs to kubectl-edit"
-    (step,) = deploy(world, overrides=("conflict",)).steps
+    step, check = deploy(world, overrides=("conflict",)).steps
+    assert step.id in check.needs
     assert isinstance(step, ObjectStep)
     assert step.force
 

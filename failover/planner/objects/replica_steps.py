@@ -99,6 +99,13 @@ def watched_in(
     touched = {step.object for step in steps.applies} | {object_of(step.workload) for step in grown}
     touched |= {item.ref for item in release.clusters[cluster] if item.traits.template in touched}
     unproven = fleet.request.by_person and (release.application, release.version) in fleet.snapshot.unproven
+    # A changed Service or Ingress can break requests without a rollout, so the check must pass on the pods that stay.
+    rechecks = (
+        fleet.request.by_person
+        and fleet.policy.application(release.application).dns
+        and not any(ref.workload for ref in touched)
+        and any(ref.kind != "Namespace" for ref in touched)
+    )
     running, rolling = list[ReadyTarget](), list[ReadyTarget]()
     for item in divisions:
         if (state := fleet.real_state(cluster, item.workload.ref)) is None:
@@ -107,7 +114,9 @@ def watched_in(
         running += [row] if row[2] else []
         rolling += (
             [row]
-            if object_of(state.ref) in touched or (unproven and (row[2] or state.rollout.blocks_deploy))
+            if object_of(state.ref) in touched
+            or (unproven and (row[2] or state.rollout.blocks_deploy))
+            or (rechecks and row[2] and not state.rollout.blocks_deploy)
             else []
         )
     if unproven:
