@@ -130,7 +130,6 @@ CAUGHT = (
     ("rests-lopsided", "I44", 6),
     ("keeps-raised-limits", "I44", 111),
     ("outbox-in-memory", "I45", 5),
-    ("resolves-what-was-not-sent", "I45", 53),
     ("leaves-the-volumes", "I47", 9_000_001),
     ("silence-is-a-fence", "I48", 9_000_001),
     ("trusts-the-copy", "I49", 9_000_001),
@@ -152,6 +151,7 @@ PATIENCE = 60
 CAUGHT_IN_STORIES = {
     "counts-on-what-was": ("I10", "1-counted-on-and-just-gone"),
     "pays-a-stranger": ("I31", "16-rebuilt-under-its-name"),
+    "resolves-what-was-not-sent": ("I45", "114-pager-down-for-a-whole-page"),
     "ignores-checks": ("I55", "55-drain-into-a-failing-cluster"),
 }
 """Mutants that hardly any seed shows: the invariant, and the story in `corpus/` that breaks it."""
