@@ -329,7 +329,8 @@ def _concerns(page: PagingAlert, row: IncidentRow, causes: Sequence[IncidentCaus
 
 
 def _answers_again(status: Status, cause: IncidentCause) -> bool:
-    """Whether a vantage has begun to count successes for each of the cause's clusters."""
+    """Whether a vantage outside the region has begun to count successes for each of the cause's clusters."""
+    regions = {one["name"]: one["region"] for one in status["vantages"]}
     answering = {
         cluster["name"]
         for cluster in status["clusters"]
@@ -337,6 +338,7 @@ def _answers_again(status: Status, cause: IncidentCause) -> bool:
         if signal["signal"] == Signal.DATA_PLANE
         for vote in signal["votes"]
         if vote["vote"] != Vote.UP and vote["successes"]
+        if regions.get(vote["vantage"]) != cluster["region"]
         if seconds_of(vote["seen_at"])
         > max(seconds_of(cluster["since"]), seconds_of(status["at"]) - NEXT_ATTEMPT_S)
     }

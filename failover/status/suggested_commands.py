@@ -213,7 +213,7 @@ def _unmet_precondition(status: Status, verb: str, rest: Sequence[str], applicat
             and applications & set(run["applications"])
         ):
             return f"once run {run['id']} has ended"
-    if verb == "failback" and (zones := _unreadable_zones(status, applications)):
+    if verb in ("failback", "prune") and (zones := _unreadable_zones(status, applications)):
         return f"once zone {join_abbreviated(zones)} can be read"
     return ""
 
