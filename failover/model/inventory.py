@@ -13,6 +13,7 @@ from functools import cached_property
 from failover.model.codec import later
 from failover.model.cron_jobs import CronJobState
 from failover.model.delivery import Delivery
+from failover.model.holds import NO_HOLDS, ReplicaHolds
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.policy import WorkloadRef
@@ -277,6 +278,7 @@ class ClusterInventory:
     """The number of availability zones in which the cluster has ready nodes."""
     cron_jobs: tuple[CronJobState, ...] = later(())
     """The CronJobs that must run in only one cluster of the fleet, as far as they could be read."""
+    holds: ReplicaHolds = later(NO_HOLDS)
 
     def cron_job(self, ref: ObjectRef) -> CronJobState | None:
         return next((one for one in self.cron_jobs if one.ref == ref), None)
