@@ -215,6 +215,8 @@ class Fleet:
     dashboard_url: str = later("")
     journal_retention_days: int | None = later(None)
     witnesses: tuple[ClusterName, ...] = later(())
+    replicas_ignored_by: tuple[str, ...] = later(())
+    """Delivery tools (values of `Tool`) that have a rule to leave replica counts and autoscaler limits alone."""
 
     def cluster(self, name: ClusterName) -> ClusterEntry:
         """The entry of a cluster. Raises KeyError."""

@@ -264,6 +264,7 @@ def compile_fleet(item: Parsed) -> Fleet:
         headroom_percent=float(spec.headroom),
         dashboard_url=spec.dashboard_url.rstrip("/"),
         journal_retention_days=spec.journal_retention_days,
+        replicas_ignored_by=tuple(sorted(set(spec.replicas_ignored_by))),
         witnesses=tuple(ClusterName(name) for name in sorted(set(spec.witnesses))),
     )
 

@@ -315,6 +315,11 @@ class FleetSpec(Document):
         strict=False,
         description="Percent of a cluster's free capacity that plans leave unused, because that capacity is fragmented across nodes.",
     )
+    replicas_ignored_by: list[Literal["argo-cd", "flux-kustomize", "flux-helm", "helm"]] = Field(
+        [],
+        description="Delivery tools that you have told to ignore replica counts and autoscaler limits, with the rule that "
+        "`validate --live` prints. failover cannot see such a rule, and takes your word.",
+    )
     journal_retention_days: int | None = Field(
         None,
         ge=30,
